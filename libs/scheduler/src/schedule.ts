@@ -150,8 +150,9 @@ function neighboursFirst(groups: readonly Group[]): Group[] {
 }
 
 /**
- * Tasks whose replacement waits for a node. Counting them would push replacements away from the nodes their
- * predecessors are about to free, and every rollout would leave the service a little less even.
+ * Marks the tasks whose replacements are waiting for a node as outgoing. Counting them would push replacements away
+ * from the nodes that their predecessors are about to leave, and every rollout would make the service a little less
+ * even.
  */
 function countTasksOnTheirWayOut(run: Run, groups: Iterable<Group>): void {
   const counted = new Set<TaskId>();
@@ -167,7 +168,7 @@ function countTasksOnTheirWayOut(run: Run, groups: Iterable<Group>): void {
   }
 }
 
-/** Counts something on a load until the run ends. */
+/** Applies a change to a load, and registers its undo for the end of the run. */
 function countForRun({ loads, undo }: Run, load: NodeLoad, count: (by: 1 | -1) => void): void {
   count(1);
   loads.changed(load);
@@ -200,7 +201,7 @@ function placePreassigned(run: Run, task: Readonly<Task>): void {
   else run.result.unplaced.push({ task, explanation: explainRefusals(demand, [load]) });
 }
 
-/** False if the task is left to the ranking. */
+/** Places a task with its data, or records why it must wait. Returns false if the task can go to any node. */
 function placeWithData(
   run: Run,
   demand: Demand,
@@ -240,7 +241,7 @@ function placeGroup(run: Run, group: Group): void {
   for (const task of left) run.result.unplaced.push({ task, explanation });
 }
 
-/** Returns how many of the tasks, from the first on, have a node now. */
+/** Places tasks in order until one does not fit. Returns the number placed. */
 function placeWhatFits(run: Run, { demand, tasks }: Group): number {
   const { nowMs } = run;
   // Spread preferences count the tasks of all nodes.

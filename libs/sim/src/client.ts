@@ -1,7 +1,7 @@
 /**
- * A client does one operation after the other on a few keys, through members that it picks, and records calls and answers.
- * A read without an answer is asked again, elsewhere; a write is not, since the driver must see by itself that it is
- * applied at most once.
+ * A client runs one operation at a time on a few keys, through members that it picks, and records the calls and
+ * responses. A read without a response is retried on another member. A write is not, because the driver itself must
+ * retry it and apply it at most once.
  */
 import type { KeyValueInput } from './linearizability/key-value.js';
 import type { ClientOutcome, Packet } from './packets.js';
@@ -42,12 +42,12 @@ export class Client {
     this.#thinkThenAsk();
   }
 
-  /** Ends the client after the operation under way. */
+  /** Stops generating random operations. The current one still completes. */
   stopDrawing(): void {
     this.#isDrawing = false;
   }
 
-  /** Operations to do next, in this order, each through this member first. */
+  /** Queues an operation. Its first attempt goes to the member `through`, if given. */
   plan(input: KeyValueInput, through?: string): void {
     this.#planned.push({ input, ...(through === undefined ? {} : { through }) });
     if (this.#asking === undefined) this.#askNext();

@@ -1,6 +1,6 @@
 /**
- * A member's own clock: it runs a little fast or slow, jumps forward, or stands still while the process is stopped.
- * It gives ticks, which is all that Raft knows of time.
+ * A member's own clock. It runs slightly fast or slow, can jump forward, and delivers no ticks while the process is
+ * paused. Ticks are Raft's only notion of time.
  */
 import type { Scheduler } from './scheduler.js';
 
@@ -29,7 +29,7 @@ export class SimClock {
     return () => void this.#callbacks.delete(ticking);
   }
 
-  /** Time goes on, but nobody is told. */
+  /** Pauses the ticks. Time keeps passing, and `goOn` delivers the missed ticks. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -52,7 +52,7 @@ export class SimClock {
     }
   }
 
-  /** All at once, as after a suspended machine: the ticks of that time are due now. */
+  /** Jumps ahead, as after a machine was suspended. The skipped ticks are delivered at once. */
   jump(aheadMs: number): void {
     this.#localMs += aheadMs;
     this.#catchUp();
@@ -68,7 +68,7 @@ export class SimClock {
     if (this.#isWaking || this.#isStopped || this.#callbacks.size === 0) return;
     this.#isWaking = true;
     const nextMs = Math.min(...[...this.#callbacks].map(({ dueMs }) => dueMs));
-    // A hundredth more, so that rounding never wakes it a moment too early.
+    // Add 0.01 ms, so that rounding never makes the wakeup too early.
     this.#scheduler.after((nextMs - this.#localMs) / this.rate + 0.01, () => {
       this.#isWaking = false;
       this.#catchUp();

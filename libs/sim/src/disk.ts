@@ -1,7 +1,7 @@
 /**
- * A disk that keeps what was synced and nothing else for sure. A crash leaves of the unsynced writes any sectors, of
- * an unsynced growth any length, of unsynced names any first part of the changes. It fills up, refuses a sync,
- * crashes the machine at a chosen operation, and decays: bits flip in what was synced.
+ * A simulated disk that guarantees only what was synced. A crash keeps any subset of the unsynced sectors, any length
+ * of an unsynced file growth, and any prefix of the unsynced name changes. The disk can also fill up, fail a sync,
+ * crash the machine at a chosen operation, and flip bits in synced data.
  */
 import type { Disk, DiskFile } from '#libs/raft';
 import type { SeededRandom } from './random.js';
@@ -20,12 +20,12 @@ export class DiskError extends Error {
 interface Undo {
   position: number;
   end: number;
-  /** Overwritten bytes, as far as the file reached. */
+  /** The bytes that were overwritten, up to the old end of the file. */
   before: Uint8Array;
   sizeBefore: number;
 }
 
-/** Content of a file, which may have a name or not. */
+/** The content of a file, independent of its names. */
 class Inode {
   bytes = Buffer.alloc(0);
   size = 0;
@@ -56,7 +56,7 @@ class Inode {
     this.durableSize = this.size;
   }
 
-  /** Leaves what the platter holds after a power cut. */
+  /** Reduces the content to one of the states that a power cut could leave. */
   crash(random: SeededRandom): void {
     if (this.unsynced.length === 0) return;
     const sizeAfter = this.size;
@@ -86,7 +86,10 @@ class Inode {
   }
 }
 
-/** File systems write lengths on their own: before, after or together with the bytes. */
+/**
+ * Picks the file's length after a crash. File systems write the length separately: before, after or together with the
+ * data.
+ */
 function drawSize(
   random: SeededRandom,
   { durable, written, keep }: { durable: number; written: number; keep: number },
@@ -111,11 +114,11 @@ export class SimDisk implements Disk {
   #pendingNames: NameChange[] = [];
 
   capacityBytes = Number.POSITIVE_INFINITY;
-  /** Number of next syncs that fail: their bytes may be durable or not. */
+  /** How many of the next syncs fail. Their data may or may not be durable. */
   failingSyncs = 0;
-  /** Machine or process crash at the operation after this many. */
+  /** The machine or process crashes after this many more operations. */
   crashAfterOperations = Number.POSITIVE_INFINITY;
-  /** Every operation fails until `crash` decides what is left. */
+  /** While true, every operation fails. `crash` or `revive` resets it. */
   isDead = false;
   operations = 0;
   readonly #random: SeededRandom;
@@ -143,7 +146,7 @@ export class SimDisk implements Disk {
     this.crashAfterOperations = Number.POSITIVE_INFINITY;
   }
 
-  /** Comes back after a kill of the process alone: the kernel still holds the unsynced writes. */
+  /** Restarts after only the process was killed, so the kernel still has the unsynced writes. */
   revive(): void {
     this.isDead = false;
     this.crashAfterOperations = Number.POSITIVE_INFINITY;
@@ -202,7 +205,7 @@ export class SimDisk implements Disk {
     return new SimFile(this, inode);
   }
 
-  /** A file, or a folder with all in it. */
+  /** Renames a file, or a directory with all its content. */
   rename(from: string, to: string): void {
     this.begin('rename');
     const inode = this.#names.get(from);
@@ -220,7 +223,7 @@ export class SimDisk implements Disk {
     });
   }
 
-  /** A second name. */
+  /** Creates a hard link. */
   link(path: string, to: string): void {
     this.begin('link');
     const inode = this.#names.get(path);
@@ -228,7 +231,7 @@ export class SimDisk implements Disk {
     this.#change(parentOf(to), (names) => void names.set(to, inode));
   }
 
-  /** A file, or a folder with all in it. */
+  /** Removes a file, or a directory with all its content. */
   remove(path: string): void {
     this.begin('remove');
     if (!this.#names.has(path) && !this.#folders.has(path)) return;
@@ -238,7 +241,7 @@ export class SimDisk implements Disk {
     });
   }
 
-  /** Every file with its content, and every folder without one; folders come before what is in them. */
+  /** Yields every directory, then every file with its content. A directory comes before its children. */
   *entries(): Generator<[string, Buffer | undefined]> {
     for (const folder of [...this.#folders].sort()) yield [folder, undefined];
     for (const [path, { bytes, size }] of this.#names) yield [path, bytes.subarray(0, size)];
@@ -255,14 +258,14 @@ export class SimDisk implements Disk {
     this.#pendingNames = others;
   }
 
-  /** Every operation passes here: any of them may be the last. */
+  /** Called at the start of every operation, so that any operation can be the one that crashes. */
   begin(operation: string): void {
     this.operations++;
     if (!this.isDead && this.crashAfterOperations-- <= 0) this.isDead = true;
     if (this.isDead) throw new DiskError('CRASH', `the machine is down (${operation})`);
   }
 
-  /** Number of these bytes that fit. */
+  /** Returns how many of these bytes fit on the disk. */
   room(bytes: number): number {
     if (this.capacityBytes === Number.POSITIVE_INFINITY) return bytes;
     return Math.max(0, Math.min(bytes, this.capacityBytes - this.usedBytes()));
@@ -274,7 +277,7 @@ export class SimDisk implements Disk {
     throw new DiskError('EIO', 'sync');
   }
 
-  /** A crash in the middle of a write leaves part of it. */
+  /** Picks how much of a write survives a crash in the middle of it. */
   drawPart(bytes: number): number {
     return this.#random.below(bytes + 1);
   }

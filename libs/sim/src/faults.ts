@@ -1,4 +1,4 @@
-/** Table of faults: each strikes a member and, where it lasts, ends by itself. */
+/** The faults that can be injected. Each hits one member, and those with a duration end by themselves. */
 import { emptyMembership, isJoint, type MemberId, membersOf } from '#libs/raft';
 import type { Member } from './member.js';
 import type { FaultWeights } from './options.js';
@@ -61,7 +61,8 @@ const strikes: Record<keyof FaultWeights, Strike> = {
 };
 
 /**
- * Bad disks beyond a minority would lose data by right: the next one decays only when the last one has been replaced.
+ * Flips a bit on the member's disk. Corrupting more than a minority of the disks could legitimately lose data, so this
+ * waits until the last corrupted member has been replaced.
  */
 function decay(world: World, member: Member): void {
   const { membership } = world.membership;
@@ -80,8 +81,8 @@ function decay(world: World, member: Member): void {
 }
 
 /**
- * A member that does not know yet that a bad disk's member was replaced still needs a majority with it: losing one disk
- * more, which knew, would be too many at once.
+ * Whether all other members know that the corrupted members were replaced. A member that does not know still counts
+ * them towards its majority, so losing another disk would be one too many.
  */
 function isReplacementKnown(world: World, next: Member): boolean {
   const lost = [...world.members.values()].filter(({ isDamaged }) => isDamaged).map(({ id }) => id);
@@ -136,13 +137,13 @@ export class Faults {
     if (this.leadersToCut <= 0) return;
     this.leadersToCut--;
     const { random, scheduler } = this.#world;
-    // Before its first word is out, or a few words later.
+    // Cut the leader off either before its first message or a few messages later.
     const cut = (): void => this.separate([id]);
     if (random.chance(0.5)) cut();
     else scheduler.after(random.below(random.pick([10, 100])), cut);
   }
 
-  /** A cut between these with some others, and the rest. */
+  /** Partitions the network, with these members and some random others on one side. */
   separate(some: readonly MemberId[]): void {
     const { members, random } = this.#world;
     const ids = [...members.keys()];
@@ -169,7 +170,7 @@ export class Faults {
       ({ isGone, isDamaged }) => !isGone && !isDamaged,
     );
     const { random } = this.#world;
-    // Faults of leaders matter most.
+    // Prefer the leader, whose faults matter most.
     const leader = candidates.filter(({ process }) => process?.isLeader);
     const member = random.pick(leader.length > 0 && random.chance(0.4) ? leader : candidates);
     this.#world.tell(() => `fault: ${name} at ${member.id}`);

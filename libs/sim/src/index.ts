@@ -1,4 +1,4 @@
-/** For tests only: a simulated world, and a judge of what clients saw in it or in a real cluster. */
+/** For tests only: a simulated world, and a linearizability checker for histories from it or from a real cluster. */
 export * from './linearizability/history.js';
 export * from './linearizability/judge.js';
 export * from './linearizability/key-value.js';

@@ -1,6 +1,6 @@
 /**
- * The replicated map that clients of the simulation use. Every write carries a session and a number, so that one that
- * was asked for twice is done once.
+ * The replicated map that the simulation's clients use. Every write has a session and a sequence number, so a repeated
+ * write is applied only once.
  */
 import { crc32 } from 'node:zlib';
 import { type KeyValueInput, type KeyValueOutput, keyValueModel } from './linearizability/key-value.js';
@@ -11,7 +11,7 @@ export interface MachineCommand {
   input: KeyValueInput;
 }
 
-/** `stale`: the session has gone on to later writes; whether this one was ever done is not known here. */
+/** `stale` means that the session has moved on to later writes, so it is unknown whether this one was ever applied. */
 export type MachineResult = { kind: 'done'; output: KeyValueOutput; isRepeat: boolean } | { kind: 'stale' };
 
 interface Session {
@@ -24,7 +24,7 @@ const chunkBytes = 300;
 export class KeyValueMachine {
   index = 0;
   term = 0;
-  /** Over every command so far: two machines that were fed differently differ here. */
+  /** A hash of all commands so far, which differs between machines that applied different commands. */
   hash = 0;
   #values = new Map<string, string>();
   #sessions = new Map<string, Session>();
@@ -48,7 +48,7 @@ export class KeyValueMachine {
     return { kind: 'done', output, isRepeat: false };
   }
 
-  /** An entry without a command. */
+  /** Applies an entry that has no command. */
   advance(index: number, term: number): void {
     if (index !== this.index + 1) throw new Error(`machine: entry ${index} after ${this.index}`);
     this.index = index;

@@ -1,7 +1,7 @@
 /**
- * Run of a member's process around the real driver: its storage on the simulated disk, its messages and snapshot
- * streams through the simulated network, its clock drifting. Every command is proposed once, and it is the driver's
- * part to see that it is applied at most once.
+ * One run of a member's process around the real driver, with its storage on the simulated disk, its messages and
+ * snapshot streams on the simulated network, and a drifting clock. Every command is proposed once, and the driver must
+ * ensure that it is applied at most once.
  */
 import {
   type Command,
@@ -33,7 +33,7 @@ import {
 import { ProcessTime } from './process-time.js';
 import type { World } from './world.js';
 
-/** A snapshot's stream that is silent for so long counts as broken. */
+/** A snapshot stream that is silent for this long counts as broken. */
 const streamMsMax = 4000;
 
 export class MemberProcess implements Observed {
@@ -65,7 +65,7 @@ export class MemberProcess implements Observed {
     return !this.isOver && this.#node?.status().role === 'leader';
   }
 
-  /** As applied. */
+  /** The membership that the state machine has applied. */
   get membership(): Membership {
     return this.core?.membershipAt(this.machine.index) ?? emptyMembership;
   }
@@ -79,7 +79,7 @@ export class MemberProcess implements Observed {
     return this.core?.termAt(index);
   }
 
-  /** In steps, so that a member is seen while it loads a snapshot. */
+  /** Restores in steps, so that the simulation also covers a member that is loading a snapshot. */
   *#restore(chunks: Iterable<Uint8Array>): Generator<number, void> {
     const taken: Uint8Array[] = [];
     for (const chunk of chunks) yield taken.push(chunk);
@@ -178,7 +178,7 @@ export class MemberProcess implements Observed {
     this.#world.checkers.applied(this, entry, this.machine.hash);
   }
 
-  /** How long the state machine is late, if it is. */
+  /** Returns a function that delays the state machine, or undefined if there is no delay. */
   #applyDelay(): ((release: () => void) => void) | undefined {
     const { options, scheduler, random } = this.#world;
     const isStalled = (): boolean => scheduler.nowMs < this.#member.applyStalledUntilMs;
@@ -226,7 +226,7 @@ export class MemberProcess implements Observed {
     };
   }
 
-  /** An operator wants this member to ask for votes now. */
+  /** Makes this member start an election now. */
   campaign(): void {
     this.core?.campaign();
   }
@@ -237,7 +237,10 @@ export class MemberProcess implements Observed {
     );
   }
 
-  /** A change that a rule refuses was not made; the outcome of every other failure is unknown. */
+  /**
+   * A change that a rule refuses was definitely not made. After any other failure the outcome is unknown, which is
+   * reported as `replaced`.
+   */
   #settle(promise: Promise<void> | undefined, done: (outcome: ChangeOutcome) => void): void {
     promise?.then(
       () => this.isOver || done('done'),
@@ -259,7 +262,7 @@ export class MemberProcess implements Observed {
         await node.readIndex();
         outcome = { kind: 'done', output: this.machine.get(input.key) };
       } else {
-        // Every attempt is a command of its own.
+        // Every attempt is a separate command, with its own session.
         const data = encodeCommand({ session: `${client} ${id}`, sequence: 1, input });
         const { index, result } = await node.propose(data);
         if (!this.isOver) this.#world.acknowledged(index);
@@ -293,7 +296,7 @@ export class MemberProcess implements Observed {
     };
   }
 
-  /** Chunk by chunk, each in its time; a cut or a crash of the other side breaks it. */
+  /** Sends one chunk at a time, each with network latency. A partition or a crash of the receiver breaks the stream. */
   async #sendSnapshot(to: MemberId, snapshot: OutgoingSnapshot): Promise<void> {
     const world = this.#world;
     const { message, id } = snapshot;
@@ -316,7 +319,7 @@ export class MemberProcess implements Observed {
   }
 }
 
-/** A crashed receiver answers no more: a stream that is silent for so long counts as broken. */
+/** Rejects if the promise does not settle in time, because a crashed receiver never responds. */
 function within<T>(world: World, promise: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     world.scheduler.after(streamMsMax, () => reject(new Error('the stream is silent')));

@@ -1,4 +1,4 @@
-/** A machine of the group: its disk and clock stay when its process goes. */
+/** A machine in the group. Its disk and clock outlive its process. */
 import type { MemberId, Membership, Message } from '#libs/raft';
 import type { SimClock } from './clock.js';
 import type { SimDisk } from './disk.js';
@@ -10,12 +10,12 @@ export class Member {
   starts = 0;
   /** A bit of the disk has flipped since it was last known to be sound. */
   isDecayed = false;
-  /** The disk was refused at the start: the member never comes back, and is to be replaced. */
+  /** The storage refused the disk at startup, so the member never comes back and must be replaced. */
   isDamaged = false;
   /** Removed from the group and switched off. */
   isGone = false;
   diskStalledUntilMs = 0;
-  /** The state machine applies nothing before. */
+  /** The state machine applies nothing until this time. */
   applyStalledUntilMs = 0;
   /** The process crashes right after the next message of this kind, and comes back soon. */
   crashAfterSend: Message['kind'] | undefined;
@@ -38,7 +38,7 @@ export class Member {
     return this.isUp && !this.#isPaused;
   }
 
-  /** Does the work now, or when a paused process goes on; never, if that ends before. */
+  /** Runs the work now, or when the paused process resumes. The work is dropped if the process ends first. */
   whenAwake(process: MemberProcess, work: () => void): void {
     const guarded = (): void => {
       if (!process.isOver) work();
@@ -54,7 +54,7 @@ export class Member {
 
   resume(): void {
     this.#isPaused = false;
-    // Due ticks come first: a lease must not outlast a pause.
+    // Deliver the missed ticks first, so that a lease does not outlast a pause.
     this.clock.goOn();
     for (const work of this.#backlog.splice(0)) work();
   }

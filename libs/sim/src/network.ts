@@ -1,6 +1,6 @@
 /**
- * The simulated network: messages are lost, doubled, late and so out of order. A direction between two ends can be
- * cut while the other one works.
+ * The simulated network, which loses, duplicates, delays and reorders messages. Each direction of a link can be cut
+ * separately.
  */
 import type { SeededRandom } from './random.js';
 import type { Scheduler } from './scheduler.js';
@@ -17,9 +17,9 @@ export interface NetworkOptions {
 export class SimNetwork<Packet> {
   readonly #receivers = new Map<string, (from: string, packet: Packet) => void>();
   readonly #cuts = new Set<string>();
-  /** Nothing is lost, doubled or sent on a detour any more. */
+  /** While true, no message is lost, duplicated or sent on a detour. */
   isReliable = false;
-  /** Lets a plot intercept messages: true for those that it delivers itself, or drops. */
+  /** Lets a plot intercept messages. Returns true for a message that the plot drops or delivers itself. */
   take: ((from: string, to: string, packet: Packet) => boolean) | undefined;
   readonly #scheduler: Scheduler;
   readonly #random: SeededRandom;
@@ -55,7 +55,7 @@ export class SimNetwork<Packet> {
     return this.#cuts.has(`${from} ${to}`);
   }
 
-  /** `once`: the packet may be lost, but is not doubled. */
+  /** With `once`, the packet may be lost, but is never duplicated. */
   send(from: string, to: string, packet: Packet, { once } = { once: false }): void {
     const random = this.#random;
     const options = this.#options;
@@ -66,12 +66,12 @@ export class SimNetwork<Packet> {
       this.#deliverLater(from, to, packet);
   }
 
-  /** Delivers an intercepted packet after all. */
+  /** Delivers a packet that was intercepted earlier. */
   pass(from: string, to: string, packet: Packet): void {
     this.#deliverLater(from, to, packet);
   }
 
-  /** Latency of the next message, for streams, which keep their order and lose nothing unless cut. */
+  /** Draws a latency. Streams use this directly, because they keep their order and lose nothing unless they are cut. */
   latencyMs(): number {
     const [least, most] = this.#options.latencyMs;
     return least + this.#random.fraction() * (most - least);
@@ -83,7 +83,7 @@ export class SimNetwork<Packet> {
     const isDetour = !this.isReliable && random.chance(options.detourChance);
     const latencyMs = this.latencyMs() + (isDetour ? random.fraction() * options.detourMs : 0);
     this.#scheduler.after(latencyMs, () => {
-      // A cut swallows what is under way as well.
+      // A cut also drops the messages in flight.
       if (!this.isCut(from, to)) this.#receivers.get(to)?.(from, packet);
     });
   }

@@ -1,6 +1,7 @@
 /**
- * The core inside a member's real driver. Checkers see each of its steps; an operator reaches inputs that the driver has
- * no calls for; and its state machine may be late: commands for it are held back for a while.
+ * The core that runs inside a member's real driver during simulation. It shows each step to the checkers, gives the
+ * operator access to inputs that the driver does not expose, and can simulate a slow state machine by holding back its
+ * commands.
  */
 import {
   type Command,
@@ -24,11 +25,11 @@ type Done = (outcome: ChangeOutcome) => void;
 export interface CoreObserver {
   persisted(sequence: number): void;
   stepped(commands: readonly Command[]): void;
-  /** Calls back when the state machine may go on; undefined: it is not late. */
+  /** Returns a function that calls `release` when the state machine may continue, or undefined if there is no delay. */
   delay(): ((release: () => void) => void) | undefined;
 }
 
-/** Far from the numbers that the driver gives its own requests. */
+/** Far above the refs that the driver uses for its own requests. */
 const firstRef = 2 ** 40;
 
 export class ObservedCore extends RaftCore {
@@ -39,9 +40,9 @@ export class ObservedCore extends RaftCore {
   readonly #placed = new Map<number, { term: number; done: Done }>();
   /** Entries that were handed to the state machine since the start. */
   readonly #entries = new Map<number, Entry>();
-  /** Changes of membership since the start, after the one that was recovered. */
+  /** The recovered membership, followed by all changes since the start. */
   readonly #memberships: { index: number; membership: Membership }[];
-  /** Commands for a state machine that is late; undefined while it is not. */
+  /** The commands held back from a slow state machine. Undefined while there is no delay. */
   #held: Command[] | undefined;
   #released: Command[] = [];
 
@@ -64,7 +65,7 @@ export class ObservedCore extends RaftCore {
     return this.#entries.get(index);
   }
 
-  /** The membership for a state machine that has come to `index`. */
+  /** Returns the membership as of `index`. */
   membershipAt(index: number): Membership {
     return this.#memberships.findLast((change) => change.index <= index)?.membership ?? emptyMembership;
   }
@@ -130,7 +131,7 @@ export class ObservedCore extends RaftCore {
       delay(() => {
         this.#released = this.#held ?? [];
         this.#held = undefined;
-        // An input without an effect: its step brings the commands.
+        // This input has no effect. It only triggers a step, which returns the released commands.
         this.#drive({ kind: 'forget-reads', refs: [] });
       });
     }

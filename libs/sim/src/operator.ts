@@ -14,7 +14,7 @@ import type { World } from './world.js';
 const votersMin = 3;
 const membersMax = 8;
 const lookEveryMs = 700;
-/** Longer than anything takes when the leader that was asked lives on. */
+/** Longer than any request takes, as long as the leader that received it stays up. */
 const patienceMs = 6000;
 
 export class Operator {
@@ -32,7 +32,7 @@ export class Operator {
     });
   }
 
-  /** A member whose disk was refused is to be replaced, a joint phase to be ended. */
+  /** True if a member with a damaged disk must be replaced, or a joint phase must be ended. */
   hasWork(): boolean {
     return this.#damagedMember() !== undefined || isJoint(this.#world.membership.membership);
   }
@@ -48,7 +48,10 @@ export class Operator {
     if (this.#world.random.chance(0.5)) this.#world.deafen(leader.id);
   }
 
-  /** Draws a change and asks the leader for it; sometimes a deposed one, and while another change is under way. */
+  /**
+   * Picks a random change and requests it from the leader. Sometimes it asks a deposed leader, or asks while another
+   * change is in progress.
+   */
   change(at: Member): void {
     const { random } = this.#world;
     const isHasty = random.chance(0.3);
@@ -58,12 +61,12 @@ export class Operator {
     const transition = random.pick(['auto', 'auto', 'joint', 'joint-until-left'] as const);
     if (leader === undefined || changes.length === 0) return;
     this.#ask(leader, changes, transition);
-    // A cut that leaves the leader with learners alone.
+    // Sometimes partition the leader off together with the learners.
     const { learners } = this.#world.membership.membership;
     if (learners.length > 0 && random.chance(0.3)) this.#world.separate([leader.id, ...learners]);
   }
 
-  /** Called when the first member has applied a change: sometimes the old majority is cut off just then. */
+  /** Called when the first member has applied a change. Sometimes cuts off the departing voters at that moment. */
   changed({ voters, outgoing }: Membership): void {
     const leaving = outgoing.filter((id) => !voters.includes(id));
     if (leaving.length > 0 && this.#world.random.chance(0.5)) this.#world.separate(leaving);
@@ -101,7 +104,7 @@ export class Operator {
     const { random } = world;
     const { voters, learners } = world.membership.membership;
     const size = voters.length + learners.length;
-    // A damaged member still counts in the majority, and another change may be under way that makes the group smaller.
+    // A damaged member still counts towards the majority, and another change in progress may shrink the group further.
     const canLose = voters.length > votersMin && this.#damagedMember() === undefined;
     switch (random.below(9)) {
       case 0:
@@ -137,7 +140,8 @@ export class Operator {
     }
     this.#wait((done) =>
       leader.changeMembership(changes, transition, (outcome) => {
-        // Members of a refused change were never part of the group. An entry that was replaced may have reached others.
+        // The members that a refused change would have added were never in the group. A replaced entry, however, may
+        // have reached other members.
         if (outcome !== 'done' && outcome !== 'replaced') this.#drop(added);
         done();
       }),

@@ -3,21 +3,21 @@ import type { NetworkOptions } from './network.js';
 import { type PlotName, plotNames, plots } from './plots/index.js';
 import { SeededRandom } from './random.js';
 
-/** Faults of a world, by how often each is drawn relative to the others; 0: never. */
+/** The relative frequency of each fault. 0 means never. */
 export interface FaultWeights {
   crash: number;
-  /** The machine goes down in the middle of a disk operation that is still to come. */
+  /** The machine crashes in the middle of an upcoming disk operation. */
   crashInWrite: number;
   /** Several members lose power at once. */
   powerCut: number;
-  /** A crash right after a message has left: its promise must hold all the same. */
+  /** A crash right after a message is sent. What the message promised must still hold. */
   crashAfterSend: number;
   partition: number;
   /** The next elected leader is cut off at once. */
   cutNewLeader: number;
-  /** A single direction of a connection. */
+  /** Cuts only one direction of a connection. */
   cutOneWay: number;
-  /** The process stands still for a while (SIGSTOP, a long collection, a busy host). */
+  /** The process is paused for a while, as by SIGSTOP, a long garbage collection or a busy host. */
   pause: number;
   clockJump: number;
   diskStall: number;
@@ -45,7 +45,7 @@ export interface RaftChoices {
 export interface WorldOptions {
   seed: number;
   members: number;
-  /** Time with faults; then everything is healed. */
+  /** How long faults are injected. After that, everything is healed. */
   simulatedMs: number;
   clients: number;
   keys: number;
@@ -63,12 +63,12 @@ export interface WorldOptions {
   raft: RaftChoices;
   /** Mean time between two faults. */
   faultEveryMs: number;
-  /** Length of faults relative to the usual. */
+  /** A multiplier for the duration of faults. */
   faultLength: number;
   faults: FaultWeights;
-  /** Chance that an end of a broken connection is told so. Else it has to find out. */
+  /** The chance that an end of a broken connection is notified. Otherwise it has to detect the break itself. */
   linkNewsChance: number;
-  /** Played before the world's other faults begin. */
+  /** A scripted scenario that runs before the random faults begin. */
   plot?: PlotName;
 }
 
@@ -90,14 +90,14 @@ const usualFaults: FaultWeights = {
   transfer: 2,
 };
 
-/** Elections are no slower than the network asks for: the more of them, the more there is to go wrong. */
+/** Election timeouts are as short as the network's latency allows, because more elections expose more bugs. */
 const paces = [
   { latencyMs: [0.2, 2], electionTicks: [2, 8] },
   { latencyMs: [1, 20], electionTicks: [3, 10] },
   { latencyMs: [5, 120], electionTicks: [8, 12] },
 ] as const;
 
-/** From storms, in which hardly any leader lives, to long quiet times. */
+/** Fault rates, from storms in which hardly any leader survives to long quiet periods. */
 const rhythms = [
   { faultEveryMs: 100, faultLength: 0.1 },
   { faultEveryMs: 200, faultLength: 0.2 },
@@ -106,11 +106,14 @@ const rhythms = [
   { faultEveryMs: 2500, faultLength: 1 },
 ] as const;
 
-/** Shares of the worlds that begin with a plot, and of those whose group begins small. */
+/** The share of worlds that start with a plot, and the share that start with a small group. */
 const plotShare = 0.12;
 const smallShare = 0.1;
 
-/** The newer options have dice of their own: seeds whose findings are known still give the same world. */
+/**
+ * Options that were added later use their own random generators, so that seeds with known findings still give the same
+ * world.
+ */
 export function drawOptions(seed: number): WorldOptions {
   const random = new SeededRandom(seed ^ 0x9107);
   const life = drawLife(seed);
@@ -127,14 +130,14 @@ export function withPlot(options: WorldOptions, plot: PlotName): WorldOptions {
   return { ...plots[plot].adapt(options), plot };
 }
 
-/** Options without a plot. */
+/** Draws the base options, without a plot. */
 export function drawLife(seed: number): WorldOptions {
   const random = new SeededRandom(seed);
   const between = (least: number, most: number): number => least + random.below(most - least + 1);
   const clockDriftMax = random.pick([0, 0.02, 0.05]);
   const withLease = random.chance(0.4);
   const faults = { ...usualFaults };
-  // Some kinds are left out: the others then show what they do together.
+  // Disable some kinds of faults, so that the interactions of the others show up more often.
   for (const name of Object.keys(faults) as (keyof FaultWeights)[]) if (random.chance(0.3)) faults[name] = 0;
   // Leases rely on clocks that do not jump.
   if (withLease) faults.clockJump = 0;

@@ -3,7 +3,7 @@ import type { Command, PeerMessage, Recovered } from '#libs/raft';
 import type { KeyValueInput, KeyValueOutput } from './linearizability/key-value.js';
 
 export interface ClientRequest {
-  /** Id of this attempt, which tells its answer from those to earlier ones. */
+  /** The id of this attempt, which distinguishes its response from those to earlier attempts. */
   id: number;
   client: string;
   sequence: number;
@@ -12,13 +12,16 @@ export interface ClientRequest {
 
 export type ClientOutcome =
   | { kind: 'done'; output: KeyValueOutput }
-  /** Not this time: no leader, overloaded, lost on the way. The client asks again, under the same number. */
+  /**
+   * The client should retry with the same sequence number: there was no leader, it was overloaded, or the request was
+   * lost.
+   */
   | { kind: 'again' }
-  /** The operation may have been done or not, or be done later. */
+  /** The operation may or may not have been applied, and may still be applied later. */
   | { kind: 'unknown' };
 
 export type Packet =
-  /** Between drivers. */
+  /** A message between two members' drivers. */
   | { kind: 'peer'; message: PeerMessage }
   | { kind: 'request'; request: ClientRequest }
   | { kind: 'response'; id: number; outcome: ClientOutcome };
@@ -35,7 +38,7 @@ export function describeRecovered(recovered: Recovered): string {
   return describe(recovered);
 }
 
-/** For a trace: entries by index and term, the rest as it is. */
+/** Formats a value for the trace, with entries shortened to their index, term and kind. */
 function describe(what: object): string {
   return JSON.stringify(what, (key, value: unknown) => {
     if (key !== 'entries' || !Array.isArray(value)) return value;

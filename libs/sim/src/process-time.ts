@@ -2,7 +2,7 @@ import type { Member } from './member.js';
 import type { MemberProcess } from './member-process.js';
 import type { World } from './world.js';
 
-/** When the work of one process happens: nothing of it does once the process is over. */
+/** Schedules the work of one process. None of it runs after the process has ended. */
 export class ProcessTime {
   #diskFreeAtMs = 0;
   readonly #process: MemberProcess;
@@ -15,12 +15,12 @@ export class ProcessTime {
     this.#world = world;
   }
 
-  /** A process that stands still by then does it when it goes on. */
+  /** If the process is paused at that time, the work runs when it resumes. */
   later(delayMs: number, work: () => void): void {
     this.#world.scheduler.after(delayMs, () => this.#member.whenAwake(this.#process, work));
   }
 
-  /** The disk does one thing after the other, each in its time. */
+  /** Runs the work after a simulated disk latency. The disk handles one request at a time. */
   afterDisk(work: () => void): void {
     const { scheduler } = this.#world;
     const begin = Math.max(scheduler.nowMs, this.#diskFreeAtMs, this.#member.diskStalledUntilMs);

@@ -15,7 +15,7 @@ export class SeededRandom {
     return ((t ^ (t >>> 14)) >>> 0) / 2 ** 32;
   }
 
-  /** A whole number from 0 up to `below`, without it. */
+  /** Returns an integer in [0, `below`). */
   below(below: number): number {
     return Math.floor(this.fraction() * below);
   }

@@ -1,4 +1,4 @@
-/** Counts of a run: a schedule in which nothing happens proves nothing. */
+/** Statistics of a run. They matter because a schedule in which nothing happens proves nothing. */
 export interface RunReport {
   simulatedMs: number;
   elections: number;
@@ -11,9 +11,9 @@ export interface RunReport {
   snapshotsSent: number;
   bitsFlipped: number;
   damageFound: number;
-  /** Histories that the judge gave up on. */
+  /** Histories on which the linearizability check reached its step limit. */
   undecided: number;
-  /** Played to their end. */
+  /** Plots that ran to completion. */
   plots: number;
 }
 

@@ -7,7 +7,7 @@ import { World } from './world.js';
 
 export interface RunRequest {
   seed: number;
-  /** Replaces the drawn plot; `none`: no plot. */
+  /** Overrides the random plot. `none` disables it. */
   plot?: PlotName | 'none';
   /** Every member has this fault. */
   fault?: FaultName;
@@ -48,7 +48,10 @@ export function offers(options: WorldOptions, fault: FaultName): boolean {
   }
 }
 
-/** The first world from `firstSeed` on in which the fault is noticed, of so many that could show it. */
+/**
+ * Returns the first world from `firstSeed` on in which the fault is detected. Tries at most `worldsMax` worlds that
+ * could expose it.
+ */
 export async function huntFault(
   fault: FaultName,
   firstSeed: number,

@@ -1,4 +1,7 @@
-/** Simulated time: a queue of things to do, each at its millisecond, equal ones in the order they were asked for. */
+/**
+ * Simulated time: a queue of callbacks, each due at a given time. Callbacks due at the same time run in the order in
+ * which they were scheduled.
+ */
 
 export interface Appointment {
   cancel(): void;
@@ -26,7 +29,10 @@ export class Scheduler {
     };
   }
 
-  /** Does the next thing that is due by `untilMs`. False when there is none; then it is `untilMs`. */
+  /**
+   * Runs the next callback that is due by `untilMs`. If there is none, advances the time to `untilMs` and returns
+   * false.
+   */
   runNext(untilMs: number): boolean {
     for (let first = this.#heap[0]; first !== undefined && first.atMs <= untilMs; first = this.#heap[0]) {
       this.#pop();

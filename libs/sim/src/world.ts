@@ -1,7 +1,7 @@
 /**
- * A group of members in a simulated world, made from a seed: members, network, disks and clocks as the options say,
- * clients that work, faults that strike, checkers that look at every step. Then everything is healed, and the group
- * must make progress within a bound; then what the clients were told is judged.
+ * A Raft group in a simulated world that is generated from a seed. The options define the members, network, disks and
+ * clocks. Clients run operations, faults are injected, and checkers inspect every step. Then everything is healed, and
+ * the group must make progress within a time limit. Finally, the clients' history is checked for linearizability.
  */
 import { type MemberId, type Membership, membersOf, type SnapshotIntake, votersOnly } from '#libs/raft';
 import type { Rules } from '#libs/raft/testing';
@@ -25,12 +25,12 @@ import { SeededRandom } from './random.js';
 import { emptyReport, type RunReport } from './report.js';
 import { Scheduler } from './scheduler.js';
 
-/** Time to come to rest once nothing goes wrong any more. */
+/** How long the group may take to settle after the faults have stopped. */
 const healMsMax = 60_000;
 const probeMsMax = 60_000;
 const lookEveryMs = 100;
 const judgeStepsMax = 300_000;
-/** Ten times what a busy world does. */
+/** Ten times the rate of a busy world. */
 const eventsPerSecondMax = 50_000;
 
 export class Violation extends Error {}
@@ -45,7 +45,7 @@ export class World {
   readonly counts: RunReport = emptyReport();
   /** The newest membership that was applied anywhere. */
   membership: { index: number; membership: Membership };
-  /** Takes a line for every event when a run is traced. */
+  /** Receives a line for every event when a run is traced. */
   trace: ((line: string) => void) | undefined;
   readonly #clients: Client[] = [];
   readonly #faults: Faults;
@@ -58,7 +58,7 @@ export class World {
 
   constructor(
     readonly options: WorldOptions,
-    /** Rules of a core that is wrong on purpose. */
+    /** Rules with a deliberate bug, to use instead of the correct ones. */
     readonly rules?: Rules,
   ) {
     this.random = new SeededRandom(options.seed ^ 0x5eed);
@@ -97,7 +97,7 @@ export class World {
     return this.counts;
   }
 
-  /** Clients, faults and operator begin, after the plot if there is one. */
+  /** Starts the clients, the faults and the operator. This happens after the plot, if there is one. */
   #begin(): void {
     for (const client of this.#clients) client.start();
     this.#faults.start();
@@ -133,7 +133,7 @@ export class World {
     for (const id of membersOf(known)) if (!now.includes(id)) this.#retireLater(id);
   }
 
-  /** Members that clients know of: some may be down. */
+  /** Returns the members that clients know of. Some may be down. */
   contacts(): readonly MemberId[] {
     return membersOf(this.membership.membership);
   }
@@ -147,7 +147,7 @@ export class World {
     return newest;
   }
 
-  /** A guess at what a key holds, as a client of a cas has one. */
+  /** Returns the key's value on a random member, as a plausible expected value for a cas. */
   lastSeen(key: string): string | null {
     const { process } = this.random.pick([...this.members.values()]);
     return process?.machine.get(key) ?? null;
@@ -162,17 +162,17 @@ export class World {
     return least + this.random.fraction() * (most - least);
   }
 
-  /** Cuts these, and maybe some others, off from the rest. */
+  /** Cuts these members, and possibly some others, off from the rest. */
   separate(some: readonly MemberId[]): void {
     this.#faults.separate(some);
   }
 
-  /** Cuts the incoming direction alone: others may still hear the member. */
+  /** Cuts only the incoming links, so others can still hear the member. */
   deafen(id: MemberId): void {
     this.#faults.cutLinks([...this.members.keys()].map((other) => [other, id] as const));
   }
 
-  /** Either end may be told, at once or in a moment. */
+  /** Randomly notifies each end of a broken link, after a short delay. */
   linkBroke(a: MemberId, b: MemberId): void {
     const { linkNewsChance } = this.options;
     if (linkNewsChance === 0) return;
@@ -205,7 +205,7 @@ export class World {
       .catch((error: unknown) => this.#startFailed(member, process, error));
   }
 
-  /** `kill`: writes in the kernel's cache stay. `power`: unsynced writes may be gone. */
+  /** After `kill`, the writes in the kernel's cache survive. After `power`, unsynced writes may be lost. */
   crash(member: Member, kind: 'kill' | 'power'): void {
     if (kind === 'power') member.disk.crash();
     else member.disk.revive();
@@ -216,7 +216,7 @@ export class World {
     this.#restartLater(member);
   }
 
-  /** Ends a member whose disk has reached the operation at which it was to crash. */
+  /** Crashes a member whose disk has reached the operation that was chosen for the crash. */
   endInWrite(member: Member): void {
     const kind = this.random.pick(['kill', 'power'] as const);
     if (kind === 'power') member.disk.crash();
@@ -224,7 +224,7 @@ export class World {
     this.crash(member, 'kill');
   }
 
-  /** Crashes the member within a moment, and starts it again within another. */
+  /** Crashes the member within a few milliseconds, and restarts it shortly after. */
   crashSoon(member: Member): void {
     member.crashAfterSend = undefined;
     const { process } = member;
@@ -264,7 +264,7 @@ export class World {
 
   send(from: string, to: string, packet: Packet): void {
     this.tell(() => `${from} sends ${to} ${describePacket(packet)}`);
-    // A driver takes what is asked twice for two requests.
+    // Client requests are never duplicated, because a driver would treat the copy as a second request.
     this.network.send(from, to, packet, { once: packet.kind === 'request' });
   }
 
@@ -272,7 +272,7 @@ export class World {
     return new Promise((resolve) => this.scheduler.after(ms, resolve));
   }
 
-  /** Receiver of a snapshot from one driver to another. Throws when the connection is broken. */
+  /** Returns the snapshot intake of the member `to`. Throws if the connection is broken. */
   intakeOf(from: MemberId, to: MemberId): SnapshotIntake {
     const member = this.members.get(to);
     const process = member?.isAwake ? member.process : undefined;
@@ -327,13 +327,13 @@ export class World {
   }
 
   #retireLater(id: MemberId): void {
-    // Until then the removed member may not know of its removal, and must disturb nobody.
+    // The removed member keeps running for a while. It may not know of its removal, and must not disrupt the group.
     this.scheduler.after(3000 + this.random.below(15_000), () => {
       const member = this.members.get(id);
       if (member === undefined) return;
-      // A later change, or a late member's view, added the member again.
+      // The member is in the membership again, through a later change or a lagging member's view.
       if (membersOf(this.membership.membership).includes(id)) return;
-      // Members that have not heard of the removal still need it: a careful operator waits until most have.
+      // Members that have not learned of the removal still need this one, so a careful operator waits until most have.
       if (this.#isRemovalKnown(id)) this.switchOff(member);
       else this.#retireLater(id);
     });
@@ -344,7 +344,7 @@ export class World {
     const knowing = voters.filter((voter) => {
       const process = this.members.get(voter)?.process;
       if (process === undefined) return false;
-      // A member that has just come knows of nobody at all.
+      // A member that has just joined has an empty membership, which does not count as knowing.
       const known = membersOf(process.membership);
       return known.length > 0 && !known.includes(id);
     });
@@ -375,7 +375,7 @@ export class World {
         second = Math.floor(this.scheduler.nowMs / 1000);
         events = 0;
       }
-      // Drivers and their storage work in promises, which go on between events.
+      // Let the promises of the drivers and their storage run between events.
       await new Promise((resolve) => setImmediate(resolve));
       this.#stage?.look();
       if (this.#finding !== undefined) throw new Violation(this.#finding);

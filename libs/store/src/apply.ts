@@ -31,7 +31,7 @@ export type Outcome = { ok: true } | { ok: false; code: ErrorCode; message: stri
 export interface Applied {
   state: StoreState;
   outcome: Outcome;
-  /** Empty when refused. In the order of the transaction's changes. */
+  /** The applied changes, in the transaction's order. Empty if the transaction was refused. */
   applied: AppliedChange[];
 }
 
@@ -154,7 +154,10 @@ function guard(
   return undefined;
 }
 
-/** Refuses to delete secrets and configs in use. Checked here, so that no new service can come in between. */
+/**
+ * Refuses to delete a secret or config that is in use. The check is part of applying, so that no new service can start
+ * using it in between.
+ */
 function inUse(
   writer: StateWriter,
   table: TableName,
@@ -181,7 +184,10 @@ function inUse(
 
 const storeOwned = new Set(['id', 'version', 'specVersion', 'createdAtMs', 'updatedAtMs']);
 
-/** The patch without fields that are the store's own, and without steps backwards of a task. */
+/**
+ * Returns the patch without the fields that the store manages, and without changes that would move a task's state
+ * backwards.
+ */
 function effectiveFields(
   table: TableName,
   before: Readonly<AnyObject>,
@@ -197,8 +203,8 @@ function effectiveFields(
 }
 
 /**
- * A step to the same state is kept: its message may be new ("no suitable node" and why). A removed status would be
- * the furthest step back there is.
+ * An update to the same state is allowed, because its message may be new (such as why there is no suitable node).
+ * Removing the field counts as moving backwards.
  */
 function movesBack(task: Readonly<Task>, field: string, value: unknown): boolean {
   if (field === 'status') {
@@ -212,7 +218,7 @@ function movesBack(task: Readonly<Task>, field: string, value: unknown): boolean
   return false;
 }
 
-/** Refusal when another object already holds a unique value (name, port, address). */
+/** Returns a refusal if another object already has one of this object's unique values (name, port, address). */
 function findClash(writer: StateWriter, table: TableName, object: AnyObject): Refusal | undefined {
   switch (table) {
     case 'services': {
@@ -265,7 +271,7 @@ function taken(holder: Readonly<AnyObject> | undefined, object: AnyObject): bool
   return holder !== undefined && holder.id !== object.id;
 }
 
-/** Swarm's words, which clients and scripts look for. */
+/** Uses Swarm's wording, which clients and scripts look for. */
 function nameTaken(noun: string, name: string): Refusal {
   return refuse('conflict', `name conflicts with an existing object: ${noun} ${name} already exists`);
 }

@@ -1,6 +1,6 @@
 /**
- * JSON with the keys of every object in ascending order, written straight into bytes: a large cluster's snapshots are much of what its
- * changes cost, and joined strings would be garbage of several times their size.
+ * Writes JSON with every object's keys in ascending order, directly into a buffer. Snapshots are a large part of the
+ * cost of changes in a big cluster, and joining strings would create several times their size in garbage.
  */
 const quote = 0x22;
 const zero = 0x30;
@@ -19,7 +19,7 @@ export class CanonicalWriter {
     this.#ascii('\n');
   }
 
-  /** What was written since the last call. */
+  /** Returns the bytes written since the last call. */
   take(): Buffer {
     const written = Buffer.from(this.#bytes.subarray(0, this.#length));
     this.#length = 0;
@@ -70,7 +70,10 @@ export class CanonicalWriter {
     this.#length = end;
   }
 
-  /** Times in milliseconds are beyond V8's small integers, and `String` takes them for fractions. */
+  /**
+   * Writes an integer digit by digit. Times in milliseconds exceed V8's small integers, so `String` would format them
+   * as floating-point numbers, which is slower.
+   */
   #digits(whole: number): void {
     let count = 1;
     for (let bound = 10; bound <= whole; bound *= 10) count++;
@@ -103,8 +106,8 @@ export class CanonicalWriter {
 type Names = readonly { name: string; label: Buffer }[];
 
 /**
- * Objects of a table have the same names in the same order, which are sorted once. By the first name and by how many there are; users' labels
- * are names, too, and without end.
+ * Caches sorted key lists, because the objects of a table have the same keys in the same order. It is indexed by first
+ * key and number of keys, and is bounded because users' labels are keys too.
  */
 const knownNames = new Map<string, { unsorted: readonly string[]; sorted: Names }[]>();
 const firstNamesMax = 1_000;

@@ -1,6 +1,6 @@
 /**
- * The replicated store. Transactions that are proposed while others are on their way to the disk travel together in
- * one log entry; each keeps an outcome of its own.
+ * The replicated store. Transactions that are proposed while others are being committed are batched into one log entry,
+ * but each has its own outcome.
  */
 import { type Change, type ClusterStore, EnxameError, type StoreEvent } from '#libs/model';
 import { type Outcome, outcomeError } from './apply.js';
@@ -24,9 +24,9 @@ export interface ClusterStoreOptions {
 
 export interface ClusterStoreLimits {
   transactionBytesMax: number;
-  /** A log entry takes no further transaction once it is larger. */
+  /** No further transaction is added to an entry once it exceeds this size. */
   entryBytesMax: number;
-  /** While this many entries are under way, transactions wait and gather. */
+  /** While this many entries are in flight, new transactions wait and are batched. */
   entriesInFlightMax: number;
   waitingMax: number;
 }
@@ -40,7 +40,7 @@ const defaultLimits: ClusterStoreLimits = {
 
 export interface ReplicatedStore extends ClusterStore {
   view(): StoreState;
-  /** A view that shows every write acknowledged, by any manager, before the call. */
+  /** Returns a view that reflects every write that any manager acknowledged before the call. */
   currentView(): Promise<StoreState>;
 }
 

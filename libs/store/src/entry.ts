@@ -1,12 +1,12 @@
 /**
- * A log entry's bytes: one or more transactions that were proposed at about the same time, each with an outcome of
- * its own. JSON, because a missing field, a new field and a field of a later version all keep their meaning.
+ * The encoding of a log entry: one or more transactions that were proposed at about the same time, each with its own
+ * outcome. It is JSON, so that missing fields, new fields and the fields of later versions all keep their meaning.
  */
 import { type Change, EnxameError, type Transaction } from '#libs/model';
 
 const entryFormat = 1;
 
-/** A removed field must survive JSON, which drops `undefined`: it travels as null. */
+/** A patch removes a field by setting it to `undefined`, which JSON would drop, so it is encoded as null. */
 export function encodeChanges(changes: readonly Change[]): string {
   return JSON.stringify(changes.map(withNulls));
 }
@@ -57,7 +57,10 @@ export function decodeEntry(data: Uint8Array): Transaction[] {
 function isEntry(value: unknown): value is {
   atMs: number;
   transactions: Change[][];
-  /** By position; null where any term will do. Absent in entries without such a condition. */
+  /**
+   * The term that each transaction requires, by position, or null for any term. Absent if no transaction has such a
+   * condition.
+   */
   ifTerms?: (number | null)[];
 } {
   return (

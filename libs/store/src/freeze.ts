@@ -1,8 +1,8 @@
 import { idLength } from '#libs/model';
 
 /**
- * Makes a value part of the state. A reader that writes into a view fails at once, instead of making members differ. Stops at what is
- * frozen.
+ * Deeply freezes a value that becomes part of the state. Code that modifies a view then fails at once, instead of
+ * making the members diverge. Objects that are already frozen are skipped.
  */
 export function freezeDeep<T>(value: T): T {
   if (typeof value !== 'object' || value === null || !Object.isExtensible(value)) return value;
@@ -19,7 +19,10 @@ export function freezeDeep<T>(value: T): T {
   return Object.freeze(value);
 }
 
-/** Fields whose text many tasks have in common. JSON.parse gives each its own copy, a third of its memory. */
+/**
+ * Fields whose values many tasks share, and which are therefore interned. JSON.parse gives each task its own copies,
+ * which would take a third of its memory.
+ */
 function isRepeated(name: string): boolean {
   return name === 'serviceId' || name === 'revisionId' || name === 'nodeId' || name === 'networkId';
 }
@@ -28,7 +31,7 @@ const texts = new Map<string, string>();
 const textsMax = 256 * 1024;
 
 function interned(text: string): string {
-  // A user's label may have such a name, and any length.
+  // Intern only ids. A user's label may have the same key, and a value of any length.
   if (text.length !== idLength) return text;
   const known = texts.get(text);
   if (known !== undefined) return known;

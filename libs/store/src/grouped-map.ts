@@ -1,6 +1,7 @@
 /**
- * An ordered map for each group, as many as there are. Copies share what is not written, as those of `OrderedMap`: a service's tasks
- * are found without a look at those of others, and under their own ids, which are in memory once.
+ * One ordered map per group, for any number of groups. As with `OrderedMap`, copies share everything that is not
+ * written. A service's tasks, for example, can be listed without scanning other tasks, and are keyed by their existing
+ * id strings, which takes no extra memory.
  */
 import { Entries, OrderedMap } from './ordered-map.js';
 import type { Owner } from './page.js';
@@ -39,7 +40,7 @@ export class GroupedMap<V> {
     if (members.size === 0) this.#groups.delete(group);
   }
 
-  /** Those with a member. */
+  /** Returns the groups that are not empty. */
   groups(): Iterable<string> {
     return this.#groups.keys();
   }

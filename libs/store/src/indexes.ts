@@ -1,4 +1,7 @@
-/** Where objects are found beside their own tables. Derived from the object alone, so removal needs no bookkeeping. */
+/**
+ * Secondary indexes. An object's index entries are derived from the object alone, so removing them needs no
+ * bookkeeping.
+ */
 import {
   isTerminal,
   networkKinds,
@@ -17,7 +20,7 @@ import {
 import { GroupedMap } from './grouped-map.js';
 import { OrderedMap } from './ordered-map.js';
 
-/** Objects by what they are called, or by their own id where the index is of a kind of them. */
+/** Indexes that map a name to an object. Those that select a subset of a table, such as `managers`, are keyed by id. */
 interface NameIndexes {
   serviceNames: OrderedMap<Readonly<Service>>;
   networkNames: OrderedMap<Readonly<Network>>;
@@ -29,7 +32,7 @@ interface NameIndexes {
   managers: OrderedMap<Readonly<Node>>;
 }
 
-/** Objects by what they belong to, there by their own id. */
+/** Indexes that group objects by what they belong to. Within a group, the key is the object's id. */
 interface GroupIndexes {
   tasksByService: GroupedMap<Readonly<Task>>;
   attachmentsByNode: GroupedMap<Readonly<Attachment>>;
@@ -42,10 +45,13 @@ interface GroupIndexes {
   rowsByKey: GroupedMap<Readonly<FeatureRow>>;
 }
 
-/** The same with ids in place of objects: these are read rarely, and a task's new status leaves them as they are. */
+/**
+ * Group indexes that hold ids instead of objects. They are rarely read, and do not have to be updated when a task's
+ * status changes.
+ */
 interface IdIndexes {
   tasksByNode: GroupedMap<string>;
-  /** By network, there by address. */
+  /** Grouped by network, and keyed by address. */
   addressHolders: GroupedMap<string>;
 }
 
@@ -173,7 +179,7 @@ function entriesOfTask(task: Task): IndexEntry[] {
   const entries: IndexEntry[] = [{ index: 'tasksByService', group: serviceId, key: id }];
   if (nodeId !== undefined) entries.push({ index: 'tasksByNode', group: nodeId, key: id });
   if (status.state === 'new' || status.state === 'pending') entries.push({ index: 'waitingTasks', key: id });
-  // A task whose container is gone has given its addresses back; one that may still run has not.
+  // A task in a terminal state has released its addresses. A task that may still be running has not.
   if (!isTerminal(status.state)) {
     for (const { networkId, address } of task.networks) entries.push(addressEntry(networkId, address, id));
   }
@@ -184,7 +190,7 @@ function addressEntry(networkId: string, address: string, id: string): IndexEntr
   return { index: 'addressHolders', group: networkId, key: addressKey(address) + id };
 }
 
-/** A character for each byte of an IPv4 address: sorts as the addresses do by number. */
+/** Encodes an IPv4 address as one character per byte, so that keys sort in numeric order. */
 export function addressKey(address: string): string {
   let key = '';
   let byte = 0;

@@ -58,7 +58,7 @@ export class StoreMachine {
       try {
         listener(event);
       } catch (error) {
-        // A listener's mistake must not look like an entry that cannot be applied; nobody here can answer for it.
+        // Rethrow asynchronously, so that a listener's bug is not mistaken for an entry that cannot be applied.
         queueMicrotask(() => {
           throw error;
         });

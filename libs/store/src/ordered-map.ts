@@ -1,13 +1,16 @@
 /**
- * An ordered map from string to value whose copy costs the same however large it is: copies share their pages, and a write copies only
- * the few above its key. A B+tree whose pages go when they are empty and are never merged (Johnson and Shasha, "B-trees with inserts and
- * deletes: why free-at-empty is better than merge-at-half", 1993).
+ * An ordered map with string keys that can be copied in constant time. Copies share their pages, and a write copies
+ * only the pages on the path to its key. It is a B+tree whose pages are freed when empty and never merged (Johnson and
+ * Shasha, "B-trees with inserts and deletes: why free-at-empty is better than merge-at-half", 1993).
  */
 import { abbreviate, Page, type Owner } from './page.js';
 
 const pageSizeMax = 32;
 
-/** Entries of a map that is made at once. They may come in any order; of equal keys the last one counts. */
+/**
+ * Collects the entries for building a map in bulk. They may come in any order. For a duplicate key, the last value
+ * wins.
+ */
 export class Entries<V> {
   #keys: string[] = [];
   #values: V[] = [];
@@ -31,7 +34,7 @@ export class Entries<V> {
   }
 }
 
-/** Of values at the height 0, of pages above it. */
+/** At height 0 a page holds values. Above that it holds child pages. */
 type AnyPage = Page<unknown>;
 
 export class OrderedMap<V> {
@@ -51,7 +54,7 @@ export class OrderedMap<V> {
     return new OrderedMap<V>(undefined, new Page(undefined, [], []), 0, 0);
   }
 
-  /** The same as of setting one after the other, in a fraction of the time. */
+  /** Builds a map in bulk, which is much faster than calling `set` for each entry. */
   static of<V>(entries: Entries<V>): OrderedMap<V> {
     const { keys, values } = entries.ascending();
     let root: AnyPage = new Page(undefined, keys, values);
@@ -67,7 +70,10 @@ export class OrderedMap<V> {
     return new OrderedMap<V>(undefined, root, height, keys.length);
   }
 
-  /** The map that this owner may write to. An owner writes no more once another one has copied from it. */
+  /**
+   * Returns a version of the map that this owner may write to. The previous owner must not write again once the map has
+   * been copied.
+   */
   writableBy(owner: Owner): OrderedMap<V> {
     return this.#owner === owner ? this : new OrderedMap<V>(owner, this.#root, this.#height, this.#size);
   }
@@ -104,7 +110,7 @@ export class OrderedMap<V> {
     for (const leaf of leavesOf(this.#root, this.#height)) yield* leaf.keys;
   }
 
-  /** In ascending order of key; may be walked any number of times. */
+  /** Returns the values in ascending order of key. The result can be iterated repeatedly. */
   all(): Iterable<V> {
     return { [Symbol.iterator]: () => this.#values() };
   }
@@ -124,7 +130,7 @@ export class OrderedMap<V> {
     return found as V[];
   }
 
-  /** How many there are of them, counted page by page. */
+  /** Counts the values that `between` would return, a page at a time. */
   countBetween(first: string, last: string): number {
     let count = 0;
     visitRange(this.#root, this.#height, first, last, (_, from, end) => (count += Math.max(0, end - from)));
@@ -177,7 +183,7 @@ export class OrderedMap<V> {
   }
 }
 
-/** U+FFFF is no character: no id contains it. */
+/** U+FFFF is a Unicode noncharacter, so no id contains it. */
 export const afterEveryKey = '\uffff';
 
 function pageAbove(pages: AnyPage[]): AnyPage {

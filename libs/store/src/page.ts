@@ -1,11 +1,13 @@
-/** A page of the B+tree behind `OrderedMap`: keys in ascending order, each with a value or with the page below. */
+/** A page of the B+tree behind `OrderedMap`: keys in ascending order, each with a value or a child page. */
 
-/** Stands for one set of writes. What it has made, it changes in place; all else it copies first. */
+/**
+ * Identifies one set of writes. An owner modifies the pages that it created in place, and copies any other page first.
+ */
 export type Owner = symbol;
 
 /**
- * A key's first four characters as a small integer that sorts as the keys do, or ties. A search compares these, which lie side by side
- * in memory: among millions of ids every look at a string itself is a cache miss.
+ * Packs a key's first four characters into a small integer that sorts like the key, except for ties. Searches compare
+ * these integers, which are adjacent in memory, because with millions of ids every access to a string is a cache miss.
  */
 export function abbreviate(key: string): number {
   let bits = 0;
@@ -19,7 +21,10 @@ export function abbreviate(key: string): number {
 }
 
 export class Page<Item> {
-  /** Keys and abbreviations are replaced, never changed: a copy of the page shares them, as most writes only replace an item. */
+  /**
+   * The `keys` and `abbreviations` arrays are replaced, never modified. Copies of the page can then share them, which
+   * pays off because most writes only replace an item.
+   */
   constructor(
     readonly owner: Owner | undefined,
     public keys: readonly string[],
@@ -31,7 +36,10 @@ export class Page<Item> {
     return this.owner === owner ? this : new Page(owner, this.keys, this.items.slice(), this.abbreviations);
   }
 
-  /** The key's place, or the bitwise complement of where it belongs. By UTF-16 code unit, never by locale: all members order keys alike. */
+  /**
+   * Returns the key's position, or the bitwise complement of its insertion point. Compares by UTF-16 code unit, never
+   * by locale, so that all members order keys the same way.
+   */
   find(key: string, abbreviation: number, from = 0): number {
     const { abbreviations, keys } = this;
     let low = from;
@@ -46,7 +54,10 @@ export class Page<Item> {
     return ~low;
   }
 
-  /** Place of the page below that the key belongs to. Each takes the keys from its own on, the first all lower ones, too. */
+  /**
+   * Returns the position of the child page that the key belongs in. Each child covers the keys from its own key on, and
+   * the first also covers all lower keys.
+   */
   below(key: string, abbreviation: number): number {
     const at = this.find(key, abbreviation, 1);
     return at >= 0 ? at : ~at - 1;
@@ -64,7 +75,7 @@ export class Page<Item> {
     this.items = this.items.toSpliced(at, count);
   }
 
-  /** Gives away the upper half. */
+  /** Moves the upper half into a new page, and returns that page. */
   split(): Page<Item> {
     const { owner, keys, items, abbreviations } = this;
     const half = keys.length >>> 1;

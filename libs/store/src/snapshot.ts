@@ -1,6 +1,6 @@
 /**
- * A state in bytes: one line of JSON for the header, then one per object, tables and ids and keys in ascending order.
- * Two members at the same index write the same bytes.
+ * The snapshot format: one line of JSON for the header, then one per object, with tables, ids and keys in a fixed
+ * order. Two members at the same index write the same bytes.
  */
 import { EnxameError, type TableName, type Tables } from '#libs/model';
 import { CanonicalWriter } from './canonical-json.js';
@@ -11,7 +11,7 @@ import type { StoreState } from './state.js';
 const snapshotFormat = 1;
 const chunkBytes = 64 * 1024;
 
-/** Chunks are made as they are asked for, so that a large store does not stall the event loop. */
+/** Chunks are produced lazily, so that a large store does not stall the event loop. */
 export function* encodeSnapshot(state: StoreState): Generator<Buffer> {
   const writer = new CanonicalWriter();
   writer.line({ format: snapshotFormat, index: state.index });
@@ -31,7 +31,7 @@ export function decodeSnapshot(chunks: Iterable<Uint8Array>): StoreState {
   return step.value;
 }
 
-/** Takes one chunk at each step, and then makes one of the state's maps. */
+/** Decodes one chunk per step, and then builds the state's maps, one per step. */
 export function* decodeInSteps(chunks: Iterable<Uint8Array>): Generator<void, StoreState> {
   const loader = new StateLoader();
   let index: number | undefined;
@@ -44,7 +44,10 @@ export function* decodeInSteps(chunks: Iterable<Uint8Array>): Generator<void, St
   return yield* loader.finish(index);
 }
 
-/** `known`: the state's index; undefined before its header. A chunk ends with a whole line. Returns the index. */
+/**
+ * Loads one chunk, which must end with a complete line. `known` is the snapshot's index, or undefined before the header
+ * has been read. Returns the index.
+ */
 function loadChunk(loader: StateLoader, chunk: Uint8Array, known: number | undefined): number | undefined {
   let index = known;
   const text = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength).toString('utf8');

@@ -1,4 +1,4 @@
-/** Makes a state of all its objects at once, as a snapshot brings them: object by object each would look for its places in every index. */
+/** Builds a state in bulk from a snapshot's objects, which is faster than inserting each object into every index. */
 import type { TableName, Tables, Task } from '#libs/model';
 import { GroupedMap } from './grouped-map.js';
 import { emptyIndexes, holdsIds, indexEntries } from './indexes.js';

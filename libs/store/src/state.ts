@@ -1,6 +1,6 @@
 /**
- * The tables and their indexes at one point of the log. A state is a view: once `Writer.finish` has made it, nothing
- * changes it, so readers keep it as long as they like and apply goes on with a copy.
+ * The tables and their indexes at one point in the log. A state is immutable once `StateWriter.finish` has created it,
+ * so readers can keep it as long as they like while new entries are applied to a copy.
  */
 import {
   type AddressHolder,
@@ -44,7 +44,10 @@ import type { Owner } from './page.js';
 
 type CoreMaps = { [T in CoreTableName]: OrderedMap<Readonly<Tables[T]>> };
 
-/** Every other table appears with its first row. The prefix keeps a table of a later version apart from our indexes. */
+/**
+ * Other tables are created with their first row. The prefix keeps the name of a later version's table from colliding
+ * with one of our indexes.
+ */
 const otherPrefix = 'table:';
 type OtherMaps = { [name: `${typeof otherPrefix}${string}`]: OrderedMap<Readonly<FeatureRow>> };
 type TableMaps = CoreMaps & OtherMaps;
@@ -111,7 +114,7 @@ export class StoreState implements ClusterView {
   }
 
   get cluster(): Readonly<Cluster> | undefined {
-    // Asked for at every heartbeat of every node.
+    // Cached, because it is read on every heartbeat of every node.
     if (this.#cluster === undefined) [this.#cluster] = this.#maps.clusters.all();
     return this.#cluster;
   }
@@ -218,18 +221,18 @@ export class StoreState implements ClusterView {
     );
   }
 
-  /** The same tables at a later entry that changed nothing. */
+  /** Returns the same tables at a later index, for an entry that changed nothing. */
   at(index: number): StoreState {
     return new StoreState(index, this.#maps, this.taskCounts);
   }
 
-  /** Begins a set of writes that becomes a new state, or is dropped; this state stays as it is either way. */
+  /** Starts a set of writes, which either becomes a new state or is dropped. This state is not modified. */
   writer(): StateWriter {
     return new StateWriter(this.#maps, this.taskCounts);
   }
 }
 
-/** Writes to copies. A map is copied the first time it is written. */
+/** A copy-on-write writer: each map is copied the first time it is written. */
 export class StateWriter {
   readonly #maps: Maps;
   readonly #taskCounts: TaskCounts;
@@ -278,14 +281,14 @@ export class StateWriter {
     else this.replace(table, before, object);
   }
 
-  /** For an id that the table does not have. */
+  /** The table must not have an object with this id yet. */
   add<T extends TableName>(table: T, object: Readonly<Tables[T]>): void {
     this.#writable(mapNameOf(table)).set(object.id, object as never);
     this.#count(table, object, 1);
     for (const entry of indexEntries(table, object)) this.#setEntry(entry, object);
   }
 
-  /** `before`: what `get` gives now. */
+  /** `before` must be the object that `get` currently returns. */
   replace<T extends TableName>(table: T, before: Readonly<Tables[T]>, after: Readonly<Tables[T]>): void {
     this.#writable(mapNameOf(table)).set(after.id, after as never);
     this.#count(table, before, -1);

@@ -1,4 +1,7 @@
-/** Views without a log: for plans that are made on top of others, and for tests of pure code that reads a `ClusterView`. */
+/**
+ * Creates views without a log, for plans that build on other plans, and for tests of pure code that reads a
+ * `ClusterView`.
+ */
 import type {
   AppliedChange,
   Attachment,
@@ -22,7 +25,7 @@ import { StoreState } from './state.js';
 type Plain<T extends ObjectMeta> = Omit<T, keyof ObjectMeta> & Partial<ObjectMeta>;
 
 export interface PlainObjects {
-  /** The view's index; 1 unless said. */
+  /** The view's index. Defaults to 1. */
   index?: number;
   cluster?: Plain<Cluster>;
   nodes?: readonly Plain<Node>[];
@@ -35,11 +38,11 @@ export interface PlainObjects {
   attachments?: readonly Plain<Attachment>[];
 }
 
-/** A view that holds the objects as they are; a missing `version` is 1 and a missing time 0. */
+/** Creates a view that contains these objects. `version` defaults to 1, and times default to 0. */
 export function viewOf(objects: PlainObjects): StoreState {
   const writer = StoreState.empty().writer();
   const meta: ObjectMeta = { version: 1, createdAtMs: 0, updatedAtMs: 0 };
-  // Copies, frozen like every object of a view, so that a fixture can be used again.
+  // Store frozen copies, so that the caller's fixtures stay reusable.
   const stored = <T extends ObjectMeta>(object: Plain<T>): T =>
     freezeDeep({ ...meta, ...structuredClone(object) } as T);
   if (objects.cluster !== undefined) writer.set('clusters', stored<Cluster>(objects.cluster));
@@ -56,8 +59,8 @@ export function viewOf(objects: PlainObjects): StoreState {
 }
 
 /**
- * The view after one more log entry, which passes through the same bytes as a real one. Throws the EnxameError a
- * proposer would get when the changes are refused. `view` must come from this library.
+ * Returns the view after one more log entry, which is encoded and decoded like a real one. If the changes are refused,
+ * throws the EnxameError that a proposer would get. `view` must come from this library.
  */
 export function withChanges(
   view: ClusterView,
@@ -68,8 +71,8 @@ export function withChanges(
 }
 
 /**
- * The view as it will be after changes that are only planned. They go no way through bytes, become part of the view and are frozen:
- * a planner looks at what the one before it wants, and that is all.
+ * Returns the view as it would be after some planned changes, so that one planner can see the plans of the one before
+ * it. The changes are not encoded or copied: their objects become part of the view, and are frozen.
  */
 export function previewChanges(
   view: ClusterView,
@@ -83,7 +86,7 @@ export function previewChanges(
   return { state, applied };
 }
 
-/** As `withChanges`, with the objects before and after each change. */
+/** Like `withChanges`, but also returns the objects before and after each change. */
 export function applyChanges(
   view: ClusterView,
   changes: readonly Change[],

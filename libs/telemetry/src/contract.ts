@@ -1,4 +1,4 @@
-/** The recent past of a cluster: events and stats. Losing them never stops orchestration. */
+/** A cluster's recent events and usage statistics. Losing them never stops orchestration. */
 import type { ClusterEvent, Usage } from '#libs/model';
 
 export const historyRanges = {
@@ -25,11 +25,14 @@ export interface TelemetryHealth {
 export interface Telemetry {
   start(): Promise<void>;
   close(): Promise<void>;
-  /** Never throws and never blocks: what cannot be kept is dropped and counted. */
+  /** Never throws or blocks. An event that cannot be stored is dropped and counted. */
   publishEvent(event: ClusterEvent): void;
   /** Call every 10 s with the current usage of every subject, such as `service/ID`. Never throws and never blocks. */
   recordUsage(atMs: number, subjects: Iterable<readonly [subject: string, usage: Readonly<Usage>]>): void;
-  /** Kept events in `[sinceNano, untilNano]`, oldest first, then live ones until `signal` aborts (unless `follow` is false). */
+  /**
+   * Yields the stored events in `[sinceNano, untilNano]`, oldest first. If `follow` is true, then yields live events
+   * until `signal` aborts.
+   */
   events(options: {
     sinceNano?: bigint;
     untilNano?: bigint;

@@ -5,14 +5,16 @@ import type { Telemetry } from './contract.js';
 import { RedisTelemetry } from './redis-telemetry.js';
 
 export interface TelemetryOptions {
-  /** `redis://`, `rediss://` or the path of a unix socket; absent: in process. */
+  /**
+   * A `redis://` or `rediss://` URL, or the path of a unix socket. If absent, telemetry is kept only in this process.
+   */
   url?: string;
   /** Keeps clusters that share one Redis apart. */
   keyPrefix?: string;
   limits?: Partial<TelemetryLimits>;
 }
 
-/** Throws `invalid-argument` for an address that is none; a server that does not answer is no error, ever. */
+/** Throws `invalid-argument` if the address is malformed. An unreachable server never causes an error. */
 export function createTelemetry(options: TelemetryOptions = {}): Telemetry {
   const limits = { ...defaultLimits, ...options.limits };
   const { url, keyPrefix = 'enxame' } = options;

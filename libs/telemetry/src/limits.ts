@@ -1,11 +1,11 @@
-/** How much is kept. Everything here is a picture of the recent past, never a record. */
+/** Limits on how much is kept. Telemetry shows only the recent past, and is never a permanent record. */
 export interface TelemetryLimits {
   eventsMax: number;
-  /** Nodes, services and tasks that have a history of their usage. */
+  /** The most nodes, services and tasks that have a usage history. */
   usageSubjectsMax: number;
-  /** Live events that a slow reader has not taken; older ones are dropped and counted. */
+  /** The most live events queued for a slow reader. Older ones are dropped and counted. */
   readerQueueMax: number;
-  /** Writes that Redis has not answered; more are dropped and counted. */
+  /** The most writes that may be waiting for Redis to respond. Further writes are dropped and counted. */
   redisWritesInFlightMax: number;
   redisTimeoutMs: number;
 }

@@ -1,4 +1,4 @@
-/** Telemetry within one process: enough for a cluster whose history may start again with a new leader. */
+/** Keeps telemetry in this process. That is enough if the history may start over with each new leader. */
 import { randomBytes } from 'node:crypto';
 import type { ClusterEvent, Usage } from '#libs/model';
 import { defaultLimits, type TelemetryLimits } from './limits.js';
@@ -44,15 +44,16 @@ export class MemoryTelemetry implements Telemetry {
   protected pointCompleted?(subject: string, range: HistoryRange, point: UsagePoint): void;
 
   /**
-   * History is given when a range is asked for, or when nothing is followed: like `docker events`, which without
-   * `--since` shows only what happens from now on.
+   * Past events are included only if a range is given or `follow` is false. This matches `docker events`, which shows
+   * only new events without `--since`.
    */
   async *events(options: EventRange & { follow: boolean; signal: AbortSignal }): AsyncIterable<ClusterEvent> {
     const { follow, signal, sinceNano, untilNano } = options;
     if (signal.aborted) return;
     const queue = new ReaderQueue<PublishedEvent>(this.limits.readerQueueMax, () => this.dropped++);
     const close = (): void => queue.close();
-    // Listening begins before history is read, so that nothing falls between; what is in both is told by its mark.
+    // Subscribe before reading the history, so that no event is missed. Events that appear in both are recognized by
+    // their mark.
     if (follow) this.#readers.add(queue);
     signal.addEventListener('abort', close);
     try {

@@ -1,4 +1,4 @@
-/** An event with the mark that tells it from every other one, in whatever process it was published. */
+/** An event with a mark that is unique across all processes. */
 import type { ClusterEvent } from '#libs/model';
 
 export interface PublishedEvent {
@@ -14,7 +14,7 @@ export interface EventRange {
 
 /** True when the event lies in the range, both ends included. */
 export function isInRange({ event }: PublishedEvent, { sinceNano, untilNano }: EventRange): boolean {
-  // Nanoseconds since 1970 are past what a number holds exactly; to the microsecond they are right.
+  // Nanoseconds since 1970 exceed a number's precision, so the time is only exact to the microsecond.
   const at = BigInt(event.timeNano);
   return (sinceNano === undefined || at >= sinceNano) && (untilNano === undefined || at <= untilNano);
 }

@@ -1,4 +1,7 @@
-/** Queue of live events for a reader. A slow reader loses the oldest instead of holding up or filling the process. */
+/**
+ * A reader's queue of live events. A slow reader loses the oldest events, instead of blocking the process or filling
+ * its memory.
+ */
 export class ReaderQueue<T> {
   #items: T[] = [];
   #wake: (() => void) | undefined;
@@ -25,7 +28,7 @@ export class ReaderQueue<T> {
     this.#wake?.();
   }
 
-  /** The waiting items, or undefined once closed. */
+  /** Waits for items and returns all that are queued. Returns undefined once the queue is closed. */
   async take(): Promise<T[] | undefined> {
     while (this.#items.length === 0 && !this.#isClosed) {
       await new Promise<void>((resolve) => {

@@ -33,14 +33,14 @@ export class RedisTelemetry extends MemoryTelemetry {
       connectTimeout: limits.redisTimeoutMs,
       commandTimeout: limits.redisTimeoutMs,
       retryStrategy: (attempt) => Math.min(50 * 2 ** Math.min(attempt, 8), reconnectDelayMaxMs),
-      // After a failover the name leads to the new primary, while this connection is still with the old one.
+      // After a failover, the host name points to the new primary, while this connection still goes to the old one.
       reconnectOnError: ({ message }) => message.startsWith('READONLY'),
     });
     this.#redis.on('error', (error) => (this.#connectionProblem = reasonOf(error)));
     this.#redis.on('ready', () => (this.#connectionProblem = 'the connection was lost'));
   }
 
-  /** Does not wait for Redis: it may come later, or never. */
+  /** Does not wait for Redis, which may come up later or never. */
   override start(): Promise<void> {
     // The client keeps trying by itself, and its errors reach the listener above.
     this.#redis.connect().catch(() => undefined);
@@ -93,7 +93,7 @@ export class RedisTelemetry extends MemoryTelemetry {
     const found = stored
       .flatMap(({ mark = '', event }) => parsed<ClusterEvent>(event).map((each) => ({ mark, event: each })))
       .filter((each) => isInRange(each, range));
-    // Events published while Redis was away are only in this process.
+    // Events published while Redis was unreachable exist only in this process.
     const known = new Set(found.map((each) => each.mark));
     found.push(...(await super.history(range)).filter((each) => !known.has(each.mark)));
     return found.sort((a, b) => a.event.timeNano - b.event.timeNano);
@@ -140,7 +140,7 @@ export class RedisTelemetry extends MemoryTelemetry {
   }
 }
 
-/** Empty for an entry that another program wrote. */
+/** Returns an empty list if the text is not JSON, as in an entry that another program wrote. */
 function parsed<T>(text: string | undefined): T[] {
   try {
     return [JSON.parse(text ?? '') as T];
@@ -149,7 +149,7 @@ function parsed<T>(text: string | undefined): T[] {
   }
 }
 
-/** A host with several addresses fails with one error for each, and no message of its own. */
+/** Connecting to a host with several addresses fails with an AggregateError, which has no message of its own. */
 function reasonOf(error: unknown): string {
   return describeError(error instanceof AggregateError ? error.errors[0] : error);
 }

@@ -1,10 +1,10 @@
-/** An hour and a day of usage for a bounded number of subjects: 36 KB each. Pure. */
+/** Keeps an hour and a day of usage for a bounded number of subjects, at 36 KB each. Does no I/O. */
 import type { Usage } from '#libs/model';
 import { historyRanges, type HistoryRange, type UsagePoint } from './contract.js';
 
-/** The four numbers of a usage, and how many samples their mean is of. */
+/** Each point stores the means of a usage's four numbers, and the number of samples. */
 const width = 5;
-/** A subject that has had no data for this long gives its place to a new one. */
+/** A subject without data for this long may be evicted to make room for a new one. */
 const idleMs = 10 * 60_000;
 
 class Series {
@@ -22,7 +22,7 @@ class Series {
     const step = Math.floor(atMs / this.#stepMs);
     const completed = step === this.#newestStep ? undefined : this.#pointAt(this.#newestStep);
     const ahead = step - this.#newestStep;
-    // After the clock was set back, the kept points would lie in the future.
+    // If the clock was set back, the stored points would be in the future, so they are cleared.
     if (ahead < 0 || ahead * width >= this.#values.length) this.#values.fill(0);
     else for (let next = step - ahead + 1; next <= step; next++) this.#slotOf(next).fill(0);
     this.#newestStep = step;
@@ -87,7 +87,10 @@ export class UsageHistory {
     }
   }
 
-  /** From now on the subject is kept, if need be in place of the one that was read least recently. */
+  /**
+   * Returns the subject's history, and keeps the subject from now on. If necessary, evicts the least recently read
+   * subject.
+   */
   read(subject: string, range: HistoryRange, nowMs: number): UsagePoint[] {
     const kept = this.#kept.get(subject) ?? this.#add(subject, nowMs);
     this.#kept.delete(subject);

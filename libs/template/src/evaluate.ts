@@ -1,4 +1,4 @@
-/** Fills a template in. */
+/** Evaluates a template. */
 import { commonFunctions, type TemplateFunction } from './functions.js';
 import { parseTemplate } from './parser.js';
 import { templateError } from './template-error.js';
@@ -17,7 +17,7 @@ export interface TemplateInput {
   functions?: Readonly<Record<string, TemplateFunction>>;
 }
 
-/** `invalid-argument` names line, column and reason. */
+/** Throws `invalid-argument` with the line, column and reason. */
 export function fillTemplate(text: string, { data, functions = {} }: TemplateInput): string {
   if (!text.includes('{{')) return text;
   const all = { ...commonFunctions, ...functions };
@@ -64,7 +64,7 @@ class Evaluation {
       throw this.#error(0, `the template is too complex: evaluating it takes more than ${stepsMax} steps`);
   }
 
-  /** Says how a loop around it is to go on. */
+  /** Returns `break` or `continue` if the enclosing loop must act on one. */
   body(nodes: readonly Node[], scope: Scope): 'break' | 'continue' | undefined {
     this.#count(nodes.length);
     const outer = scope.variables.length;
@@ -166,7 +166,7 @@ class Evaluation {
     return value ?? null;
   }
 
-  /** `final` is what the command before it in the pipeline gave. */
+  /** `final` is the result of the previous command in the pipeline. */
   #command({ operands, at }: Command, scope: Scope, final: Value | undefined): Value {
     const [first, ...rest] = operands as [Operand, ...Operand[]];
     if (first.kind !== 'function') {
@@ -184,7 +184,7 @@ class Evaluation {
     return this.#fields(result, first);
   }
 
-  /** `and` and `or` look no further than they must. */
+  /** `and` and `or` short-circuit. */
   #lazily(name: string, rest: readonly Operand[], scope: Scope, final: Value | undefined): Value {
     let value: Value = final ?? null;
     for (const operand of rest) {
@@ -232,7 +232,7 @@ class Evaluation {
     let found = value;
     for (const name of fields) {
       if (isMap(found)) {
-        // Labels that a service has not are empty, in whatever way they are asked for.
+        // A missing map key, such as a label that the service lacks, gives the empty string, as it does with `index`.
         found = found.get(name) ?? '';
         continue;
       }

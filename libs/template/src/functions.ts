@@ -1,4 +1,6 @@
-/** Functions that every template has: Go's own, and SwarmKit's `join`. `and` and `or` are the evaluator's. */
+/**
+ * The functions that every template has: Go's built-ins and SwarmKit's `join`. The evaluator implements `and` and `or`.
+ */
 import { quoted, sprintf } from './printf.js';
 import { isMap, isTrue, Struct, textOf, typeOf, type Value } from './values.js';
 
@@ -58,7 +60,7 @@ function equalToAny(first: Value | undefined, ...others: Value[]): boolean {
   return others.some((other) => isEqual(first, other));
 }
 
-/** As fmt.Sprint: spaces between neighbours of which neither is a string. */
+/** Like fmt.Sprint: adds a space between two values if neither is a string. */
 function printed(values: readonly Value[]): string {
   return values
     .map((value, index) => {

@@ -1,4 +1,4 @@
-/** Go's text/template, for what Docker's users write in services, secrets and configs. Pure. */
+/** An implementation of Go's text/template, for the templates in Docker services, secrets and configs. Does no I/O. */
 export { fillTemplate, type TemplateInput } from './evaluate.js';
 export type { TemplateFunction } from './functions.js';
 export {

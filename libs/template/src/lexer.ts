@@ -1,4 +1,4 @@
-/** Cuts a template into text and the words of its actions, by the rules of Go's text/template. */
+/** Splits a template into text and the tokens of its actions, by the rules of Go's text/template. */
 import { templateError } from './template-error.js';
 
 export interface Token {
@@ -15,7 +15,7 @@ export interface Token {
     | 'number'
     | 'sign'
     | 'end';
-  /** Strings and characters are decoded; everything else stands as written. */
+  /** String and character literals are decoded. Other tokens are as written. */
   value: string;
   /** Offset in the template, for messages. */
   at: number;
@@ -44,7 +44,7 @@ export function tokensOf(template: string): Token[] {
   while (at < template.length) {
     const open = template.indexOf('{{', at);
     const end = open < 0 ? template.length : open;
-    // `{{- ` takes the white space before it along, ` -}}` what follows.
+    // `{{- ` trims the whitespace before it, and ` -}}` the whitespace after it.
     const trimsBefore = open >= 0 && /^-\s/.test(template.slice(open + 2, open + 4));
     let text = template.slice(at, end);
     if (trimNext) text = text.trimStart();
@@ -91,7 +91,7 @@ class ActionLexer {
     if (!this.#closes()) throw templateError(this.#text, end, 'comment ends before closing delimiter');
   }
 
-  /** Goes behind `}}` or ` -}}`. */
+  /** Consumes `}}` or ` -}}` and returns true, if one comes next. */
   #closes(): boolean {
     const close = /\s-\}\}|\}\}/y;
     close.lastIndex = this.at;

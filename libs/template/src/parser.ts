@@ -1,4 +1,4 @@
-/** From tokens to a tree. Grammar and words are those of Go's text/template/parse. */
+/** Parses tokens into a tree. The grammar and the error messages are those of Go's text/template/parse. */
 import { tokensOf, type Token } from './lexer.js';
 import { templateError } from './template-error.js';
 import type { Command, Node, Operand, Pipeline, Template } from './tree.js';
@@ -15,7 +15,7 @@ class Parser {
   readonly #functions: ReadonlySet<string>;
   readonly #tokens: Token[];
   readonly #defined = new Map<string, Node[]>();
-  /** Names that may be used here. */
+  /** The variables in scope. */
   #variables = ['$'];
   #next = 0;
   #depth = 0;
@@ -136,7 +136,7 @@ class Parser {
     return token.value;
   }
 
-  /** A body of its own: it sees nothing of the variables around it. */
+  /** Parses a named template, which cannot see the enclosing variables. */
   #define(context: string, name: string): void {
     this.#close(context);
     const outer = this.#variables;
@@ -160,7 +160,7 @@ class Parser {
     return { kind, pipeline, body, otherwise };
   }
 
-  /** Behind `{{else`: another condition, which shares our `{{end}}`, or the other body. */
+  /** Parses what follows `{{else`: either another condition, which shares the same `{{end}}`, or the else body. */
   #otherwise(kind: string): Node[] {
     this.#skipSpace();
     const word = this.#peek();

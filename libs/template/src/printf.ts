@@ -1,4 +1,4 @@
-/** Go's fmt.Sprintf for the values of templates, with its words for verbs and arguments that do not fit. */
+/** Go's fmt.Sprintf for template values, including its output for mismatched verbs and arguments. */
 import { floatText, goExponent, isMap, Struct, textOf, typeOf, type Value } from './values.js';
 
 const widthMax = 10_000;

@@ -1,5 +1,5 @@
 /**
- * Templates of services: env, hostname and mount sources, and the data of secrets and configs. Names of the data are
+ * Templates in services: env, hostname, mount sources, and the data of secrets and configs. The field names are
  * SwarmKit's (`template/context.go`).
  */
 import { fillTemplate } from './evaluate.js';
@@ -9,11 +9,11 @@ import { Struct, textOf } from './values.js';
 export interface TemplateContext {
   service: { id: string; name: string; labels: Readonly<Record<string, string>> };
   node: { id: string; hostname: string; os: string; architecture: string };
-  /** `slot` is the node's id where tasks have none: in a global service. */
+  /** In a global service, where tasks have no slot, `slot` is the node's id. */
   task: { id: string; name: string; slot: string };
 }
 
-/** Further functions in the data of secrets and configs. */
+/** Extra functions that are available in the data of secrets and configs. */
 export type PayloadFunctions = Readonly<Record<'secret' | 'config' | 'env', (name: string) => string>>;
 
 const anyContext: TemplateContext = {
@@ -22,12 +22,12 @@ const anyContext: TemplateContext = {
   task: { id: '', name: '', slot: '' },
 };
 
-/** Refuses what no task could fill in. */
+/** Throws if the template is invalid. It is evaluated with an empty context, which stands in for any task. */
 export function checkTemplate(text: string): void {
   expandTemplate(text, anyContext);
 }
 
-/** `invalid-argument` names line, column and reason. */
+/** Throws `invalid-argument` with the line, column and reason. */
 export function expandTemplate(text: string, context: TemplateContext, payloads?: PayloadFunctions): string {
   const { service, node, task } = context;
   const data = new Struct({

@@ -1,6 +1,6 @@
 import { EnxameError } from '#libs/model';
 
-/** Names line and column, as Go does. */
+/** Creates an error with the line and column, as Go does. */
 export function templateError(template: string, at: number, why: string): EnxameError {
   const before = template.slice(0, at).split('\n');
   const column = (before.at(-1) ?? '').length + 1;

@@ -1,4 +1,4 @@
-/** A template as the parser leaves it. */
+/** The syntax tree of a template. */
 export type Node =
   | { kind: 'text'; text: string }
   | { kind: 'output'; pipeline: Pipeline }
@@ -8,7 +8,7 @@ export type Node =
   | { kind: 'template'; name: string; pipeline: Pipeline | undefined; at: number };
 
 export interface Pipeline {
-  /** `$a := ...` makes them, `$a = ...` changes them; a range may have two. */
+  /** The variables that `$a := ...` declares or `$a = ...` assigns. A range may have two. */
   variables: string[];
   declares: boolean;
   commands: Command[];

@@ -1,4 +1,4 @@
-/** Go's values as far as a template meets them: whole numbers are bigint, others number. */
+/** The Go values that a template can use. Integers are bigint, and floats are number. */
 export type Value =
   | string
   | bigint
@@ -57,7 +57,7 @@ export function textOf(value: Value): string {
   return String(value);
 }
 
-/** `%g` with the shortest digits that tell the number apart. */
+/** Like `%g`, with the fewest digits that identify the number. */
 export function floatText(value: number): string {
   if (!Number.isFinite(value)) return Number.isNaN(value) ? 'NaN' : value > 0 ? '+Inf' : '-Inf';
   const exponent = value === 0 ? 0 : Math.floor(Math.log10(Math.abs(value)));

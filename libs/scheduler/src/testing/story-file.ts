@@ -1,9 +1,9 @@
 /**
- * Stories: text files of commands and what they print. A block is `command`, `----`, expected output, and ends at an
- * empty line; lines that begin with `#` between blocks are for people. The form is etcd-io/raft's `testdata`.
+ * Stories are text files of commands and their output. A block consists of `command`, `----` and the expected output,
+ * and ends at an empty line. Lines that start with `#` are comments. The format is that of etcd-io/raft's `testdata`.
  */
 
-/** Runs every command and returns the story with what was really printed, so that a change can be read as a diff. */
+/** Runs every command and returns the story with the actual output, so that a change shows up as a diff. */
 export function playStory(text: string, run: (command: string) => string): string {
   const blocks = text.trimEnd().split(/\n{2,}/);
   return `${blocks.map((block) => playBlock(block, run)).join('\n\n')}\n`;
@@ -22,7 +22,7 @@ function playBlock(block: string, run: (command: string) => string): string {
   return [...head, '----', ...(printed === '' ? [] : [printed])].join('\n');
 }
 
-/** `name first second key=value key=value`, values without spaces; a key may come more than once. */
+/** Parses `name first second key=value key=value`. Values contain no spaces, and a key may be repeated. */
 export function parseCommand(line: string): {
   name: string;
   words: string[];

@@ -1,4 +1,4 @@
-/** Every checker, told of everything. */
+/** Passes every event to all checkers. */
 import { CommittedLog } from './committed-log.js';
 import { Durability } from './durability.js';
 import { Elections } from './elections.js';
@@ -13,7 +13,7 @@ export class AllCheckers implements Required<Observer> {
   constructor(report: Report) {
     this.committed = new CommittedLog(report);
     this.elections = new Elections(this.committed, report);
-    // The log of committed entries comes before the elections, which are judged by it.
+    // `committed` must come before `elections`, which checks against it.
     this.#observers = [new LogMatching(report), new Durability(report), this.committed, this.elections];
   }
 

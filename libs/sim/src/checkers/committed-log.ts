@@ -1,13 +1,13 @@
 /**
- * The one true log: what any member has called committed. Commit indexes only grow, and no member ever says anything
- * else about an index (state machine safety, Raft paper, figure 3).
+ * The reference log: every entry that any member has reported as committed. Checks that commit indexes only grow, and
+ * that members never disagree about a committed index (state machine safety, Raft paper, figure 3).
  */
 import type { Entry, SnapshotMeta } from '#libs/raft';
 import type { Observed, Observer, Report } from './observer.js';
 
 interface Committed {
   term: number;
-  /** The term of the member that called it committed first. */
+  /** The term of the member that first reported the entry as committed. */
   committedInTerm: number;
   entry?: Entry;
   hash?: number;

@@ -1,6 +1,6 @@
 /**
- * Durability: term, vote and entries that the disk has synced are there after every restart, and only synced entries
- * reach the state machine.
+ * Checks durability: the synced term, vote and entries survive every restart, and only synced entries reach the state
+ * machine.
  */
 import type { Command, Entry, MemberId, Recovered } from '#libs/raft';
 import { termInOutline } from '#libs/raft/testing';
@@ -52,7 +52,7 @@ export class Durability implements Observer {
   recovered(member: Observed, recovered: Recovered): void {
     const { hardState, snapshot } = recovered;
     const before = this.#durable.get(member.id);
-    // Writes that were under way may have replaced what was durable.
+    // Writes that were pending at the crash may have replaced durable entries.
     const replacedFrom = Math.min(
       ...(this.#underWay.get(member.id) ?? []).map((write) =>
         write.snapshot === undefined ? (write.entries[0]?.index ?? Number.POSITIVE_INFINITY) : 0,
@@ -73,7 +73,7 @@ export class Durability implements Observer {
       );
     }
     const snapshotIndex = snapshot?.index ?? 0;
-    // A snapshot from the leader came to the disk, and no word of it to the core: what went another way is over.
+    // A leader's snapshot reached the disk before the core was told. It rightly discards the conflicting log.
     const termAtSnapshot = before.terms.get(snapshotIndex);
     if (termAtSnapshot !== undefined && termAtSnapshot !== snapshot?.term) return;
     for (const [index, term] of before.terms) {

@@ -1,6 +1,6 @@
 /**
- * Election safety: at most one leader in a term. Leader completeness: whoever becomes leader holds every entry that
- * was committed before (Raft paper, figure 3).
+ * Checks election safety (at most one leader per term) and leader completeness (a new leader has every entry that was
+ * committed before). See the Raft paper, figure 3.
  */
 import type { Command, MemberId } from '#libs/raft';
 import type { CommittedLog } from './committed-log.js';
@@ -35,7 +35,7 @@ export class Elections implements Observer {
     const { firstIndex, lastIndex } = member.status();
     for (let index = firstIndex; index <= this.#committed.lastIndex; index++) {
       const known = this.#committed.at(index);
-      // A later term may have gone on while this election was on its way.
+      // A later term may have committed entries while this election was still in progress.
       if (known === undefined || known.committedInTerm >= term) continue;
       const own = index > lastIndex ? undefined : member.termAt(index);
       if (own === known.term) continue;

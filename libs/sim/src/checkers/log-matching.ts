@@ -1,6 +1,6 @@
 /**
- * Log matching: entries of the same index and term are the same, and so is all before them (Raft paper, figure 3).
- * The second half follows by induction from "the same index and term follow the same term".
+ * Checks log matching: entries with the same index and term are identical, and so are all entries before them (Raft
+ * paper, figure 3). The second part follows by induction from checking the term of the preceding entry.
  */
 import type { Command, Entry, Recovered } from '#libs/raft';
 import type { Observed, Observer, Report } from './observer.js';
@@ -25,7 +25,7 @@ export class LogMatching implements Observer {
   }
 
   #check(member: Observed, entry: Entry): void {
-    // A later command of the same step may have replaced it again; then it was never anybody's log.
+    // A later command in the same step may have replaced the entry, in which case it was never part of a log.
     if (member.termAt(entry.index) !== entry.term) return;
     const termBefore = entry.index === 1 ? 0 : member.termAt(entry.index - 1);
     if (termBefore === undefined) return;

@@ -1,7 +1,7 @@
-/** Events that checkers are shown. Their findings go to `report`; the first one ends the run. */
+/** The events that checkers receive. Checkers pass their findings to `report`, and the first finding ends the run. */
 import type { Command, CoreStatus, Entry, MemberId, Recovered, SnapshotMeta } from '#libs/raft';
 
-/** A running member, as far as checkers may look into it. */
+/** The view of a running member that checkers get. */
 export interface Observed {
   id: MemberId;
   /** Counts the starts of this member. */
@@ -11,13 +11,13 @@ export interface Observed {
 }
 
 export interface Observer {
-  /** Read from disk; nothing has been done with it yet. */
+  /** Called with the state read from disk, before the core uses it. */
   recovered?(member: Observed, recovered: Recovered): void;
-  /** After each input, before its commands are carried out. */
+  /** Called after each input, before its commands are executed. */
   stepped?(member: Observed, commands: readonly Command[]): void;
   /** Every write through this sequence is on the member's disk. */
   persisted?(member: Observed, sequence: number): void;
-  /** `hash` stands for all that the state machine was ever fed. */
+  /** `hash` covers everything that the state machine has ever applied. */
   applied?(member: Observed, entry: Entry, hash: number): void;
   restored?(member: Observed, snapshot: SnapshotMeta, hash: number): void;
 }

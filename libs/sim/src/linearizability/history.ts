@@ -24,12 +24,12 @@ export class HistoryRecorder {
   #nextId = 1;
   readonly #onEvent: ((event: HistoryEvent) => void) | undefined;
 
-  /** `onEvent` sees each event as it happens, for instance to write it down before going on. */
+  /** `onEvent` is called for each event as it happens, for example to save it before continuing. */
   constructor(onEvent?: (event: HistoryEvent) => void) {
     this.#onEvent = onEvent;
   }
 
-  /** Before the request leaves. Returns the operation's id. */
+  /** Must be called before the request is sent. Returns the operation's id. */
   call(client: string, input: KeyValueInput): number {
     const id = this.#nextId++;
     this.#add({ id, client, event: 'call', ...input });
@@ -54,7 +54,7 @@ export function formatHistory(events: readonly HistoryEvent[]): string {
   return events.map((event) => `${JSON.stringify(event)}\n`).join('');
 }
 
-/** Throws an Error that names the line and the rule it breaks. A last line that is cut off is left out. */
+/** Throws an Error with the line and the rule that it breaks. A truncated last line is ignored. */
 export function parseHistory(text: string): HistoryEvent[] {
   const lines = text.split('\n');
   const unfinished = lines.pop();
@@ -64,13 +64,13 @@ export function parseHistory(text: string): HistoryEvent[] {
       const event = parseLine(unfinished, lines.length + 1);
       if (event !== undefined) events.push(event);
     } catch {
-      // A recorder that was killed: the event it was about to write is unknown, as the rules say.
+      // The recorder was killed while writing. Without this event, the operation's outcome counts as unknown.
     }
   }
   return events;
 }
 
-/** Throws an Error when an event refers to no call, or to one that is over. */
+/** Throws if an event refers to an unknown call, or to one that has already ended. */
 export function toOperations(events: readonly HistoryEvent[]): KeyValueOperation[] {
   const operations = new Map<number, KeyValueOperation>();
   const over = new Set<number>();

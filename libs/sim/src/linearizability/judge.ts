@@ -1,4 +1,7 @@
-/** A whole history to a verdict: each partition alone, the first that offends shrunk to what matters. */
+/**
+ * Checks a whole history for linearizability. Each partition is checked separately, and the first violation is shrunk
+ * to the operations that matter.
+ */
 import type { Operation, SequentialModel } from './operation.js';
 import { searchOrder } from './search.js';
 import { type Offence, shrink } from './shrink.js';
@@ -10,7 +13,7 @@ export type Verdict<Input, Output> =
   | { kind: 'undecided'; partition: string; stepsMax: number };
 
 const defaultStepsMax = 2_000_000;
-/** For each of the many smaller histories tried: one that takes longer is not worth it. */
+/** The step limit for each of the many smaller histories that shrinking tries. A longer search is not worth it. */
 const shrinkStepsMax = 20_000;
 
 export function judge<State, Input, Output>(
@@ -36,7 +39,7 @@ export function judge<State, Input, Output>(
   return { kind: 'linearizable', operations: history.length, partitions: partitions.size };
 }
 
-/** For people: the verdict in one sentence, an offence with one line per operation. */
+/** Describes the verdict in one sentence. A violation also gets one line per operation. */
 export function describeVerdict<State, Input, Output>(
   model: SequentialModel<State, Input, Output>,
   verdict: Verdict<Input, Output>,

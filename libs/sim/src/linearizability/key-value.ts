@@ -4,12 +4,12 @@ import type { SequentialModel } from './operation.js';
 export type KeyValueInput =
   | { op: 'get'; key: string }
   | { op: 'put'; key: string; value: string }
-  /** Adds to the end of what is there. */
+  /** Appends to the current value. */
   | { op: 'append'; key: string; value: string }
-  /** Replaces what is there if it is `expected`; null is "nothing there". */
+  /** Compare-and-swap: sets the value only if the current one is `expected`. null means that the key has no value. */
   | { op: 'cas'; key: string; expected: string | null; value: string };
 
-/** A get's value; a cas's success; null for put and append. */
+/** The value for `get`, whether it succeeded for `cas`, and null for `put` and `append`. */
 export type KeyValueOutput = string | boolean | null;
 
 export const keyValueModel: SequentialModel<string | null, KeyValueInput, KeyValueOutput> = {
@@ -44,8 +44,9 @@ export const keyValueModel: SequentialModel<string | null, KeyValueInput, KeyVal
     const nothingIsUnseen = operations.some(
       ({ input, answer }) => input.op === 'cas' && input.expected === null && answer?.output === false,
     );
-    // Until the next put, the state only grows at its end. So it can be seen only if it begins what is seen, and it
-    // can keep a cas from succeeding only if what was there before could have become what that cas expects.
+    // Until the next put, a value only grows at its end. So a write can have been seen only if its result is a prefix
+    // of a value that was seen. It can have made a cas fail only if the previous value is a prefix of what that cas
+    // expected.
     return ({ before, after }) => {
       if (before === after) return false;
       if (before === null && nothingIsUnseen) return true;

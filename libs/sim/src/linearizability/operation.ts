@@ -1,11 +1,11 @@
-/** Operation of a client, with its answer and the times of both: the material that is judged. */
+/** A client's operation with its response and the times of both. A history consists of these. */
 
 export interface Operation<Input, Output> {
   client: string;
   input: Input;
-  /** Position of the call and of the answer in one order of events; no two are equal. */
+  /** The position of the call in the global order of events. All calls and responses have distinct positions. */
   invokedAt: number;
-  /** Absent when no answer came: the operation took effect at any later moment, or never. */
+  /** Absent if no response came. The operation may then have taken effect at any later time, or never. */
   answer?: { at: number; output: Output };
 }
 
@@ -13,18 +13,19 @@ export interface Operation<Input, Output> {
 export interface SequentialModel<State, Input, Output> {
   initial: State;
   /**
-   * The state after the operation, or undefined when such an answer cannot be given in this state. Without an
-   * output, any answer will do. States that are the same must be the same value (`===`) or have the same `stateKey`.
+   * Returns the state after the operation, or undefined if this output is impossible in this state. An undefined output
+   * matches anything. Equal states must be identical (`===`) or have the same `stateKey`.
    */
   step(state: State, input: Input, output: Output | undefined): State | undefined;
   stateKey(state: State): string;
-  /** Operations of different partitions cannot see each other; each partition is judged alone. */
+  /** Operations in different partitions do not affect each other, so each partition is checked separately. */
   partition(input: Input): string;
-  /** True when the operation changes nothing, whatever the state: leaving it out can only hide an offence. */
+  /** True if the operation never changes the state. Omitting it can hide a violation, but cannot create one. */
   isObservation(input: Input, output: Output | undefined): boolean;
   /**
-   * For the operations of one partition: could an operation without an answer, that took the state from `before` to
-   * `after`, explain any answer? False only when leaving it out would explain as much. It keeps the search small.
+   * Returns a test, for one partition, of whether an unanswered operation that changed the state from `before` to
+   * `after` could explain any response. The test may return false only if omitting the operation would explain just as
+   * much. This keeps the search small.
    */
   relevance(
     operations: readonly Operation<Input, Output>[],

@@ -1,7 +1,8 @@
 /**
- * Is there one order of the operations, each taking effect at a moment between its call and its answer, in which a
- * sequential object would have given these answers? The search of Wing and Gong (1993) with Lowe's memory of where
- * it has been (2017), as in Porcupine. NP-complete in general, quick for histories of a working system, and bounded.
+ * Searches for an order of the operations, each taking effect between its call and its response, in which a sequential
+ * object would give the same responses. This is the algorithm of Wing and Gong (1993) with Lowe's memoization (2017),
+ * as in Porcupine. The problem is NP-complete in general, but fast for histories of a working system, and the search
+ * has a step limit.
  */
 import type { Operation, SequentialModel } from './operation.js';
 
@@ -14,7 +15,10 @@ interface Frame<State> {
   next: number;
   /** The operation that led here; -1 at the root. */
   by: number;
-  /** Everything before these in the orders of calls and of answers is placed, here and in all that follows. */
+  /**
+   * In call order and in response order, all operations before these positions are already placed, in this frame and
+   * all deeper ones.
+   */
   firstCall: number;
   firstAnswer: number;
 }
@@ -30,10 +34,10 @@ export function searchOrder<State, Input, Output>(
 
 class Search<State, Input, Output> {
   readonly #operations: readonly Operation<Input, Output>[];
-  /** Answered operations by the moment of their call, and of their answer. */
+  /** The answered operations, sorted by call time and by response time. */
   readonly #byCall: number[];
   readonly #byAnswer: number[];
-  /** By the moment of their call; without an answer these may stay out of the order altogether. */
+  /** The unanswered operations, sorted by call time. They may be left out of the order altogether. */
   readonly #unanswered: number[];
   readonly #placed: Uint32Array;
   #placedAnswered = 0;
@@ -51,7 +55,7 @@ class Search<State, Input, Output> {
   ) {
     this.#model = model;
 
-    // A lost observation binds nobody.
+    // An observation without a response constrains nothing.
     this.#operations = operations.filter(
       ({ input, answer }) => answer !== undefined || !model.isObservation(input, undefined),
     );
@@ -107,7 +111,9 @@ class Search<State, Input, Output> {
     if (frame !== undefined && frame.by >= 0) this.#toggle(frame.by, -1);
   }
 
-  /** Operations called before the earliest answer that is not placed yet. Answered ones are tried first. */
+  /**
+   * Returns the unplaced operations that were called before the earliest unplaced response. Answered ones come first.
+   */
   #candidates(firstCall: number, firstAnswer: number): number[] {
     const earliest = this.#byAnswer[firstAnswer];
     const before = earliest === undefined ? 0 : this.#answeredAt(earliest);
@@ -134,7 +140,10 @@ class Search<State, Input, Output> {
     if (this.#operations[i]?.answer !== undefined) this.#placedAnswered += by;
   }
 
-  /** Lowe's memory: the same operations done, the same state reached. The hash only narrows, the bits decide. */
+  /**
+   * Lowe's memoization: returns false if this set of operations has led to this state before. The hash only narrows the
+   * lookup, and the bit sets are compared in full.
+   */
   #isNew(state: State): boolean {
     const key = this.#model.stateKey(state);
     let bySet = this.#visited.get(key);

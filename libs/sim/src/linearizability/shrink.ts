@@ -1,15 +1,15 @@
 /**
- * From a history that cannot be explained to the few operations that cannot. Only moves that cannot make up an
- * offence are used: cutting the history short, leaving out observations, and letting a write take effect whenever it
- * likes after its call. So what is left offends in the whole history too.
+ * Shrinks a non-linearizable history to the few operations that cause the violation. It uses only steps that cannot
+ * create a violation: truncating the history, dropping observations, and letting a write take effect at any time after
+ * its call. So the remaining violation is also one in the full history.
  */
 import type { Operation, SequentialModel } from './operation.js';
 import { searchOrder } from './search.js';
 
 export interface Offence<Input, Output> {
-  /** In the order of their calls: no order of these gives these answers, whatever the free ones did. */
+  /** In call order. No order of these operations gives their responses, whatever the `free` writes did. */
   operations: Operation<Input, Output>[];
-  /** Writes whose moment does not matter for the offence. */
+  /** Writes whose timing does not matter for the violation. */
   free: Operation<Input, Output>[];
 }
 
@@ -32,7 +32,7 @@ export function shrink<State, Input, Output>(
 
 type Offends<Input, Output> = (operations: readonly Operation<Input, Output>[]) => boolean;
 
-/** A prefix of a good history is good, so the first offending answer can be found by halving. */
+/** Every prefix of a linearizable history is linearizable, so a binary search finds the first offending response. */
 function shortestPrefix<Input, Output>(
   operations: readonly Operation<Input, Output>[],
   offends: Offends<Input, Output>,
@@ -73,7 +73,7 @@ function withFreeWrites<Input, Output>(
   return reduce(operations, ({ answer }) => answer !== undefined, unanswered, offends);
 }
 
-/** Weakens as many operations as it can while the offence stays: first many at once, then one by one. */
+/** Weakens as many operations as possible while the violation remains: first in large groups, then one by one. */
 function reduce<Input, Output>(
   operations: Operation<Input, Output>[],
   isCandidate: (operation: Operation<Input, Output>) => boolean,

@@ -4,9 +4,9 @@ import { type Plot, withoutLease } from './plot.js';
 import type { Stage } from './stage.js';
 
 /**
- * Figure 8 of the Raft paper. (a) S1 leads and has an entry on S2 alone. (b) S5 is elected by S3 and S4, and has an
- * entry that nobody else has. (c) S1 or S2 is elected again and brings the old entry to a majority, but none of its
- * own term. (d) S5 is elected by those who hold the old entry, and replaces it.
+ * Figure 8 of the Raft paper. (a) S1 leads, and replicates an entry only to S2. (b) S5 is elected by S3 and S4, and
+ * appends an entry that no other member has. (c) S1 or S2 is elected again, and replicates the old entry to a majority,
+ * but no entry of its own term. (d) S5 is elected by members that have the old entry, and replaces it.
  */
 export const figureEight: Plot = {
   story: 'an entry of an old term is on a majority, and is replaced',
@@ -66,7 +66,7 @@ export const figureEight: Plot = {
   },
 };
 
-/** Two candidates of one term, and a voter that falls right after it has chosen the first. */
+/** Two candidates in the same term, and a voter that crashes right after it votes for the first. */
 export const twoCandidates: Plot = {
   story: 'a voter that has just voted restarts, and another candidate of the same term asks it',
   shows: ['forget-vote', 'two-votes-in-a-term', 'forget-term', 'count-votes-twice', 'ack-before-sync'],

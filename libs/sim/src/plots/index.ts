@@ -33,7 +33,7 @@ export type PlotName = keyof typeof plots;
 
 export const plotNames = Object.keys(plots) as PlotName[];
 
-/** The plot in which this fault shows; others are shown by chance, in a few worlds. */
+/** Returns the plot that exposes this fault. Faults without a plot show up by chance within a few worlds. */
 export function plotThatShows(fault: FaultName): PlotName | undefined {
   return plotNames.find((name) => (plots[name] as Plot).shows.includes(fault));
 }

@@ -40,7 +40,7 @@ export const twoHalves: Plot = {
   },
 };
 
-/** The learners would be enough for a majority, had they a vote. */
+/** The leader and the learners would form a majority if learners could vote. */
 export const amongLearners: Plot = {
   story: 'a leader is left alone with its learners, and takes a write',
   shows: ['count-learners'],

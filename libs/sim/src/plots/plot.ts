@@ -1,4 +1,4 @@
-/** A schedule made on purpose, for what chance brings about too rarely. */
+/** A plot is a scripted schedule, for situations that random faults produce too rarely. */
 import type { FaultName } from '#libs/raft/testing';
 import type { RaftChoices, WorldOptions } from '../options.js';
 import type { Script, Stage } from './stage.js';
@@ -6,9 +6,9 @@ import type { Script, Stage } from './stage.js';
 export interface Plot {
   /** Summary in a sentence. */
   story: string;
-  /** Faults of the core that break a promise in this plot. */
+  /** The deliberate core bugs that this plot exposes. */
   shows: readonly FaultName[];
-  /** Changes a drawn world to what the plot needs. */
+  /** Adapts a random world's options to the plot's needs. */
   adapt(options: WorldOptions): WorldOptions;
   play(stage: Stage): Script;
 }

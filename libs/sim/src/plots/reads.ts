@@ -1,9 +1,9 @@
-/** Plots about reads: what was acknowledged before a read was asked for must show in its answer. */
+/** Plots about reads. A read must reflect every write that was acknowledged before it was requested. */
 import type { MemberId } from '#libs/raft';
 import { type Plot, withoutLease } from './plot.js';
 import type { Script, Stage } from './stage.js';
 
-/** The answer to a question from before a restart comes when another question is out. */
+/** The response to a read from before a restart arrives while another read is pending. */
 export const lateAnswer: Plot = {
   story: 'a late answer to a read that was asked before a restart comes to a member that asks again',
   shows: ['reuse-read-contexts'],
@@ -17,7 +17,7 @@ export const lateAnswer: Plot = {
     const answers = stage.take((_, to, { kind }) => to === reader && kind === 'read-response');
     stage.read(reader);
     yield () => answers.messages.length > 0;
-    // The reader goes on hearing its leader, but gets no entries any more.
+    // The reader still gets the leader's heartbeats, but no more entries.
     stage.take((_, to, { kind }) => to === reader && kind === 'append-request');
     yield stage.write(leader);
     stage.restart(reader, 'kill');
@@ -30,7 +30,7 @@ export const lateAnswer: Plot = {
   },
 };
 
-/** A new leader has an entry that was acknowledged, and cannot know that it was. */
+/** A new leader has an acknowledged entry, but cannot know yet that it is committed. */
 export const unknownCommit: Plot = {
   story: 'a new leader is asked for a read before it knows what its predecessor has committed',
   shows: ['read-before-own-commit'],
@@ -59,7 +59,7 @@ export const unknownCommit: Plot = {
 
 const lastingLease = { electionTicks: 12, readLease: { clockDriftMax: 0.1 } };
 
-/** A leader that asked another to take over, and does not hear that it has. */
+/** A leader asks another member to take over, and never learns that it did. */
 export const leaseAndTransfer: Plot = {
   story: 'a leader hands over and hears nothing of it, while others go on',
   shows: ['keep-lease-on-transfer'],
@@ -91,7 +91,7 @@ export const cutLeader: Plot = {
   play: electAnotherThenRead,
 };
 
-/** `cutLeader` with a lease, which must be over by every clock before another is elected. */
+/** Like `cutLeader`, but with a lease, which must have expired by every clock before another leader is elected. */
 export const leaseAndCut: Plot = {
   story: 'a leader with a lease is cut off, and others elect one as soon as they may',
   shows: ['lease-too-long', 'lease-not-protected'],
@@ -120,7 +120,7 @@ function* electAnotherThenRead(stage: Stage): Script {
   }
 }
 
-/** A voter that promised not to help others restarts, and is then asked for its vote. */
+/** A voter that has granted the leader a lease restarts, and is then asked for its vote. */
 export const leaseAndRestart: Plot = {
   story: 'a member that keeps a leader in office restarts, just when another asks for its vote',
   shows: ['promise-forgotten-by-restart', 'lease-not-protected'],

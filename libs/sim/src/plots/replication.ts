@@ -1,8 +1,8 @@
-/** Plots about entries on their way. */
+/** Plots about log replication. */
 import type { MemberId } from '#libs/raft';
 import type { Plot } from './plot.js';
 
-/** The late request was sent again meanwhile, with more entries, and all of them were acknowledged. */
+/** A delayed append request arrives after it was resent with more entries, all of which were acknowledged. */
 export const lateRequest: Plot = {
   story:
     'a request comes late to a member that has acknowledged more than is in it, and does not know it committed',
@@ -18,7 +18,7 @@ export const lateRequest: Plot = {
     const term = stage.term(first);
     const index = stage.lastIndex(first) + 1;
     stage.separate([first, holder], [other]);
-    // Messages that tell of the commit are dropped: the retransmission alone arrives.
+    // Drop the messages that announce the commit, so that only the retransmission arrives.
     stage.take((_, to, message) => to === holder && 'commit' in message && message.commit >= index);
     const late = stage.take(
       (_, to, message) =>

@@ -1,7 +1,8 @@
 /**
- * Stage of a plot: a world with its own network, disks and clocks. The plot alone decides which messages are lost or late,
- * which members crash, and what clients ask and when; it waits for the consequences. One that does not come in time ends
- * the plot: another member was elected, or a clock was faster.
+ * The stage on which a plot runs: a world with its own network, disks and clocks. Only the plot decides which messages
+ * are lost or delayed, which members crash, and what clients request and when. It then waits for the consequences. If
+ * one does not come in time, for example because another member was elected or a clock was faster, the plot is
+ * abandoned.
  */
 import type {
   CoreStatus,
@@ -21,12 +22,12 @@ export type Script<T = void> = Generator<() => boolean, T, void>;
 type MessageOf<K extends Message['kind']> = Extract<Message, { kind: K }>;
 type Match = (from: MemberId, to: MemberId, message: Message) => boolean;
 
-/** Messages that a plot has taken from the network. */
+/** Messages that a plot has intercepted. */
 export interface Taken {
   readonly messages: readonly { from: MemberId; to: MemberId; message: Message }[];
-  /** Delivers the matching messages after all. */
+  /** Delivers the matching messages now. */
   release(match?: Match): void;
-  /** No more are taken. */
+  /** Stops intercepting. */
   end(): void;
 }
 
@@ -56,7 +57,7 @@ export class Stage {
     this.#passTime();
   }
 
-  /** After each event. */
+  /** Called after each event, to advance the script. */
   look(): void {
     const { scheduler } = this.world;
     while (this.outcome === 'playing') {
@@ -111,7 +112,7 @@ export class Stage {
     return among.find(leads) as MemberId;
   }
 
-  /** All of these are to ask for votes, until it has come to what is wanted. */
+  /** Makes these members campaign repeatedly until the condition holds. */
   *campaign(ids: readonly MemberId[], until: () => boolean): Script {
     const { scheduler, options } = this.world;
     // Long enough for an election.
@@ -127,7 +128,7 @@ export class Stage {
     };
   }
 
-  /** A leader that everybody follows, all of whose entries everybody has. */
+  /** Waits for a leader that all members follow and whose entries they have all applied. */
   *settled(): Script<MemberId> {
     const agree = (leader: MemberId): boolean => {
       const { commit, lastIndex, term } = this.status(leader) as CoreStatus;
@@ -148,7 +149,7 @@ export class Stage {
     yield () => this.world.scheduler.nowMs >= endMs;
   }
 
-  /** Nothing passes between the two sides. */
+  /** Blocks all messages between the two sides. */
   separate(some: readonly MemberId[], others: readonly MemberId[]): void {
     for (const one of some) {
       for (const other of others) {
@@ -162,7 +163,7 @@ export class Stage {
     this.world.network.mendAll();
   }
 
-  /** Messages that match do not arrive, or not yet. */
+  /** Intercepts matching messages, which can be released later. */
   take(match: Match): Taken {
     const taker = { match, taken: [] as { from: MemberId; to: MemberId; message: Message }[] };
     this.#takers.push(taker);
@@ -181,7 +182,7 @@ export class Stage {
     };
   }
 
-  /** Crashes the member, which is back in a moment. */
+  /** Crashes the member and restarts it at once. */
   restart(id: MemberId, kind: 'kill' | 'power'): void {
     const member = this.world.members.get(id);
     if (member === undefined) return;
@@ -189,7 +190,7 @@ export class Stage {
     this.world.scheduler.after(0, () => this.world.start(member));
   }
 
-  /** A write through this member; tells when it is acknowledged. */
+  /** Starts a write through this member. Returns a function that tells whether the write has finished. */
   write(through: MemberId): () => boolean {
     return this.#ask({ op: 'append', key: 'k1', value: `w${this.#nextClient} ` }, through);
   }
@@ -221,7 +222,7 @@ export class Stage {
     this.#over();
   }
 
-  /** A plot may wait for a time at which nothing else happens. */
+  /** Keeps scheduling events, because a plot may wait for a time at which nothing else happens. */
   #passTime(): void {
     if (this.outcome === 'playing') this.world.scheduler.after(lookEveryMs, () => this.#passTime());
   }
@@ -244,7 +245,7 @@ export function isKind<K extends Message['kind']>(message: Message, kind: K): me
   return message.kind === kind;
 }
 
-/** False for what drivers have to say to each other beside their cores. */
+/** False for the messages between drivers that their cores never see. */
 function isOfCore(message: PeerMessage): message is Message {
   return !['forward', 'forward-refused', 'call', 'answer', 'removed'].includes(message.kind);
 }
