@@ -1,4 +1,7 @@
-/** Debian has no lego 5, so a script plays it, after its source and migration guide. `https.e2e.ts` runs the real lego 4. */
+/**
+ * Debian has no lego 5, so a script imitates it, based on its source and migration guide. `https.e2e.ts` runs the real
+ * lego 4.
+ */
 import { describeError } from '#libs/model';
 import { createCertificateRequest } from '#libs/pki';
 import { expect } from 'chai';
@@ -45,7 +48,7 @@ describe('lego 5', () => {
     expect([await order({}), existsSync(join(PATH, 'order'))]).to.deep.equal(['CHAIN', false]);
   });
 
-  it('has its last log entry reported, without the credentials', async () => {
+  it('reports its last log entry as the error, without the credentials', async () => {
     expect(await order({ TOKEN: 'hunter2' })).to.equal('ERROR token <TOKEN> was refused');
   });
 

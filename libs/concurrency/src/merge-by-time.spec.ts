@@ -26,7 +26,7 @@ describe('merging by time', () => {
       { seed: 1 },
     ));
 
-  it('reads a source only when its time has come', async () => {
+  it('does not read a source until the merge reaches its start time', async () => {
     const late = inPairs(['5']);
     await mergeByTime([
       { from: '5', batches: late },

@@ -19,7 +19,7 @@ describe('Reconciler', () => {
     failures.length = 0;
   });
 
-  it('runs once for all kicks of a turn, and once more for those that come meanwhile', async () => {
+  it('runs once for all kicks in one turn, and once more for kicks during the run', async () => {
     let runs = 0;
     let isAlone = true;
     const reconciler = made(async () => {
@@ -48,7 +48,7 @@ describe('Reconciler', () => {
     expect([runs, reconciler.report().state]).to.deep.equal([2, 'off']);
   });
 
-  it('tries again after a rest that grows, and tells why it failed', async () => {
+  it('retries with a growing delay, and reports why it failed', async () => {
     const startedAt: number[] = [];
     const reconciler = made(async () => {
       startedAt.push(performance.now());
@@ -65,7 +65,7 @@ describe('Reconciler', () => {
     await reconciler.stop();
   });
 
-  it('stops in the middle of a rest', async () => {
+  it('stops while it is waiting between runs', async () => {
     const reconciler = made(async () => 60_000);
     reconciler.start();
     await eventually(() => reconciler.report().state === 'resting');

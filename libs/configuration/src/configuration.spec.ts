@@ -11,8 +11,8 @@ const route = (device: string, destination: string, metric: number, mask: string
   `${device}\t${destination}\t010200C0\t0003\t0\t0\t${metric}\t${mask}\t0\t0\t0   \n`;
 const on = (address: string, internal = false) => [{ address, internal, family: 'IPv4' as const }];
 
-describe('configuration of the machine`s node', () => {
-  it('takes the address of the default route`s interface', () => {
+describe("the configuration of the machine's node", () => {
+  it("uses the address of the default route's interface", () => {
     const interfaces = { lo: on('127.0.0.1', true), wlan0: on('10.0.0.7'), eth0: on('192.0.2.2') };
     const routes = [
       route('eth0', '000200C0', 0, '00FFFFFF'),
@@ -45,7 +45,7 @@ describe('configuration of the machine`s node', () => {
       return machineNode({ file, docker, machine: { ...machine, ...how } });
     };
 
-    it('needs no field at all, and leaves a dockerd its socket', () => {
+    it("works with an empty file, and leaves Docker's socket to an installed dockerd", () => {
       const { config, warnings } = nodeOf('');
       expect(warnings).to.deep.equal([]);
       expect(config).to.deep.include({
@@ -63,7 +63,7 @@ describe('configuration of the machine`s node', () => {
       expect(installedFirst.apiListeners).to.deep.equal(config.apiListeners);
     });
 
-    it('reads what people and their editors save', () => {
+    it('accepts comments, trailing commas, byte order marks and UTF-16', () => {
       const text = '{\r\n  // for the shop\r\n  "labels": ["disk=ssd",],\r\n  "debug": true,\r\n}\r\n';
       for (const saved of [text, `\ufeff${text}`, Buffer.from(`\ufeff${text}`, 'utf16le')]) {
         expect(nodeOf(saved).config).to.deep.include({ labels: ['disk=ssd'], logLevel: 'debug' });
@@ -95,11 +95,11 @@ describe('configuration of the machine`s node', () => {
       });
     }
 
-    it('tells every fault at once', () => {
+    it('reports all errors at once', () => {
       expect(() => nodeOf('{"debug": 1,\n"init": 2}')).to.throw(/1:11: debug must.*\n.*2:9: init must/);
     });
 
-    it('warns by name of what has no effect', () => {
+    it('warns about each setting that has no effect', () => {
       const { warnings } = nodeOf(
         '{"data_root": "/x", "live-restore": false, "iptables": true, "userland-proxy": false,\n' +
           '"exec-opts": ["native.cgroupdriver=systemd"], "features": {"buildkit": true}}',
@@ -132,7 +132,7 @@ describe('configuration of the machine`s node', () => {
       expect(() => limitsOf({ policy: [{ keepStorage: 'much' }] })).to.throw('builder must be an object');
     });
 
-    it('has its own networks, transfers and time to stop as they are asked for', () => {
+    it('applies the settings for networks, transfers and the shutdown timeout', () => {
       const pools = '"default-address-pools": [{"base": "10.10.0.0/16", "size": 24}]';
       const limits = '"max-concurrent-downloads": 0, "max-concurrent-uploads": 2, "max-download-attempts": 9';
       const options = '"default-network-opts": {"bridge": {"com.docker.network.driver.mtu": "1300"}}';
@@ -165,7 +165,7 @@ describe('configuration of the machine`s node', () => {
       expect(nodeOf('{"icc": true}').config.network).to.not.have.property('own');
     });
 
-    it('has the ways to the API that hosts names', () => {
+    it('creates an API listener for each entry in hosts', () => {
       const hosts = '"hosts": ["unix:///a.sock", "fd://", "tcp://0.0.0.0", "tcp://[::1]:99"]';
       const tls = {
         certificate: '/c.pem',
@@ -202,11 +202,11 @@ describe('configuration of the machine`s node', () => {
       });
     }
 
-    it('does not take a host name that starts with 127 for loopback', () => {
+    it('does not treat a host name that starts with 127 as loopback', () => {
       expect(() => nodeOf('{"hosts": ["tcp://127.example.com"]}')).to.throw('without authentication');
     });
 
-    it('gives containers their defaults in the words of their requests', () => {
+    it('turns container defaults into HostConfig fields', () => {
       const text = `{"log-opts": {"max-size": "10m"}, "default-shm-size": "128MiB", "no-new-privileges": true,
         "default-ulimits": {"nofile": {"Name": "nofile", "Soft": 1, "Hard": 2}}, "ip": "127.0.0.1",
         "swarm-default-advertise-addr": "eth1", "proxies": {"http-proxy": "http://p:1"}}`;
@@ -227,7 +227,7 @@ describe('configuration of the machine`s node', () => {
       });
     });
 
-    it('goes by Docker`s daemon.json where its own file is silent', () => {
+    it("takes omitted settings from Docker's daemon.json", () => {
       writeFileSync(
         docker,
         '{"data-root": "/big", "hosts": ["unix:///d.sock"], "dns": ["10.0.0.2"], "debug": true}',
@@ -240,7 +240,7 @@ describe('configuration of the machine`s node', () => {
       expect(beside.containerDefaults).to.deep.equal({ Dns: ['10.0.0.2'] });
     });
 
-    it('starts beside a daemon.json that it cannot read or follow, and says so', () => {
+    it('starts with a warning if daemon.json is unreadable or has an unsupported value', () => {
       writeFileSync(docker, '{"log-driver": "splunk", "debug": true}');
       const { config, warnings } = nodeOf('{}');
       expect(config).to.deep.include({ logLevel: 'debug', containerDefaults: {} });

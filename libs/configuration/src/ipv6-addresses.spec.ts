@@ -15,7 +15,7 @@ const route = (device: string, metric: string, flags: string): string =>
 describe('IPv6 addresses of a machine', () => {
   const addresses = parseIpv6Addresses(listing);
 
-  it('are those that the kernel lets programs use', () => {
+  it('include only those that programs can use', () => {
     expect(addresses.map(({ address, device }) => `${address} ${device}`)).to.deep.equal([
       '2001:db8::1 eth0',
       '2001:db8::aa eth0',
@@ -25,7 +25,7 @@ describe('IPv6 addresses of a machine', () => {
     ]);
   });
 
-  it('have one that lasts, on the way out', () => {
+  it("yield a non-temporary address on the default route's device", () => {
     const routes = [
       route('lo', 'ffffffff', '00200200'),
       route('eth1', '00000400', '00000003'),

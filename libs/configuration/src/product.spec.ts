@@ -6,7 +6,7 @@ const semanticVersion =
   /^(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(?:-[0-9A-Za-z-]+(?:\.[0-9A-Za-z-]+)*)?(?:\+[0-9A-Za-z-]+(?:\.[0-9A-Za-z-]+)*)?$/;
 
 describe('versions', () => {
-  it('tell builds apart, and are versions for whoever reads them', () => {
+  it('differ between builds, and are valid semantic versions', () => {
     const table = [
       { build: { version: '0.2.0' }, product: '0.2.0', engine: '29.0.0+enxame.0.2.0' },
       {

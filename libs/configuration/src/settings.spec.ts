@@ -30,7 +30,7 @@ function tableOf(state: Setting['state']): string {
 
 describe('settings of a node', () => {
   // ENXAME_REWRITE=1 regenerates the tables.
-  it('are in docs/reference/configuration.md as they are here', () => {
+  it('match the tables in docs/reference/configuration.md', () => {
     const file = join(repositoryRoot(), 'docs/reference/configuration.md');
     const [begin, end] = ['<!-- fields -->\n', '<!-- end of fields -->'];
     const text = readFileSync(file, 'utf8');

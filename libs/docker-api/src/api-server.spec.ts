@@ -65,7 +65,10 @@ async function listen(options: Partial<ApiServerOptions> = {}): Promise<number> 
   return (server.address() as AddressInfo).port;
 }
 
-/** Writes raw pieces, each after the answer so far satisfies its condition; returns all that came until the end. */
+/**
+ * Sends each step's raw bytes once the response so far satisfies its condition. Returns everything received until the
+ * connection ends.
+ */
 async function converse(
   port: number,
   steps: { when?: (sofar: string) => boolean; send: string; end?: boolean }[],
@@ -115,7 +118,7 @@ describe('ApiServer', () => {
     };
   }
 
-  it('strips the version, takes slashes in names and prefers literal segments', async () => {
+  it('strips the version, allows slashes in names and prefers literal segments', async () => {
     const port = await listen();
     expect(await call(port, 'GET', '/v1.41/images/reg:5000/a/b:1/json')).to.deep.include({
       status: 200,
@@ -126,7 +129,7 @@ describe('ApiServer', () => {
     expect([head.status, head.body, head.headers.get('api-version')]).to.deep.equal([200, undefined, '1.50']);
   });
 
-  it('takes a line as long as Go does: filters may name thousands of labels', async () => {
+  it('accepts request lines as long as Go does, because filters may list thousands of labels', async () => {
     const port = await listen();
     const asked = (letters: number) => fetch(`http://127.0.0.1:${port}/images/json?f=${'x'.repeat(letters)}`);
     expect((await asked(1_000_000)).status).to.equal(200);
