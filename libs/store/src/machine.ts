@@ -39,7 +39,10 @@ export class StoreMachine {
     return encodeSnapshot(this.#state);
   }
 
-  /** Listeners hear nothing of this: it happens before anyone can have read an older state. */
+  /**
+   * Replaces the state without notifying listeners. Called at startup, and when this member has fallen behind and
+   * receives the leader's snapshot.
+   */
   *restore(chunks: Iterable<Uint8Array>): Generator<void, void> {
     this.#state = yield* decodeInSteps(chunks);
   }

@@ -1,5 +1,5 @@
 /**
- * Messages as bytes. Each is a small JSON head and the bytes that belong to it, laid end to end:
+ * The wire format of messages. Each is a small JSON head followed by its binary parts:
  *
  *     head bytes   u32
  *     part count   u32
@@ -7,8 +7,8 @@
  *     each part    entry: kind u8, term u48, data bytes u32, data
  *                  proposal: data bytes u32, data
  *
- * Entries of one request follow each other, so the head's `prevIndex` numbers them. Whatever is read comes from an
- * authenticated manager, but it may be another version's or damaged: a reader throws and takes nothing of it.
+ * The entries of a request are consecutive, so their indexes follow from the head's `prevIndex`. The input comes from an
+ * authenticated manager, but may be damaged or from another version. The decoder then throws, and returns no message.
  */
 import { EnxameError } from '#libs/model';
 import type { Entry } from '../core/types.js';

@@ -3,11 +3,11 @@
  *
  * - A file's key is derived (HKDF-SHA-256, RFC 5869) from the node's storage key and the file's own random salt of 32
  *   bytes, which is in its header with the storage key's id. So keys rotate file by file.
- * - A frame's nonce is 12 random bytes, stored with it. It is never counted: after a crash the same place in the same
- *   file is written again with other content, which under a counter would be the same key with the same nonce. A file
+ * - A frame's nonce is 12 random bytes, stored with it. It is not a counter: after a crash, the same offset in the
+ *   same file is written again with other content, and a counter would reuse a nonce with the same key. A file
  *   holds far fewer than the 2^32 frames that random nonces allow (NIST SP 800-38D, 8.3).
  * - Associated data are the digest of the file's header, which names kind, sequence and cluster, and the frame's
- *   offset: a frame that is moved within a file or to another one does not open.
+ *   offset: a frame that is moved within a file or to another one fails to decrypt.
  */
 import { createCipheriv, createDecipheriv, createHash, hkdfSync, randomBytes } from 'node:crypto';
 import { EnxameError } from '#libs/model';

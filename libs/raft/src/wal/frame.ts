@@ -1,17 +1,17 @@
 /**
- * The files' unit: one frame holds everything that one write made durable together.
+ * Log and snapshot files consist of frames. One frame holds everything that one write made durable together.
  *
  *     offset  0  magic          u32  'EnxR'
  *             4  stored bytes   u32
- *             8  chain          u32  CRC-32C of the stored bytes, begun from the previous frame's chain
+ *             8  chain          u32  CRC-32C of the stored bytes, continued from the previous frame's chain
  *            12  header check   u32  CRC-32C of the 12 bytes before
- *            16  stored bytes        the payload, or what a cipher made of it
+ *            16  stored bytes        the payload, possibly encrypted
  *             .  end mark       u32  'End!', no byte of it zero
  *
- * A frame is written by one write and made durable before the next is begun. So a crash can leave only the last
- * frame of the last file unfinished: short, or with zeros where a file was longer before its bytes came, from some
- * byte on or in whole sectors. Zeros alone up to the end of the file are room that was set aside. Anything else that
- * does not check is damage. The chain makes a frame that belongs to another place or another file fail as well.
+ * A log frame is written in one write, and made durable before the next one starts. So a crash can tear only the last
+ * frame of the last file. A torn frame is either short, or has zeros where its data never reached the disk: from some
+ * byte on, or in whole sectors. Zeros up to the end of the file are preallocated space. Any other failed check means
+ * corruption. The chain checksum also detects a frame that was moved from another position or another file.
  */
 import { crc32c } from './crc32c.js';
 import type { FileWindow } from './file-window.js';

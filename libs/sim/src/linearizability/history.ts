@@ -1,12 +1,12 @@
 /**
- * Recording histories, also of real clusters: one JSON line per event, in the order in which one recorder saw them.
+ * Records histories of simulated or real clusters: one JSON line per event, in the order that a single recorder saw.
  *
  *     {"id":1,"client":"c1","event":"call","op":"put","key":"a","value":"x"}
  *     {"id":1,"event":"answer","output":null}
  *     {"id":2,"client":"c2","event":"call","op":"get","key":"a"}
  *     {"id":2,"event":"refused"}
  *
- * `answer`: it was done, with this output. `refused`: it is certain that nothing was or will be done. An operation
+ * `answer` means that the operation completed with this output, and `refused` that it never takes effect. An operation
  * with neither has an unknown outcome, as after a timeout or a broken connection.
  */
 import type { KeyValueInput, KeyValueOutput } from './key-value.js';

@@ -1,11 +1,11 @@
 /**
- * Envelope of a proposal's data in its log entry, by which every member tells a repeated proposal from a new one:
+ * The envelope around a proposal's data in its log entry, which lets every member recognize a repeated proposal:
  *
  *     format     u8   1
- *     session    u48  drawn by the proposer
+ *     session    u48  chosen at random by the proposer
  *     born at    u48  index the proposer had applied when its session began
  *     sequence   u48  from 1, one for each proposal of the session
- *     settled    u48  the proposer waits for nothing up to this sequence any more
+ *     settled    u48  the proposer no longer waits for any sequence up to this one
  *     data
  */
 export interface SessionHeader {
