@@ -202,7 +202,7 @@ describe('ApiServer', () => {
     expect((await call(port, 'POST', '/things', '1')).body).to.deep.equal({ got: 1 });
   });
 
-  it('takes a body that comes after its request has failed, and goes on with the connection', async () => {
+  it('discards a body that arrives after its request has failed, and keeps the connection usable', async () => {
     const port = await listen();
     const socket = createConnection({ port, host: '127.0.0.1' });
     let answers = '';
@@ -218,7 +218,7 @@ describe('ApiServer', () => {
     expect(answers).to.include('{"list":true}');
   });
 
-  it('answers bytes that are no HTTP with 400', async () => {
+  it('responds with 400 to bytes that are not HTTP', async () => {
     const port = await listen();
     expect(await converse(port, [{ send: 'NONSENSE\r\n\r\n' }])).to.contain('HTTP/1.1 400');
   });
@@ -237,7 +237,7 @@ describe('ApiServer', () => {
         });
       }
 
-      it('finds body and input in one packet, keeps the half-open side', async () => {
+      it('separates body and input that arrive in one packet, and keeps the connection half-open', async () => {
         const port = await listenAt();
         const text = await converse(port, [{ send: `${upgradeHead(14)}{"Tty":false }stdin`, end: true }]);
         expect(text).to.match(/^HTTP\/1\.1 101 UPGRADED\r\n/);
@@ -255,7 +255,7 @@ describe('ApiServer', () => {
         expect(text.split('\r\n\r\n')[1]).to.equal('e1:{"Tty":false};first,secondbye');
       });
 
-      it('takes chunked bodies, and none while the client waits for the answer', async () => {
+      it('reads chunked bodies, and assumes an empty body if the client waits for the response', async () => {
         const head = upgradeHead(0).replace('Content-Length: 0', 'Transfer-Encoding: chunked');
         const port = await listenAt();
         const first = { when: (sofar: string): boolean => sofar.includes('e1:'), send: 'typed', end: true };
@@ -271,7 +271,7 @@ describe('ApiServer', () => {
         }
       });
 
-      it('answers an error to a request that asked to upgrade', async () => {
+      it('sends an error response to an upgrade request', async () => {
         const port = await listenAt();
         const text = await converse(port, [
           { send: 'POST /exec/none HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n' },
@@ -293,7 +293,7 @@ describe('ApiServer', () => {
     expect(text.split('\r\n\r\n')[1]).to.equal('e2:{};typedbye');
   });
 
-  it('upgrades for a client that names the protocol and nothing more', async () => {
+  it('upgrades if the client sends an Upgrade header without Connection: Upgrade', async () => {
     const port = await listen();
     const head =
       'POST /exec/e2/start HTTP/1.1\r\nHost: x\r\nUpgrade: tcp\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}';
@@ -304,11 +304,11 @@ describe('ApiServer', () => {
     expect(text).to.match(/^HTTP\/1\.1 101 UPGRADED\r\n/);
   });
 
-  it('answers what may be asked anywhere', async () => {
+  it('answers OPTIONS without a route', async () => {
     expect((await call(await listen(), 'OPTIONS', '/')).status).to.equal(200);
   });
 
-  it('passes answers and bodies through a proxy, and says when the target is not there', async () => {
+  it('proxies responses and bodies, and reports an unreachable target', async () => {
     const target = await listen();
     const port = await listen({
       routes: [
@@ -331,7 +331,7 @@ describe('ApiServer', () => {
     expect((await call(port, 'GET', '/gone')).status).to.equal(503);
   });
 
-  it('aborts the signal of a handler whose client has left', async () => {
+  it("aborts the handler's signal when the client disconnects", async () => {
     let left: Promise<void> | undefined;
     let entered: (() => void) | undefined;
     const inside = new Promise<void>((resolve) => (entered = resolve));
@@ -428,7 +428,7 @@ describe('ApiServer', () => {
       });
     }
 
-    it('cuts an answer that has begun', async () => {
+    it('closes the connection if the response has already begun', async () => {
       const answer = await fetch(`http://127.0.0.1:${port}/streams`, { method: 'POST' });
       expect(await answer.text().catch(() => 'cut')).to.equal('cut');
     });

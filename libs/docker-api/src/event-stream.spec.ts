@@ -35,7 +35,7 @@ async function answerTo(query: string, source: EventSource): Promise<string[]> {
 }
 
 describe('a stream of events', () => {
-  it('waits for a history that takes its time, though the range is past', async () => {
+  it('waits for a slow history even though the range is in the past', async () => {
     const lines = await answerTo(
       `since=${atMs / 1000 - 5}&until=${atMs / 1000 + 5}`,
       async function* ({ signal }) {
@@ -47,7 +47,7 @@ describe('a stream of events', () => {
     expect(JSON.parse(lines[0] ?? '')).to.include({ Type: 'service', Action: 'create' });
   });
 
-  it('ends a followed range when its time has come', async () => {
+  it('stops following when the end of the range is reached', async () => {
     const lines = await answerTo(`until=${(atMs + 60_050) / 1000}`, async function* ({ signal }) {
       yield event;
       await pause(10_000, undefined, { signal });

@@ -68,7 +68,7 @@ describe('events', () => {
     ]);
   });
 
-  it('wants all that is known when the beginning is 0 or only an end is given', () => {
+  it('asks for all stored events if `since` is 0 or only `until` is given', () => {
     const since = (text: string) => parseEventQuery(new URLSearchParams(text), 0).sinceNano;
     expect([since(''), since('since=0'), since('until=5'), since('since=2&until=5')]).to.deep.equal([
       undefined,
@@ -79,7 +79,7 @@ describe('events', () => {
     expect(() => since('since=6&until=5')).to.throw('`since` time (6) cannot be after `until` time (5)');
   });
 
-  it('shows the older fields and the node', () => {
+  it('includes the deprecated fields and the node id', () => {
     expect(presentEvent(died)).to.deep.include({
       status: 'exec_start: ls -l',
       id: 'abcdef',

@@ -51,7 +51,7 @@ describe('labelsMatch', () => {
 });
 
 describe('queryFlag', () => {
-  it('knows the words for false', () => {
+  it('recognizes the values that mean false', () => {
     const query = new URLSearchParams('a=1&b=0&c=&d=False&e=yes');
     expect(['a', 'b', 'c', 'd', 'e', 'f'].map((name) => queryFlag(query, name))).to.deep.equal([
       true,

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { whyNotJson } from './json-syntax.js';
 
-describe('why a text is no JSON', () => {
+describe('JSON syntax errors', () => {
   const cases: [text: string, why: string][] = [
     ['{invalid json', "invalid JSON: invalid character 'i' looking for beginning of object key string"],
     ['{} trailing content', 'unexpected content after JSON'],

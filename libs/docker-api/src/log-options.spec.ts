@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { logDestinationOf } from './log-destinations.js';
 import { logLimitsOf } from './log-options.js';
 
-describe('log drivers that send lines elsewhere', () => {
+describe('log drivers that forward logs', () => {
   const endpoints: [driver: string, option: string, value: string, endpoint: object][] = [
     ['syslog', 'syslog-address', 'udp://logs.example', { kind: 'udp', host: 'logs.example', port: 514 }],
     ['syslog', 'syslog-address', 'tcp+tls://10.0.0.2:99', { kind: 'tls', host: '10.0.0.2', port: 99 }],
@@ -39,7 +39,7 @@ describe('log drivers that send lines elsewhere', () => {
       expect(() => logLimitsOf(driver, options)).to.throw(words));
   }
 
-  it('takes what stack files say of trying again', () => {
+  it('accepts the retry options that stack files use', () => {
     const fluentd = {
       'fluentd-async-connect': 'true',
       'fluentd-async-reconnect-interval': '500ms',
@@ -56,7 +56,7 @@ describe('log drivers that send lines elsewhere', () => {
     expect(logLimitsOf('gelf', gelf)).to.deep.equal(logLimitsOf('fluentd'));
   });
 
-  it('keeps on the node what the cache options say', () => {
+  it("limits the node's local copy by the cache options", () => {
     expect(logLimitsOf('json-file', { 'cache-disabled': 'true' })).to.deep.equal(logLimitsOf());
     expect(logLimitsOf('fluentd', { 'cache-max-size': '1m', 'cache-max-file': '2' })).to.deep.equal({
       fileBytesMax: 1 << 20,

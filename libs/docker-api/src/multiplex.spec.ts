@@ -7,7 +7,7 @@ describe('multiplexed streams', () => {
     expect(multiplexFrame(2, Buffer.from('hi')).toString('hex')).to.equal('02000000000000026869');
   });
 
-  it('come back as written, however the bytes are cut', () => {
+  it('are decoded correctly, however the bytes are split', () => {
     const frame = fc.record({
       stream: fc.constantFrom<0 | 1 | 2>(0, 1, 2),
       data: fc.uint8Array({ maxLength: 50 }).map((bytes) => Buffer.from(bytes)),
@@ -24,7 +24,7 @@ describe('multiplexed streams', () => {
     );
   });
 
-  it('refuses what is no frame', () => {
+  it('rejects bytes that are not a frame', () => {
     expect(() => new Demultiplexer().push(Buffer.from('HTTP/1.1 500'))).to.throw('not a multiplexed stream');
   });
 });

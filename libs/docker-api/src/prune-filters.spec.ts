@@ -4,7 +4,7 @@ import { prunableBy } from './prune-filters.js';
 const nowMs = Date.parse('2026-01-01T12:00:00Z');
 
 describe('the filters of a prune', () => {
-  // For something two hours old with the label tier=front.
+  // The candidate is two hours old and has the label tier=front.
   const table: [Record<string, string[]>, boolean][] = [
     [{}, true],
     [{ until: ['1h'] }, true],

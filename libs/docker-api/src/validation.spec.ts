@@ -33,7 +33,7 @@ describe('validateBody', () => {
     });
   });
 
-  it('takes names in any case, as Go does, but for those of maps', () => {
+  it('matches field names in any case, as Go does, but leaves map keys alone', () => {
     const body = {
       name: 'web',
       pORTS: [{ targetport: 80 }, { TargetPort: 81, targetPort: 82 }],
@@ -48,7 +48,7 @@ describe('validateBody', () => {
     expect(() => validateBody(Spec, { name: 1 })).to.throw('invalid Name: must be a string');
   });
 
-  it('reads null as Go does: not given, and in a list or a map of texts as what is empty', () => {
+  it('reads null as Go does: as unset, or as an empty value in a list or string map', () => {
     class Body {
       @IsOptional() @IsString() Name?: string;
       @IsOptional() @IsArray() @IsString({ each: true }) Env?: string[];
@@ -92,7 +92,7 @@ describe('validateBody', () => {
     it(`refuses ${what}`, () => expect(() => validateBody(Spec, body)).to.throw(message));
   }
 
-  it('takes a map of a hundred thousand as it is, in time that does not grow with its square', () => {
+  it('accepts a map with 100,000 keys unchanged, without quadratic time', () => {
     const Labels = Object.fromEntries(Array.from({ length: 100_000 }, (_, i) => [`label-${i}`, 'x']));
     const before = process.cpuUsage().user;
     const spec = validateBody(Spec, { name: 'web', labels: Labels, Ports: [{ TargetPort: 80 }] });

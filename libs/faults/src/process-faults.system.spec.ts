@@ -13,7 +13,7 @@ const fail = (): never => {
   throw new Error('a bug');
 };
 
-describe('what a callback throws', () => {
+describe('an error thrown by a callback', () => {
   let last: LastResort;
   let server: Server;
   let accepted: (socket: Socket) => void = () => undefined;
@@ -72,7 +72,7 @@ describe('what a callback throws', () => {
     });
   }
 
-  it('of a connection that a server has accepted is the part that takes it on', async () => {
+  it('on an accepted connection belongs to the domain that adopted the connection', async () => {
     const told: unknown[] = [];
     const domain: FaultDomain = {
       kind: 'connection',
@@ -87,7 +87,7 @@ describe('what a callback throws', () => {
         socket.on('end', () => socket.end());
       });
     const client = connect(port(), '127.0.0.1', () => client.end('x'));
-    // The server goes on with it, up to its end.
+    // The server keeps handling the connection until it ends.
     client.resume();
     await once(client, 'close');
     expect([told, last.fatal]).to.deep.equal([['a bug', 'after'], []]);

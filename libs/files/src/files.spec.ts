@@ -23,7 +23,10 @@ describe('files that survive a power cut', () => {
   });
   afterEach(() => rmSync(folder, { recursive: true }));
 
-  /** All that a cut can leave of the file, after the writer said that each of these contents is in place. */
+  /**
+   * Returns every state of the file that a power cut can leave while these contents are written and acknowledged in
+   * turn.
+   */
   async function leftAfter(
     write: (text: string) => Promise<void> | void,
     contents: string[],
@@ -46,7 +49,7 @@ describe('files that survive a power cut', () => {
 
   const kept = ['nothing: none', 'nothing: old', 'old: old', 'old: newer', 'newer: newer'];
 
-  it('has the promised content or a later one after any cut', async () => {
+  it('have the acknowledged content or a later one after any power cut', async () => {
     expect([...(await leftAfter((text) => replaceDurablySync(file, text), ['old', 'newer']))]).to.deep.equal(
       kept,
     );
@@ -61,7 +64,7 @@ describe('files that survive a power cut', () => {
     expect([...left]).to.include.members(['newer: none', 'newer: ', 'newer: \0\0\0', 'newer: newer']);
   });
 
-  it('writes one after the other, with the mode that was asked for, and leaves nothing beside the file', async () => {
+  it('serializes writes, applies the requested mode and leaves no temporary file', async () => {
     await Promise.all(['one', 'two', 'three'].map((text) => replaceDurably(file, text, { mode: 0o640 })));
     expect([readFileSync(file, 'utf8'), readdirSync(folder), statSync(file).mode & 0o777]).to.deep.equal([
       'three',
@@ -75,12 +78,12 @@ describe('files that survive a power cut', () => {
     expect([refused, readdirSync(folder)]).to.deep.equal(['EISDIR', ['record', 'taken']]);
   });
 
-  describe('written behind', () => {
+  describe('WriteBehind', () => {
     const failed: string[] = [];
     const open = (): WriteBehind =>
       new WriteBehind({ delayMs: 60_000, failed: (error) => failed.push(String(error)) });
 
-    it('never loses a record that was synced, and no change that was', async () => {
+    it('never loses a synced record or a synced change', async () => {
       const records = open();
       const cuts = new PowerCuts(folder);
       await cuts.record(async () => {
@@ -102,7 +105,7 @@ describe('files that survive a power cut', () => {
       expect(failed).to.deep.equal([]);
     });
 
-    it('tells an empty record from none, and reads the newest after a kill', () => {
+    it('distinguishes an empty record from a missing one, and reads the newest after a kill', () => {
       expect(open().read(file)).to.equal(undefined);
       writeFileSync(file, '');
       expect(() => open().read(file)).to.throw(`${file} is empty`);

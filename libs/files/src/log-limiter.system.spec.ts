@@ -10,7 +10,7 @@ describe('the log file of a child process', () => {
   const folder = mkdtempSync(join(tmpdir(), 'enxame-log-'));
   after(() => rmSync(folder, { recursive: true }));
 
-  it('is emptied over its limit, keeps the newest lines beside it, and the child writes on', async () => {
+  it('is truncated when over its limit, with the newest lines kept in a second file, while the child keeps writing', async () => {
     const file = join(folder, 'child.log');
     const limiter = new LogLimiter(file, 8);
     await limiter.check();

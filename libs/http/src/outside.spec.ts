@@ -42,7 +42,7 @@ for (const scheme of ['http', 'https'] as const)
       expect(await get('127.0.0.1')).to.match(/unable to verify|self-signed/);
     });
 
-    it('says what the proxy refused, without the password', async () => {
+    it('reports why the proxy refused, without the password', async () => {
       network.useLogin('ana:100%');
       expect(await get('server.test')).to.match(
         /^cannot connect through the proxy [\d.:]+: it rejected the user name or password$/,
@@ -56,7 +56,7 @@ for (const scheme of ['http', 'https'] as const)
       expect(await get('server.test', '/slow', { timeoutMs: 300 })).to.equal('no answer within 0.3 s');
     });
 
-    /** Starts a request through a proxy that the test plays. */
+    /** Starts a request through a proxy that the test controls. */
     async function playProxy(prefix: string, more = {}): Promise<[Socket, Promise<string>]> {
       const proxy = createTcpServer();
       useProxies({ httpsProxy: `${prefix}127.0.0.1:${await listenOnLoopback(proxy)}`, noProxy: ',' });
@@ -86,7 +86,7 @@ for (const scheme of ['http', 'https'] as const)
         expect(String(await once(tunnel, 'data').finally(() => tunnel.destroy()))).to.equal('220 Hi');
       });
 
-    it('also passes a SOCKS proxy', async () => {
+    it('also connects through a SOCKS proxy', async () => {
       const [client, result] = await playProxy('socks5://a:b@');
       for (const [asked, answer] of [
         [

@@ -43,13 +43,13 @@ describe('proxies', () => {
     });
   }
 
-  it('has one proxy for http and another for https, and neither stands in for the other', () => {
+  it('has separate proxies for http and https, and never uses one for the other', () => {
     expect(rulesWith('').proxyFor(new URL('http://a.test'))?.href).to.equal('http://plain.test/');
     const onlyHttps = new ProxyRules({ httpProxy: '', httpsProxy: proxy, noProxy: '' });
     expect(onlyHttps.proxyFor(new URL('http://a.test'))).to.equal(undefined);
   });
 
-  it('takes any list of exceptions', () => {
+  it('accepts any NO_PROXY value', () => {
     fc.assert(
       fc.property(fc.string({ maxLength: 40 }), fc.domain(), (noProxy, domain) => {
         const found = rulesWith(noProxy).proxyFor(new URL(`https://${domain}`));
@@ -61,13 +61,13 @@ describe('proxies', () => {
     );
   });
 
-  it('refuses a proxy that is none, by the name of its setting', () => {
+  it('rejects an invalid proxy URL, and names the setting', () => {
     expect(() => new ProxyRules({ httpProxy: '', httpsProxy: 'ftp://x y', noProxy: '' })).to.throw(
       'HTTPS_PROXY is not a valid proxy URL',
     );
   });
 
-  it('goes by the configuration, then by HTTP_PROXY, then by http_proxy', () => {
+  it('prefers the configuration, then HTTP_PROXY, then http_proxy', () => {
     const environment = { HTTP_PROXY: 'a', http_proxy: 'b', https_proxy: 'c', NO_PROXY: 'd' };
     expect(proxySettings({ noProxy: 'e' }, environment)).to.deep.equal({
       httpProxy: 'a',

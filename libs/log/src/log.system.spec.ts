@@ -10,7 +10,7 @@ const program = `
 `;
 
 describe('the log', () => {
-  it('of a full disk costs lines, not the process', () => {
+  it('loses lines on a full disk, but does not crash the process', () => {
     const full = openSync('/dev/full', 'w');
     try {
       const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {

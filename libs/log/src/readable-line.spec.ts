@@ -9,13 +9,13 @@ const line = {
 } as const;
 
 describe('a readable line of the log', () => {
-  it('says what happened, then the fields', () => {
+  it('shows the message, then the fields', () => {
     const text = 'agent: the registry refused host=ghcr.io reason="not today" tries=3 peers=["a"]\n';
     expect(readableLine(line, false)).to.equal(`WARN  ${text}`);
     expect(readableLine(line, true)).to.equal(`<4>${text}`);
   });
 
-  it('gives each line of a stack its level, and lets no text begin a line of its own', () => {
+  it('prefixes each stack line with its level, and escapes newlines in other text', () => {
     const stack = 'Error: one\ntwo\n    at f (a.ts:1:2)\n    at g (b.ts:3:4)';
     const fields = { error: 'one\n<0>two', stack };
     expect(readableLine({ ...line, level: 'error', message: 'a\n<0>b', fields }, true)).to.equal(

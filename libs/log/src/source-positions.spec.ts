@@ -14,7 +14,7 @@ describe('source positions', () => {
     );
   });
 
-  it('leaves what has no map as it is', () => {
+  it('leaves frames without a source map unchanged', () => {
     const stack = 'Error: no\n    at f (/nowhere/x.js:1:2)\n    at node:internal/process:3:4';
     expect(sourcePositions(stack)).to.equal(stack);
   });

@@ -3,7 +3,7 @@ import { throttled } from './index.js';
 
 const minuteMs = 60_000;
 
-describe('what is tried again and again', () => {
+describe('a repeated log line', () => {
   let nowMs = 0;
   let lines: string[] = [];
   const log = throttled(
@@ -29,7 +29,7 @@ describe('what is tried again and again', () => {
     ]);
   });
 
-  it('is written at once for another reason, and after a long silence', () => {
+  it('is written at once if its error differs, or after a long silence', () => {
     log('info', 'away', { error: new Error('one') });
     log('info', 'away', { error: new Error('another') });
     log('info', 'away', { error: new Error('one') });
@@ -42,7 +42,7 @@ describe('what is tried again and again', () => {
     expect(lines.splice(2)).to.deep.equal(['18: away x1']);
   });
 
-  it('takes a bounded place, whoever sends how many reasons', () => {
+  it('uses bounded memory, however many different lines there are', () => {
     for (let stranger = 0; stranger < 600; stranger++) log('info', `refused ${stranger}`);
     log('info', 'refused 0');
     log('info', 'refused 599');

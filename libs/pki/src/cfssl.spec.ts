@@ -14,7 +14,7 @@ describe('certificates of an external CA', () => {
   const clientAuth = '1.3.6.1.5.5.7.3.2';
   const uses: [what: string, usages: string[] | undefined, refusal: string | undefined][] = [
     ['for both ends of TLS', [serverAuth, clientAuth], undefined],
-    // As RFC 5280 has it (4.2.1.12), and CFSSL makes them with a profile that names no such use.
+    // RFC 5280 (4.2.1.12) allows this, and CFSSL issues such certificates if its profile lists no extended key usage.
     ['for any use', undefined, undefined],
     ['for servers alone', [serverAuth], 'it cannot be used by a TLS client'],
   ];

@@ -5,7 +5,7 @@ import { checkCertificateRequest, createCertificateRequest, pemOf } from './cert
 import { der, derTime, elementsOf, tags } from './der.js';
 
 describe('DER', () => {
-  it('reads back what it writes, in every form of a length', () => {
+  it('reads back what it writes, with every length encoding', () => {
     const lengths = fc.oneof(fc.nat(300), fc.constantFrom(127, 128, 255, 256, 0xffff));
     fc.assert(
       fc.property(fc.array(lengths, { maxLength: 4 }), (sizes) => {
@@ -20,7 +20,7 @@ describe('DER', () => {
     );
   });
 
-  it('ends at bytes of any kind, with an answer or an error', () => {
+  it('either parses arbitrary bytes or throws an error', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {
@@ -42,7 +42,7 @@ describe('DER', () => {
 });
 
 describe('a request for a certificate', () => {
-  it('is refused with every byte changed or missing, and never ends its reader', async () => {
+  it('is refused if any byte is changed or missing, without crashing the parser', async () => {
     const { requestPem } = await createCertificateRequest();
     const request = Buffer.from(requestPem.replace(/-----[^-]+-----/g, ''), 'base64');
     const damaged = Array.from(request, (byte, at) => {

@@ -49,7 +49,7 @@ describe('pki', () => {
     ca = await createRootCa({ nowMs });
   });
 
-  it('makes a root of 20 years that signs certificates', () => {
+  it('creates a CA root that is valid for 20 years', () => {
     const certificate = new X509Certificate(ca.certificatePem);
     expect(certificate.subject).to.equal('CN=swarm-ca');
     expect(certificate.ca).to.equal(true);
@@ -79,7 +79,7 @@ describe('pki', () => {
     expect(messageOf(check(ca.certificatePem, nowMs - 3_601_000))).to.contain('not valid before');
   });
 
-  it('knows a key again by its request', async () => {
+  it('gives requests with the same key the same fingerprint', async () => {
     const first = await createCertificateRequest();
     const again = await createCertificateRequest(first.keyPem);
     const prints = await Promise.all([
@@ -89,7 +89,7 @@ describe('pki', () => {
     expect(prints[0].fingerprint.equals(prints[1].fingerprint)).to.equal(true);
   });
 
-  it('takes requests of earlier versions, and makes what they read', async () => {
+  it('accepts requests from earlier versions, and creates requests that they can read', async () => {
     const x509 = await loadX509();
     const keys = await generateKeys();
     const earlier = await x509.Pkcs10CertificateRequestGenerator.create({ name: [], keys, signingAlgorithm });
@@ -99,7 +99,7 @@ describe('pki', () => {
     expect(await new x509.Pkcs10CertificateRequest(requestPem).verify()).to.equal(true);
   });
 
-  it('certifies a node for TLS at both ends, and for nothing else', async () => {
+  it('issues node certificates for TLS servers and clients, and for nothing else', async () => {
     const x509 = await loadX509();
     const { requestPem } = await createCertificateRequest();
     const request = await checkCertificateRequest(requestPem);
@@ -144,7 +144,7 @@ describe('pki', () => {
     }
   });
 
-  it('makes tokens that name the cluster and the role', async () => {
+  it('creates join tokens that identify the cluster and the role', async () => {
     const worker = makeJoinToken(ca.certificatePem, randomBytes(16));
     const manager = makeJoinToken(ca.certificatePem, randomBytes(16));
     expect(worker).to.match(/^SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}$/);
@@ -178,12 +178,12 @@ describe('pki', () => {
     });
   }
 
-  it('renews at 50 to 80 percent of the life', () => {
+  it("renews at 50 to 80 percent of the certificate's life", () => {
     const life = { notBeforeMs: 1000, notAfterMs: 11_000 };
     expect([0, 0.5, 1].map((random) => renewalTimeMs({ ...life, random }))).to.deep.equal([6000, 7500, 9000]);
   });
 
-  it('renews a machine that slept over the time, or whose clock was set, and once', async () => {
+  it('renews exactly once after the machine slept past the renewal time or its clock was changed', async () => {
     let now = 0;
     let renewals = 0;
     const timer = new RenewalTimer({
@@ -208,7 +208,7 @@ describe('pki', () => {
     expect(renewals).to.equal(2);
   });
 
-  it('keeps the identity in one private file and sees damage', async () => {
+  it('keeps the identity in one private file and detects corruption', async () => {
     const stateDir = mkdtempSync(join(tmpdir(), 'enxame-pki-'));
     try {
       expect(readNodeIdentity(stateDir)).to.equal(undefined);

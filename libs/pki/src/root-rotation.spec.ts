@@ -50,7 +50,7 @@ async function nodeOf(ca: RootCa): Promise<Pems> {
 
 type KeyKind = { type: 'ec'; curve: string } | { type: 'rsa'; bits: number };
 
-/** A root as its user might make it, with any tool. */
+/** Creates a root as a user might, with another tool. */
 async function ownRoot(
   kind: KeyKind,
   options: { days?: number; extensions?: (x509: typeof X509) => X509.Extension[] } = {},
@@ -87,7 +87,7 @@ async function ownRoot(
   return { certificatePem: certificate.toString('pem'), keyPem: keyPem as string };
 }
 
-/** Whether a client that trusts `clientRoot` and a server that trusts `serverRoot` speak with each other. */
+/** Tries a TLS handshake between a server and a client that each trust their own `root`. */
 async function meet(
   server: Pems & { root: string },
   client: Pems & { root: string },
@@ -135,7 +135,7 @@ describe('pki: a root that replaces another', function () {
     next = { ...root, crossSignedPem: await crossSign({ by: old, root, nowMs }) };
   });
 
-  it('signs certificates that whoever trusts either root verifies, in both directions', async () => {
+  it('issues certificates that peers trusting either root accept, as server and as client', async () => {
     const [before, during] = [await nodeOf(old), await nodeOf(next)];
     const outcomes: string[] = [];
     for (const [server, serverRoot, client, clientRoot] of [
@@ -160,7 +160,7 @@ describe('pki: a root that replaces another', function () {
     expect(() => verify(before, next)).to.throw(EnxameError, 'not signed by');
   });
 
-  it('is what nodes are to hold; the trust changes last', async () => {
+  it('becomes the wanted issuer first, and the trusted root last', async () => {
     const during = { rootCa: old, rootRotation: next };
     const held = (pems: Pems, root: RootCa): HeldTls =>
       heldTls({ ...pems, rootCertificatePem: root.certificatePem });
@@ -220,7 +220,7 @@ describe('pki: a root that replaces another', function () {
     }
     const p256 = { type: 'ec', curve: 'P-256' } as const;
 
-    it('where there is no certificate, or more than one, or a damaged one', async () => {
+    it('if there is no certificate, more than one, or a damaged one', async () => {
       expect(await wordsFor('hello', old.keyPem)).to.contain(
         'SigningCACert: must contain one PEM certificate',
       );
@@ -229,7 +229,7 @@ describe('pki: a root that replaces another', function () {
       expect(await wordsFor(cut, old.keyPem)).to.equal('invalid CAConfig.SigningCACert: it cannot be read');
     });
 
-    it('where it is no CA, allows none below it, may not sign, or is not self-signed', async () => {
+    it('if it is not a CA, allows no intermediate CA, may not sign, or is not self-signed', async () => {
       const { certificatePem, keyPem } = await nodeOf(old);
       expect(await wordsFor(certificatePem, keyPem)).to.contain('not a CA certificate');
       const dead = await ownRoot(p256, {
@@ -247,13 +247,13 @@ describe('pki: a root that replaces another', function () {
       expect(await wordsFor(middle, next.keyPem)).to.match(/pathlen 0|not self-signed/);
     });
 
-    it('where it ends within a year', async () => {
+    it('if it expires within a year', async () => {
       const short = await ownRoot(p256, { days: 360 });
       expect(await wordsFor(short.certificatePem, short.keyPem)).to.contain('it expires too soon');
       expect(Date.parse(new X509Certificate(old.certificatePem).validTo)).to.be.greaterThan(nowMs + yearMs);
     });
 
-    it("where the key is none, another one's, weak or of another kind; the key is never repeated", async () => {
+    it('if the key is unreadable, does not match, is weak or has an unsupported type, without revealing the key', async () => {
       const words = [
         await wordsFor(old.certificatePem, 'hello'),
         await wordsFor(old.certificatePem, next.keyPem),

@@ -34,13 +34,13 @@ describe('site certificates', () => {
     expect(names.filter((name) => coversName(issued.subjects, name))).to.deep.equal(names.slice(0, 3));
   });
 
-  it('fit into a command of HAProxy with 40 of the longest names', async () => {
+  it('fit into one HAProxy command even with 40 names of maximum length', async () => {
     const names = Array.from({ length: 40 }, (_, index) => `${index}`.padEnd(253, 'x'));
     const { pem } = await issueSiteCertificate({ ca, names, nowMs });
     expect(readSiteCertificate(pem).subjects).to.deep.equal(names);
   });
 
-  it('are read as people save them', () => {
+  it('are read from PEM files in any common layout', () => {
     const whole = leaf + ca.certificatePem + key;
     const sec1 = createPrivateKey(key).export({ type: 'sec1', format: 'pem' }) as string;
     const parameters = '-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n';

@@ -38,7 +38,7 @@ describe('pki: storage keys', () => {
     expect(statSync(join(dir, storageKeysFile)).mode & 0o777).to.equal(0o600);
   });
 
-  it('are opened by the unlock key alone, once they are locked', () => {
+  it('can be opened only with the unlock key once they are locked', () => {
     const unlockKey = makeUnlockKey(Buffer.alloc(32, 7));
     const ring = { keys, earlierUnlockKeys: ['SWMKEY-1-before'] };
     writeStorageKeys(dir, ring, unlockKey);
@@ -59,7 +59,7 @@ describe('pki: storage keys', () => {
     }
   });
 
-  it('have unlock keys in a form of their own', () => {
+  it('use unlock keys in the SWMKEY format', () => {
     const key = makeUnlockKey(Uint8Array.from({ length: 32 }, (_, i) => i));
     expect(key).to.match(/^SWMKEY-1-[A-Za-z0-9+/]{43}$/);
     expect([...parseUnlockKey(key)]).to.deep.equal(Array.from({ length: 32 }, (_, i) => i));

@@ -8,7 +8,7 @@ import { ConnectionCalls } from './connection-calls.js';
 const { SecretsService } = buildkit.secrets;
 const { SSHService } = buildkit.sshforward;
 
-describe('gRPC calls on a connection that is there already', () => {
+describe('gRPC calls on an existing connection', () => {
   const grpc = new Server();
   const secrets: buildkit.secrets.SecretsServer = {
     getSecret(call, callback) {
@@ -49,7 +49,7 @@ describe('gRPC calls on a connection that is there already', () => {
     grpc.forceShutdown();
   });
 
-  it('answers one message with one, of whatever size', async () => {
+  it('makes unary calls with responses of any size', async () => {
     const { data } = await calls.unary(SecretsService.getSecret, { id: 'a' });
     expect(data.toString()).to.equal('of a');
     const big = await calls.unary(SecretsService.getSecret, { id: 'big' });
@@ -63,7 +63,7 @@ describe('gRPC calls on a connection that is there already', () => {
     expect(error).to.include({ code: 'not-found', message: 'no säcret' });
   });
 
-  it('lets both sides send as they like', async () => {
+  it('streams in both directions', async () => {
     const call = calls.stream(SSHService.forwardAgent, { 'buildkit.ssh.id': 'x' });
     const heard: string[] = [];
     await call.send({ data: Buffer.from('1') });

@@ -3,7 +3,7 @@ import { Assignment } from './generated/session.js';
 import { putField, readyAssignment, readyMessage } from './ready-messages.js';
 
 describe('ready messages', () => {
-  it('are what the generated code writes, where lengths take another byte', () => {
+  it('match the generated encoder at the lengths where a varint grows by a byte', () => {
     for (const edge of [2 ** 7, 2 ** 14]) {
       for (let length = edge - 30; length <= edge; length++) {
         const item = { kind: 'task', id: 't1', json: 'ã'.padEnd(length, 'x') };

@@ -52,7 +52,7 @@ describe('rpc', () => {
         {
           definition: caRpc.CertificateAuthorityService,
           implementation: {
-            // Says who calls.
+            // Returns the caller's identity.
             getRootCertificate: (
               call: ServerUnaryCall<caRpc.RootCertificateRequest, caRpc.RootCertificateReply>,
               done: sendUnaryData<caRpc.RootCertificateReply>,
@@ -100,7 +100,7 @@ describe('rpc', () => {
     ).to.equal(null);
   });
 
-  it('refuses a certificate of another cluster, on either side, and a name the server has not', async () => {
+  it('refuses a certificate of another cluster on either side, and a wrong server name', async () => {
     const serverName = 'swarm-manager';
     const foreign = await certificateFor(foreignCa, 'worker1', 'worker');
     const old = await certificateFor(ownCa, 'worker1', 'worker', 100);
@@ -122,7 +122,7 @@ describe('rpc', () => {
     }
   });
 
-  it('carries an error with its own code and words', async () => {
+  it('transmits an error with its code and message', async () => {
     const client = createRpcClient(caRpc.CertificateAuthorityClient, target, { kind: 'unverified' });
     const error = await callUnary<caRpc.IssueRequest, caRpc.IssueReply>(
       client.issueCertificate.bind(client),
@@ -144,7 +144,7 @@ describe('rpc', () => {
     expect(error).to.have.property('message', 'update out of sequence');
   });
 
-  it('tells why nobody answered, without what the gRPC library puts around it', () => {
+  it("reports why the connection failed, without the gRPC library's surrounding text", () => {
     const refused = 'connect ECONNREFUSED 10.0.0.1:2377';
     const alert =
       'C06A:error:0A000460:SSL routines:ssl3_read_bytes:tlsv1 alert no application protocol:a.c:1:';

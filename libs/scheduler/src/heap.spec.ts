@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { Heap } from './heap.js';
 
 describe('the heap', () => {
-  it('gives the least item first, also while the first one grows or goes', () => {
+  it('returns the least item first, also when the first item grows or is removed', () => {
     const run = fc.tuple(fc.array(fc.nat({ max: 50 })), fc.array(fc.nat({ max: 9 })));
     fc.assert(
       fc.property(run, ([numbers, steps]) => {

@@ -75,7 +75,7 @@ function step(view: StoreState, [verb, a, b, c]: readonly number[]): Change[] {
         : [{ op: 'delete', table: 'services', id: serviceId }];
     case 3:
       if (task !== undefined) return [{ op: 'delete', table: 'tasks', id: taskId }];
-      // A task never comes before its template.
+      // A task is never created before its revision.
       if (view.revisions.get(`${serviceId}-1`) === undefined) return [];
       return [
         {
@@ -113,7 +113,7 @@ function inverse(applied: readonly AppliedChange[]): AppliedChange[] {
     .map(({ table, id, before, after }) => ({ table, id, before: after, after: before }) as AppliedChange);
 }
 
-/** Tasks without a node, more than fit: each wants a port of the node itself. */
+/** More pending tasks than can be placed, because each needs a host port. */
 const waiting = services.flatMap((serviceId) =>
   [2, 3].map(
     (slot): Change => ({
@@ -134,7 +134,7 @@ const waiting = services.flatMap((serviceId) =>
 );
 
 describe('the loads of nodes', () => {
-  it('lead to the same places and reasons with what earlier runs kept as without it', () => {
+  it('give the same placements and explanations with and without the caches of earlier runs', () => {
     const number = fc.nat({ max: 11 });
     const steps = fc.array(fc.tuple(fc.nat({ max: 5 }), number, number, number), { minLength: 30 });
     let kept = 0;
@@ -158,7 +158,7 @@ describe('the loads of nodes', () => {
     expect(kept).to.be.above(1_000);
   });
 
-  it('are the same followed change by change, measured anew, and after a change was taken back', () => {
+  it('are the same when updated incrementally, measured from scratch, or after a change is undone', () => {
     const number = fc.nat({ max: 11 });
     const steps = fc.array(fc.tuple(fc.nat({ max: 5 }), number, number, number), { maxLength: 40 });
     fc.assert(

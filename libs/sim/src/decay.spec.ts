@@ -26,7 +26,7 @@ describe('sim: disks that decay', function () {
         });
         badAtOnce = Math.max(badAtOnce, bad.length);
       };
-      // The world's own checkers see to it that nothing acknowledged is lost.
+      // The world's own checkers verify that no acknowledged write is lost.
       const { damageFound, membershipChanges } = await world.execute();
       expect(damageFound).to.be.greaterThan(1);
       expect(membershipChanges).to.be.at.least(damageFound);

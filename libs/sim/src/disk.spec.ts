@@ -63,7 +63,7 @@ describe('sim: disk', () => {
     expect(seen).to.include('!,,').and.include('n,n,n').and.include('0,0,n').and.include('n,0,0');
   });
 
-  it('forgets an unsynced cut, or keeps it', () => {
+  it('either loses or keeps an unsynced truncation', () => {
     const seen = outcomes((disk) => {
       disk.open('/d/a', 'write').truncate(1);
       disk.crash();
@@ -72,7 +72,7 @@ describe('sim: disk', () => {
     expect(seen).to.include('o').and.include('old!');
   });
 
-  it('keeps a first part of the unsynced changes of names', () => {
+  it('keeps a prefix of the unsynced name changes', () => {
     const seen = outcomes((disk) => {
       disk.rename('/d/a', '/d/b');
       disk.open('/d/c', 'create');
@@ -83,7 +83,7 @@ describe('sim: disk', () => {
     expect(seen).to.deep.equal(['a', 'b', 'b c', 'c']);
   });
 
-  it('loses a folder whose name was not synced, with all that is in it', () => {
+  it('loses a directory whose name was not synced, with all its content', () => {
     const seen = outcomes((disk) => {
       disk.makeDirectory('/d/e');
       disk.open('/d/e/f', 'create');
@@ -100,7 +100,7 @@ describe('sim: disk', () => {
     expect(content(disk, '/d/a')).to.equal('new!');
   });
 
-  it('goes down at the chosen operation, maybe in the middle of a write, and does nothing until it is up again', () => {
+  it('crashes at the chosen operation, possibly in the middle of a write, and fails until it is restarted', () => {
     const seen = outcomes((disk) => {
       const file = disk.open('/d/a', 'write');
       disk.crashAfterOperations = 1;
@@ -114,7 +114,7 @@ describe('sim: disk', () => {
     expect(seen).to.include('old!').and.include('new!');
   });
 
-  it('says that it is full, with part of the write done', () => {
+  it('reports ENOSPC after a partial write', () => {
     const disk = diskWith(1, '/d/a', 'old!');
     disk.capacityBytes = 6;
     expect(() => disk.open('/d/a', 'write').write(bytes('1234'), 4)).to.throw('ENOSPC');
@@ -123,7 +123,7 @@ describe('sim: disk', () => {
     expect(content(disk, '/d/a')).to.equal('news12');
   });
 
-  it('may have lost what a failed sync was to keep', () => {
+  it('may lose the data of a failed sync', () => {
     const seen = outcomes((disk) => {
       disk.failingSyncs = 1;
       const file = disk.open('/d/a', 'write');
@@ -135,7 +135,7 @@ describe('sim: disk', () => {
     expect(seen).to.deep.equal(['new!', 'old!']);
   });
 
-  it('flips one bit of what was synced and says where', () => {
+  it('flips one synced bit and reports where', () => {
     const disk = diskWith(1, '/d/a', 'old!');
     const flipped = disk.flipBit();
     expect(flipped?.path).to.equal('/d/a');

@@ -6,17 +6,17 @@ import { drawLife } from './options.js';
 import { huntFault, runWorld } from './run.js';
 import { World } from './world.js';
 
-/** A minute in `npm test`; a few seconds where people wait for it. */
+/** A minute in `npm test`, and a few seconds in interactive runs. */
 const freshSeconds = Number(process.env['ENXAME_SIM_SECONDS'] ?? 3);
-/** A wrong core shows in the first one or the first ten that have what it takes. */
+/** A deliberate bug usually shows up within the first ten worlds that can expose it. */
 const wrongWorldsMax = 100;
-/** Deadlines for a machine that is busy with other things: a world takes a part of a second on one that is not. */
+/** A generous timeout for a busy machine. On an idle one, a world takes a fraction of a second. */
 const worldsMs = 600_000;
 
 describe('sim: raft in a seeded world', function () {
   this.timeout(worldsMs);
 
-  it('keeps its promises in the worlds of every day', async () => {
+  it('keeps its guarantees in a fixed set of worlds', async () => {
     const total = emptyReport();
     for (let seed = 1; seed <= 30; seed++) addReport(total, await runWorld({ seed }));
     // A world in which nothing happens proves nothing.
@@ -27,11 +27,11 @@ describe('sim: raft in a seeded world', function () {
     );
     expect(snapshotsSent).to.be.greaterThan(10);
     expect(damageFound).to.be.greaterThan(2);
-    // Many unknown outcomes on one key can be too much for the judge; a few may be.
+    // Many unknown outcomes on one key can exceed the checker's step limit. A few such worlds are acceptable.
     expect(total.undecided).to.be.lessThan(3);
   });
 
-  it('keeps its promises in groups that begin with one member or two', async () => {
+  it('keeps its guarantees in groups that start with one or two members', async () => {
     const total = emptyReport();
     for (const members of [1, 2]) {
       for (let seed = 1; seed <= 8; seed++) {
@@ -53,7 +53,7 @@ describe('sim: raft in a seeded world', function () {
     console.log(`      from seed ${firstSeed} on: ${describeReport(total, worlds)}`);
   });
 
-  it('does the same again from the same seed', async () => {
+  it('repeats a run exactly from the same seed', async () => {
     const traces = [0, 1].map(() => [] as string[]);
     for (const trace of traces) await runWorld({ seed: 3, trace: (line) => trace.push(line) });
     expect(traces[0]?.length).to.be.greaterThan(1000);
@@ -68,13 +68,13 @@ describe('sim: plots', function () {
     it(plots[plot].story, async () => {
       const total = emptyReport();
       for (let seed = 1; seed <= 6; seed++) addReport(total, await runWorld({ seed, plot }));
-      // Some worlds lose the message that matters; a plot that never comes to its end shows nothing.
+      // Some worlds lose the message that matters, but a plot that never completes would show nothing.
       expect(total.plots).to.be.greaterThan(1);
     });
   }
 });
 
-describe('sim: a wrong core is noticed', function () {
+describe('sim: a deliberate bug in the core is detected', function () {
   this.timeout(worldsMs);
 
   for (const fault of faultNames) {

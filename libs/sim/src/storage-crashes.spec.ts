@@ -1,4 +1,4 @@
-/** The real storage on the disk that forgets: what a power cut may leave of it, at whichever operation it comes. */
+/** Runs the real storage on the simulated disk, with a power cut at each operation in turn. */
 import { expect } from 'chai';
 import { type Entry, localStorage, type RaftStorage, type SnapshotMeta, votersOnly } from '#libs/raft';
 import { recover } from '#libs/raft/testing';
@@ -10,7 +10,7 @@ const hardState = { term: 4, votedFor: 'm2', commit: 2 };
 const log = [1, 1, 2, 2].map(
   (term, at): Entry => ({ index: at + 1, term, kind: 'noop', data: new Uint8Array(0) }),
 );
-/** Of the leader of term 3, which had another entry at 3. */
+/** A snapshot from the leader of term 3, which had a different entry at index 3. */
 const snapshot: SnapshotMeta = { index: 3, term: 3, membership: votersOnly(['m1', 'm2', 'm3']) };
 const chunk = Buffer.from('state');
 
@@ -49,22 +49,22 @@ async function diskWithLog(seed: number): Promise<{ disk: SimDisk; storage: Raft
   return { disk, storage };
 }
 
-/** The id that names the content, as its sender tells it. */
+/** Returns the snapshot's id, as its sender would report it. */
 async function idOfSnapshot(): Promise<string> {
   const { storage } = await diskWithLog(1);
   await storage.writeSnapshot(snapshot, [chunk]);
   return (await storage.openSnapshot())?.id ?? '';
 }
 
-describe('sim: raft storage on a disk that forgets', () => {
-  it('has after a power cut the log, or the snapshot in its place: nothing of both, nothing between', async () => {
+describe('sim: raft storage on a disk that loses unsynced data', () => {
+  it('has either the log or the snapshot that replaces it after a power cut, never a mix', async () => {
     const id = await idOfSnapshot();
     const seen = new Set<string>();
     for (let operation = 0; operation < 25; operation++) {
       for (let seed = 1; seed <= 8; seed++) {
         const { disk, storage } = await diskWithLog(seed);
         disk.crashAfterOperations = operation;
-        // The core never hears of the snapshot: no note of it comes to the log.
+        // The core is never told of the snapshot, so no marker for it reaches the log.
         await storage
           .receiveSnapshot(snapshot, id)
           .then(async (writer) => {
@@ -75,7 +75,7 @@ describe('sim: raft storage on a disk that forgets', () => {
         disk.crash();
         const { found } = await open(disk);
         seen.add(found);
-        // A log that was read once is durable: another power cut takes nothing of it back.
+        // A log that has been read once is durable, so another power cut does not change it.
         disk.crash();
         expect((await open(disk)).found, `operation ${operation}, seed ${seed}`).to.equal(found);
       }
@@ -83,7 +83,7 @@ describe('sim: raft storage on a disk that forgets', () => {
     expect([...seen].sort()).to.deep.equal([wholeLog, snapshotAlone].sort());
   });
 
-  it('keeps after a power cut what it found when its process had been killed', async () => {
+  it('keeps through a power cut whatever it recovered after its process was killed', async () => {
     const seen = new Set<string>();
     for (let operation = 0; operation < 6; operation++) {
       for (let seed = 1; seed <= 8; seed++) {

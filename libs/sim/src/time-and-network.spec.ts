@@ -9,7 +9,7 @@ function runTo(scheduler: Scheduler, ms: number): void {
 }
 
 describe('sim: scheduler', () => {
-  it('does things in the order of their time, then of asking', () => {
+  it('runs callbacks in order of time, then in order of scheduling', () => {
     const scheduler = new Scheduler();
     const random = new SeededRandom(1);
     const done: { at: number; asked: number }[] = [];
@@ -49,7 +49,7 @@ describe('sim: clock', () => {
     expect(ticksOf(0.9, (_, scheduler) => runTo(scheduler, 10_001))).to.equal(90);
   });
 
-  it('has the ticks of a jump due at once', () => {
+  it('delivers the ticks of a jump at once', () => {
     expect(
       ticksOf(1, (clock, scheduler) => {
         runTo(scheduler, 150);
@@ -76,7 +76,7 @@ describe('sim: clock', () => {
     ).to.equal(20);
   });
 
-  it('ends with whoever asked for it', () => {
+  it('stops ticking when the subscriber cancels', () => {
     const scheduler = new Scheduler();
     const clock = new SimClock(scheduler, { rate: 1 });
     let ticks = 0;
@@ -97,7 +97,7 @@ describe('sim: network', () => {
     detourMs: 100,
   } as const;
 
-  /** Numbers that b gets of 1000 sent by a, one per millisecond. */
+  /** Returns the numbers that b receives when a sends 1,000 of them, one per millisecond. */
   function arrivals(
     options: object,
     before: (network: SimNetwork<number>) => void = () => undefined,
@@ -129,7 +129,7 @@ describe('sim: network', () => {
     expect(lateness(got)).to.be.within(1, 10);
   });
 
-  it('drops, doubles, and sends on detours', () => {
+  it('drops, duplicates and delays messages', () => {
     expect(arrivals({ dropChance: 0.5 }).length).to.be.within(400, 600);
     const doubled = arrivals({ duplicateChance: 0.5 });
     expect(distinct(doubled)).to.equal(1000);
@@ -137,7 +137,7 @@ describe('sim: network', () => {
     expect(lateness(arrivals({ detourChance: 0.1 }))).to.be.greaterThan(20);
   });
 
-  it('is cut in one direction, whatever the other does', () => {
+  it('can be cut in one direction without affecting the other', () => {
     expect(arrivals({}, (network) => network.cut('a', 'b'))).to.deep.equal([]);
     expect(arrivals({}, (network) => network.cut('b', 'a'))).to.have.length(1000);
     const mended = (network: SimNetwork<number>): void => {

@@ -106,7 +106,7 @@ describe('store: applying a transaction', () => {
     expect(before.tasks.size).to.equal(0);
   });
 
-  it('holds names unique within one transaction and through a rename', () => {
+  it('keeps names unique within one transaction and across a rename', () => {
     const code = (changes: Change[]) => refused(() => withChanges(viewOf({}), changes, at)).code;
     expect(code([service('s1', 'web'), service('s2', 'web')])).to.equal('conflict');
     const rename: Change = {
@@ -147,7 +147,7 @@ describe('store: applying a transaction', () => {
     expect(next.services.get('s1')).to.include({ version: 9, createdAtMs: 1000, updatedAtMs: 5 });
   });
 
-  it('knows since when the spec of an object is as it is', () => {
+  it("records the version at which an object's spec last changed", () => {
     const specVersions: (number | undefined)[] = [];
     let view = withChanges(viewOf({}), [service('s1', 'web')], at);
     const steps = [
@@ -164,7 +164,7 @@ describe('store: applying a transaction', () => {
     expect(specVersions).to.deep.equal([7, undefined, 11, 11]);
   });
 
-  it('refuses an id that exists, and one that does not', () => {
+  it('refuses to create an existing id, or to change a missing one', () => {
     const view = withChanges(viewOf({}), [task('t')], at);
     const gone = 'gone' as TaskId;
     expect(refused(() => withChanges(view, [task('t')], at)).message).to.equal('task t already exists');
@@ -231,7 +231,7 @@ describe('store: applying a transaction', () => {
     expect([view.tasksOfNode(nodeId), view.tasksOfService(serviceId).length]).to.deep.equal([[], 1]);
   });
 
-  it('finds the managers, and follows a node that becomes one and is one no more', () => {
+  it("finds the managers, and follows a node's promotion and demotion", () => {
     const id = 'node1' as NodeId;
     const manager = { raftId: 'm1', address: '10.0.1.1:2377' };
     const worker = withChanges(viewOf({}), [nodePut(id)], at);
@@ -242,7 +242,7 @@ describe('store: applying a transaction', () => {
     expect(found).to.deep.equal([[], [promoted.nodes.get(id)], []]);
   });
 
-  it('finds who holds an address, in the order of the addresses', () => {
+  it('finds the holders of addresses, in address order', () => {
     const networkId = 'n1' as NetworkId;
     const on = (id: string, address: string, state: 'running' | 'failed' = 'running') =>
       task(id, { networks: [{ networkId, address }], status: { state, atMs: 1, message: '' } });
@@ -276,7 +276,7 @@ describe('store: applying a transaction', () => {
     expect(view.servicesOfNetwork('n1' as NetworkId).map((each) => each.id)).to.deep.equal(['s1', 's2']);
   });
 
-  it('keeps secrets and configs that a service refers to, and their names unique', () => {
+  it('refuses to delete secrets and configs that a service uses, and keeps their names unique', () => {
     const payloads = (['secrets', 'configs'] as const).map(
       (table): Change =>
         ({ op: 'put', table, object: { id: 'p1' as never, spec: { Name: 'pass', Data: 'eA==' } } }) as Change,
@@ -313,7 +313,7 @@ describe('store: applying a transaction', () => {
     ]);
   });
 
-  it('gives out objects that nobody can write', () => {
+  it('returns objects that cannot be modified', () => {
     const view = withChanges(viewOf({}), [task('t')], at);
     expect(() => {
       (view.tasks.get('t') as Task).status.message = 'changed';

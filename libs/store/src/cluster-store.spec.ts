@@ -74,7 +74,7 @@ describe('store: over a real log', () => {
     expect(store.view().services.get('a')?.version).to.equal(store.view().services.get('c')?.version);
   });
 
-  it('tells watchers every change before the proposer learns of it', async () => {
+  it('notifies watchers of every change before the proposal resolves', async () => {
     const events: StoreEvent[] = [];
     const stop = store.watch((event) => events.push(event));
     const { index } = await store.propose([service('a', 'web')]);
@@ -86,7 +86,7 @@ describe('store: over a real log', () => {
     expect(events).to.have.length(1);
   });
 
-  it('is whole again after a restart, from snapshot and log', async () => {
+  it('is restored from snapshot and log after a restart', async () => {
     for (let i = 0; i < 100; i++) await store.propose([service(`s${i}`, `name-${i}`)]);
     const last = await store.propose([{ op: 'delete', table: 'services', id: 's7' as ServiceId }]);
     const before = Buffer.concat([...machine.snapshot()]);
@@ -95,13 +95,13 @@ describe('store: over a real log', () => {
     await open();
     const view = await store.currentView();
     expect(view.services.size).to.equal(99);
-    // All but the header's index, which has moved on by the new term's first entry.
+    // Compare everything except the header, whose index has advanced by the new term's first entry.
     const after = Buffer.concat([...machine.snapshot()]);
     expect(after.subarray(after.indexOf('\n')).equals(before.subarray(before.indexOf('\n')))).to.equal(true);
     expect(view.index).to.be.greaterThan(last.index);
   });
 
-  it('refuses a transaction over the limit before it costs anything', async () => {
+  it('refuses a transaction over the size limit before proposing it', async () => {
     const small = createClusterStore({
       raft: node,
       machine,
@@ -114,7 +114,7 @@ describe('store: over a real log', () => {
 });
 
 describe('store: determinism', () => {
-  it('comes to the same bytes from the same entries, with or without a snapshot between', () => {
+  it('produces the same bytes from the same entries, with or without a snapshot in between', () => {
     const entries = Array.from({ length: 300 }, (_, i) => {
       const id = randomBytes(1).toString('hex');
       const changes: Change[] =
@@ -138,7 +138,7 @@ describe('store: determinism', () => {
     expect(bytesOf(interrupted)).to.equal(bytesOf(straight));
   });
 
-  it('takes what a leader decided only in its own term', () => {
+  it("applies a leader's transaction only in that leader's term", () => {
     const machine = new StoreMachine();
     const changes = [encodeChanges([service('a', 'old')]), encodeChanges([service('b', 'anyone')])];
     const data = encodeEntry(changes, 5, [7, undefined]);
@@ -169,7 +169,7 @@ describe('store: determinism', () => {
     );
   });
 
-  it('refuses a snapshot that it did not write', () => {
+  it('rejects an empty snapshot or an unknown format', () => {
     expect(() => decodeSnapshot([])).to.throw(EnxameError, 'empty');
     expect(() => decodeSnapshot([Buffer.from('{"format":99,"index":1}\n')])).to.throw(EnxameError, 'format');
   });

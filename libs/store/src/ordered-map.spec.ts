@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { Entries, OrderedMap } from './ordered-map.js';
 import { abbreviate } from './page.js';
 
-/** Few characters, from both ends of a byte and beyond it: many keys tie in their abbreviations. */
+/** A small alphabet with characters from both ends of the byte range and beyond it, so that many abbreviations tie. */
 const key = fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\xff', '\u0100', '\u4e00'), maxLength: 7 });
 
 function expectSame(
@@ -35,12 +35,12 @@ function expectSame(
 }
 
 describe('store: an ordered map', () => {
-  it('abbreviates keys in their own order', () => {
+  it('abbreviates keys without changing their order', () => {
     const keepsOrder = (one: string, other: string) => one > other || abbreviate(one) <= abbreviate(other);
     fc.assert(fc.property(key, key, keepsOrder), { seed: 1, numRuns: 5_000 });
   });
 
-  it('is what a plain map is, in every copy, while it grows and shrinks by levels', () => {
+  it('matches a plain map in every copy, while the tree grows and shrinks by levels', () => {
     const pool = fc.sample(key, { seed: 2, numRuns: 8_000 });
     const some = fc
       .tuple(fc.nat(pool.length), fc.nat(pool.length))

@@ -26,7 +26,7 @@ function task(number: number): Change {
   return { op: 'put', table: 'tasks', object: { ...object, networks: [...object.networks] } };
 }
 
-/** What every index finds. */
+/** Returns the result of a query on every index. */
 function found(view: StoreState): unknown {
   return {
     services: serviceIds.map((id) => view.tasksOfService(id)),
@@ -39,7 +39,7 @@ function found(view: StoreState): unknown {
 }
 
 describe('store: a state from its snapshot', () => {
-  it('finds all that it found before, and goes on from there', () => {
+  it('gives the same query results as before, also after further changes', () => {
     const tasks = Array.from({ length: 500 }, (_, number) => task(number));
     const view = withChanges(viewOf({}), tasks, { index: 7, atMs: 1 });
     const again = decodeSnapshot(encodeSnapshot(view));
@@ -96,7 +96,7 @@ describe('store: canonical JSON', () => {
     );
   });
 
-  it('writes every character, in values and in names, as JSON has it', () => {
+  it('escapes every character in values and keys as JSON.stringify does', () => {
     for (let code = 0; code < 0x300; code++) {
       const text = `a${String.fromCharCode(code)}b`;
       expect(canonicalJson({ [text]: text })).to.equal(JSON.stringify({ [text]: text }));

@@ -157,7 +157,7 @@ describe('telemetry: Redis', function () {
     await eventually('the reason is known', () => (telemetry.health().problem ?? '').startsWith('WRONGPASS'));
   });
 
-  it('goes on when Redis is killed, counts what is lost, and uses it again when it is back', async () => {
+  it('keeps working when Redis is killed, counts the lost writes, and uses Redis again when it is back', async () => {
     const telemetry = await open();
     const live: string[] = [];
     const abort = new AbortController();
@@ -172,7 +172,7 @@ describe('telemetry: Redis', function () {
     await eventually('the loss is noticed', () => !telemetry.health().connected);
     telemetry.publishEvent(event('while-down'));
     expect(telemetry.health().dropped).to.be.greaterThan(0);
-    // The memory of this process answers.
+    // The history comes from this process's memory.
     expect(await history(telemetry)).to.deep.equal(['before', 'while-down']);
 
     startServer();

@@ -33,7 +33,7 @@ describe('telemetry: in process', () => {
     expect(await actions(telemetry, {})).to.deep.equal(['c', 'd', 'e']);
   });
 
-  it('cuts history at both ends, ends included', async () => {
+  it('limits history to an inclusive range', async () => {
     const telemetry = createTelemetry();
     for (const [i, action] of ['a', 'b', 'c', 'd'].entries()) telemetry.publishEvent(event(action, i + 1));
     expect(await actions(telemetry, { sinceNano: 2_000_000n, untilNano: 3_000_000n })).to.deep.equal([
@@ -42,7 +42,7 @@ describe('telemetry: in process', () => {
     ]);
   });
 
-  it('follows after history, each event once, and ends when told', async () => {
+  it('follows live events after the history, each once, and ends when aborted', async () => {
     const telemetry = createTelemetry();
     const abort = new AbortController();
     telemetry.publishEvent(event('old', 1));
@@ -55,7 +55,7 @@ describe('telemetry: in process', () => {
     expect(found).to.deep.equal(['old', 'new']);
   });
 
-  it('shows only what comes when nothing else is asked for', async () => {
+  it('shows only new events if no range is given', async () => {
     const telemetry = createTelemetry();
     telemetry.publishEvent(event('old', 1));
     const events = telemetry.events({ follow: true, signal: new AbortController().signal });
@@ -67,7 +67,7 @@ describe('telemetry: in process', () => {
     expect((await iterator.next()).done).to.equal(true);
   });
 
-  it('drops the oldest for a reader that does not read, and counts', async () => {
+  it('drops and counts the oldest events of a reader that does not read', async () => {
     const telemetry = createTelemetry({ limits: { readerQueueMax: 2 } });
     const events = telemetry.events({ follow: true, signal: new AbortController().signal });
     const iterator = events[Symbol.asyncIterator]();
@@ -78,7 +78,7 @@ describe('telemetry: in process', () => {
     expect(telemetry.health()).to.deep.equal({ kind: 'memory', connected: true, dropped: 2 });
   });
 
-  it('refuses an address that is none', () => {
+  it('rejects an invalid address', () => {
     expect(() => createTelemetry({ url: 'http://somewhere' })).to.throw('redis://');
   });
 });

@@ -104,7 +104,7 @@ describe('templates of services', () => {
     for (const [text, words] of refused) expect(() => expand(text), text).to.throw(words);
   });
 
-  it('never fail otherwise, whatever is written between the braces', () => {
+  it('never fail with any other error, whatever is between the braces', () => {
     const pieces =
       '{{ }} {{- -}} if range else end . .Service $x := = | ( ) "a" 1 0x - ` \' , \\ \n é nil true 1.5e eq len index slice with break block /* */ define template "d" printf "%d%s%*v"';
     const words = fc.constantFrom(...pieces.split(' '), ' ');

@@ -10,7 +10,7 @@ class Member {
   readonly #log = new CoreLog(undefined, logOf(1, 1));
   readonly disk = new Durability(this.#log, soundRules, { term: 1, commit: 0 });
 
-  /** Returns the number of the write, which is under way from now on. */
+  /** Starts a write and returns its sequence number. */
   write(entries: Entry[], votedFor?: MemberId): number {
     const end = this.#log.lastIndex;
     const kept = this.#log.append(entries);
@@ -21,12 +21,12 @@ class Member {
 }
 
 describe('raft: durability', () => {
-  it('begins with what the disk held', () => {
+  it('starts with the state that was on disk', () => {
     const { disk } = new Member();
     expect([disk.index, disk.sequence, disk.vote]).to.deep.equal([2, 0, { term: 1, votedFor: undefined }]);
   });
 
-  it('grows with each write that is done, also with several at once', () => {
+  it('advances with each completed write, also with several at once', () => {
     const member = new Member();
     const writes = [[entry(3, 1)], [entry(4, 1), entry(5, 1)], [entry(6, 1)]].map((each) =>
       member.write(each),
@@ -39,7 +39,7 @@ describe('raft: durability', () => {
     expect(seen).to.deep.equal([2, 3, 6]);
   });
 
-  it('counts a vote from when its write is done', () => {
+  it('counts a vote only once its write has completed', () => {
     const member = new Member();
     const write = member.write([], 'm2');
     expect(member.disk.vote).to.deep.equal({ term: 1, votedFor: undefined });
@@ -55,11 +55,12 @@ describe('raft: durability', () => {
     expect(member.disk.index).to.equal(3);
   });
 
-  it('lets a write vouch only for those of its entries that are still in the log', () => {
+  it('marks as durable only those entries of a write that are still in the log', () => {
     const member = new Member();
     const old = member.write([entry(3, 1), entry(4, 1), entry(5, 1)]);
     const replacing = member.write([entry(4, 2)]);
-    // Put back to what they were: still not what the old write put there, as far as the disk will show in the end.
+    // The original entries are restored, but the old write must not count for them: the second write will replace them
+    // on disk first.
     const again = member.write([entry(4, 1), entry(5, 1), entry(6, 1)]);
     const seen = [old, replacing, again].map((write) => {
       member.disk.done(write);

@@ -1,4 +1,4 @@
-/** Entries that memory has let go, and who needs them again. */
+/** Reading back entries that were evicted from memory. */
 import { expect } from 'chai';
 import { outlineOf } from './outline.js';
 import { apply, entry, LoneCore, logOf } from './testing/lone-core.js';
@@ -21,23 +21,23 @@ const loaded = (reader: MemberId, entries: readonly Entry[]) =>
 
 const config = { appendBytesMax: 10, heldBytesMax: 1 };
 
-describe('raft: entries that are on the disk alone', () => {
-  it('are read for the state machine one stretch after the other, the next while one is applied', () => {
+describe('raft: entries that are only on disk', () => {
+  it('are loaded for the state machine in batches, the next while the previous one is applied', () => {
     const log = logOf(1, 1, 1, 1, 1, 1, 1);
     const member = new LoneCore({ term: 1, log: [], outline: outlineOf(log), commit: 0, config });
     const heartbeat = { kind: 'heartbeat', term: 1, commit: 6, readSequence: 1 } as const;
     expect(only(member.receive('m2', heartbeat), 'load', 'apply')).to.deep.equal([load('m1', 1, 7)]);
-    // The entries are being read: nobody asks twice.
+    // A read is pending, so no second one is requested.
     expect(only(member.tick(), 'load')).to.deep.equal([]);
     expect(member.step(loaded('m1', log.slice(0, 3)))).to.deep.equal([
       apply(...log.slice(0, 3)),
       load('m1', 4, 7),
     ]);
-    // Entries after the commit index were read in vain.
+    // Entries after the commit index are read, but not applied.
     expect(member.step(loaded('m1', log.slice(3)))).to.deep.equal([apply(...log.slice(3, 6))]);
   });
 
-  it('wait when the state machine is late: memory holds no more than two stretches', () => {
+  it('are not loaded while the state machine lags, so that at most two batches are in memory', () => {
     const log = logOf(1, 1, 1, 1, 1, 1, 1, 1, 1);
     const member = new LoneCore({ term: 1, log: [], outline: outlineOf(log), config });
     member.receive('m2', { kind: 'heartbeat', term: 1, commit: 9, readSequence: 1 });
@@ -46,7 +46,7 @@ describe('raft: entries that are on the disk alone', () => {
     expect(member.step({ kind: 'applied', index: 3 })).to.deep.equal([load('m1', 7, 9)]);
   });
 
-  it('are read for a member that is late, and sent as they come', () => {
+  it('are loaded for a lagging member, and sent as they arrive', () => {
     const member = new LoneCore({ term: 1, log: logOf(1, 1, 1, 1), config });
     member.becomeLeader();
     const rejection = { accepted: false, rejectedPrev: 4, hintIndex: 0, hintTerm: 0 } as const;
@@ -64,7 +64,7 @@ describe('raft: entries that are on the disk alone', () => {
     expect(member.ack('m3', 3)).to.deep.equal([load('m3', 4, 5)]);
   });
 
-  it('are asked for again when others took their place meanwhile', () => {
+  it('are requested again if they were replaced meanwhile', () => {
     const member = new LoneCore({ term: 1, log: [], outline: outlineOf(logOf(1, 1, 1)), config });
     member.receive('m2', { kind: 'heartbeat', term: 1, commit: 1, readSequence: 1 });
     const entries = [entry(2, 2), entry(3, 2)];

@@ -24,22 +24,22 @@ describe('raft: log', () => {
     expect([3, 4, 5, 6, 7].map((index) => log.term(index))).to.deep.equal([undefined, 2, 2, 3, undefined]);
   });
 
-  it('refuses entries that leave a gap or reach behind its beginning', () => {
+  it('rejects entries that leave a gap or come before its start', () => {
     const log = new CoreLog(undefined, entriesFrom(1, [1, 1, 1]));
     expect(() => log.append(entriesFrom(5, [1]))).to.throw('entry 5 is outside the range 1..3');
     log.compact(2);
     expect(() => log.append(entriesFrom(2, [2]))).to.throw('entry 2 is outside the range 3..3');
   });
 
-  it('replaces from the first new entry on and says what stayed', () => {
+  it('replaces entries from the first new one on, and returns the last index kept', () => {
     const log = new CoreLog(undefined, entriesFrom(1, [1, 1, 1, 1]));
     expect(log.append(entriesFrom(3, [2]))).to.equal(2);
     expect([1, 2, 3, 4].map((index) => log.term(index))).to.deep.equal([1, 1, 2, undefined]);
     expect(log.append(entriesFrom(4, [2, 2]))).to.equal(3);
   });
 
-  it('cuts slices by bytes and count, never to nothing', () => {
-    // An entry is as long as its term here.
+  it('limits slices by bytes and count, but returns at least one entry', () => {
+    // Here, an entry's size in bytes equals its term.
     const log = new CoreLog(undefined, entriesFrom(1, [5, 5, 5, 50, 50]));
     expect(indexesOf(log.slice(1, 5, 12))).to.deep.equal([1, 2]);
     expect(indexesOf(log.slice(4, 5, 12))).to.deep.equal([4]);
@@ -48,7 +48,7 @@ describe('raft: log', () => {
     expect(indexesOf(log.slice(6, 9, 1000))).to.deep.equal([]);
   });
 
-  it('knows where the changes of membership are after cuts and compaction', () => {
+  it('tracks membership changes across truncation and compaction', () => {
     const log = new CoreLog(undefined, entriesFrom(1, [1, 1, 1, 1, 1], [2, 4, 5]));
     expect([0, 2, 4, 5].map((index) => log.nextMembershipAfter(index))).to.deep.equal([2, 4, 5, undefined]);
     log.append(entriesFrom(4, [2, 2], [5]));
@@ -59,7 +59,7 @@ describe('raft: log', () => {
     expect([log.firstIndex, log.lastIndex, log.nextMembershipAfter(0)]).to.deep.equal([10, 9, undefined]);
   });
 
-  it('lets the oldest entries go that are on the disk, and goes on knowing their terms', () => {
+  it('evicts the oldest durable entries, and still knows their terms', () => {
     const log = new CoreLog(undefined, entriesFrom(1, [1, 1, 2, 2, 2, 2], [2]));
     log.settle(6, 1_000_000);
     expect(log.heldFrom).to.equal(1);
@@ -69,7 +69,7 @@ describe('raft: log', () => {
     expect(indexesOf(log.slice(4, 6, 1000))).to.deep.equal([4, 5, 6]);
     expect([1, 2, 3, 4].map((index) => log.term(index))).to.deep.equal([1, 1, 2, 2]);
     expect(log.nextMembershipAfter(0)).to.equal(2);
-    // New entries are in memory, even in the place of old ones that are on the disk alone.
+    // New entries are in memory, even if they replace entries that were only on disk.
     log.append(entriesFrom(3, [3, 3]));
     expect([log.heldFrom, log.lastIndex]).to.deep.equal([3, 4]);
     log.settle(4, 1);
@@ -78,7 +78,7 @@ describe('raft: log', () => {
     expect([log.firstIndex, log.lastIndex, log.lastTerm]).to.deep.equal([5, 4, 3]);
   });
 
-  it('gives entries that are lent to it until it settles, and none that were replaced', () => {
+  it('serves loaded entries until it settles, except those that were replaced', () => {
     const outline = outlineOf(entriesFrom(1, [1, 1, 2, 2]));
     const log = new CoreLog(undefined, [], outline);
     log.lend(entriesFrom(2, [1, 2, 3]));
@@ -89,7 +89,7 @@ describe('raft: log', () => {
     expect(log.slice(2, 4, 1000)).to.equal(undefined);
   });
 
-  it('finds the last entry of a term or an older one as a walk backwards would', () => {
+  it('finds the last entry of at most a given term, like a linear search would', () => {
     const rises = fc.array(fc.nat({ max: 3 }), { maxLength: 30 });
     fc.assert(
       fc.property(

@@ -1,4 +1,4 @@
-/** How entries travel: batches, windows, losses, snapshots, and writes that are under way. */
+/** Replication: batches, windows, losses, snapshots and pending writes. */
 import { expect } from 'chai';
 import { votersOnly } from './membership/membership.js';
 import type { Rules } from './rules.js';
@@ -9,7 +9,7 @@ import type { Command, CoreConfig, Entry, Message, SnapshotMeta } from './types.
 
 type AppendRequest = Extract<Message, { kind: 'append-request' }>;
 
-/** Leads term 2; m2 has everything and is replicated to, m3 has not answered. */
+/** Returns the leader of term 2. m2 is up to date and in the `replicate` state, and m3 has not responded. */
 function leader(config: Partial<CoreConfig> = {}, rules?: Rules): LoneCore {
   const member = new LoneCore({ term: 1, config }, rules);
   member.becomeLeader();
@@ -46,7 +46,7 @@ describe('raft: batches', () => {
     ]);
   });
 
-  it('are cut by entries and by bytes, and hold one entry of any size', () => {
+  it('are limited by count and by bytes, but can hold one entry of any size', () => {
     const member = leader({ appendEntriesMax: 3, appendBytesMax: 10 });
     member.propose('aaaa', 'bbbb', 'cccc', 'd', 'e', 'f', 'x'.repeat(50), 'g');
     const requests = [...appends(member.ack('m2', 3)), ...appends(member.ack('m2', 9))];
@@ -62,19 +62,19 @@ describe('raft: batches', () => {
 });
 
 describe('raft: windows', () => {
-  it('let requests go without answers up to a count, and one more for each answer', () => {
+  it('limit the number of unanswered requests, and allow one more for each response', () => {
     const member = leader({ inflightAppendsMax: 2 });
     expect(['a', 'b', 'c', 'd'].flatMap((text) => appends(member.propose(text)))).to.deep.equal([
       '1: 2',
       '2: 3',
     ]);
     expect(peer(member)).to.deep.include({ state: 'replicate', next: 4, isPaused: true, inflightAppends: 2 });
-    // Entries that waited go together.
+    // The entries that waited are sent together.
     expect(appends(member.ack('m2', 2))).to.deep.equal(['3: 4 5']);
     expect(peer(member)).to.deep.include({ match: 2, next: 6, inflightAppends: 2 });
   });
 
-  it('let requests go up to a number of bytes', () => {
+  it('limit the bytes in unanswered requests', () => {
     const member = leader({ inflightBytesMax: 10 });
     const sent = ['aaaa', 'bbbb', 'cccc', 'dddd'].flatMap((text) => appends(member.propose(text)));
     expect(sent).to.deep.equal(['1: 2', '2: 3', '3: 4']);
@@ -82,7 +82,7 @@ describe('raft: windows', () => {
     expect(appends(member.ack('m2', 3))).to.deep.equal(['4: 5']);
   });
 
-  it('are freed by an answer that overtook others, and not twice', () => {
+  it('are freed by a response that overtook others, but only once', () => {
     const member = leader({ inflightAppendsMax: 3 });
     for (const text of ['a', 'b', 'c']) member.propose(text);
     member.ack('m2', 4);
@@ -92,7 +92,7 @@ describe('raft: windows', () => {
     expect(peer(member)).to.deep.include({ match: 4, next: 5, inflightAppends: 0 });
   });
 
-  it('keep the news of a commit back only while they are full', () => {
+  it('hold back a new commit index only while they are full', () => {
     const member = leader({ inflightAppendsMax: 1 });
     member.propose('a');
     member.propose('b');
@@ -107,11 +107,11 @@ describe('raft: windows', () => {
 });
 
 describe('raft: losses', () => {
-  it('are found by the answer to a heartbeat, and sent again from what is known to match', () => {
+  it('are detected after a heartbeat response, and repaired from the last known match', () => {
     const member = leader();
     member.propose('lost');
     member.propose('lost, too');
-    // Nothing new to send: an empty request finds out.
+    // There is nothing new to send, so an empty request detects the loss.
     expect(appends(member.beat('m2'))).to.deep.equal(['3: ']);
     expect(appends(member.receive('m2', rejection(3, 1, 2)))).to.deep.equal(['1: 2 3']);
     expect(peer(member)).to.deep.include({ state: 'probe', match: 1, next: 2, isPaused: true });
@@ -119,7 +119,7 @@ describe('raft: losses', () => {
     expect(peer(member)).to.deep.include({ state: 'replicate', match: 3, next: 4, isPaused: false });
   });
 
-  it('are looked for once for each heartbeat of the clock, however many rounds of reads there are', () => {
+  it('are checked for once per periodic heartbeat, however many read rounds there are', () => {
     const member = leader();
     member.propose('on its way');
     expect(appends(member.beat('m2'))).to.deep.equal(['2: ']);
@@ -131,7 +131,7 @@ describe('raft: losses', () => {
     expect(appends(member.beat('m2'))).to.deep.equal(['2: ']);
   });
 
-  it('while probing cost one request for each heartbeat', () => {
+  it('cost one request per heartbeat while probing', () => {
     const member = leader();
     expect(peer(member, 'm3')).to.deep.include({ state: 'probe', isPaused: true });
     expect(
@@ -141,7 +141,7 @@ describe('raft: losses', () => {
     expect(appends(member.propose('c'), 'm3')).to.deep.equal([]);
   });
 
-  it('that the driver knows of end the sending without answers', () => {
+  it('that the driver reports switch the member back to probing', () => {
     const member = leader();
     member.propose('a');
     member.step({ kind: 'unreachable', peer: 'm2' });
@@ -149,7 +149,7 @@ describe('raft: losses', () => {
     expect(appends(member.propose('b'))).to.deep.equal(['1: 2 3']);
   });
 
-  it('of rejections and their doubles change nothing that newer answers have settled', () => {
+  it('are not inferred from stale or duplicate rejections', () => {
     const member = leader();
     member.propose('a');
     member.ack('m2');
@@ -159,7 +159,7 @@ describe('raft: losses', () => {
 });
 
 describe('raft: requests that overtake each other', () => {
-  /** How many requests it takes until the member has as many entries, one in each, whatever the order of arrival. */
+  /** Counts the single-entry requests needed to bring the member up to date when requests arrive in random order. */
   function requestsUntilEqual(entries: number, seed: number): number {
     const random = seededRandom(seed);
     const config = { appendEntriesMax: 1, inflightAppendsMax: 32, inflightBytesMax: 100_000 };
@@ -186,13 +186,13 @@ describe('raft: requests that overtake each other', () => {
     return requests;
   }
 
-  it('do not set off more and more of them', () => {
+  it('do not trigger an ever-growing number of requests', () => {
     for (const seed of [1, 2, 3]) expect(requestsUntilEqual(300, seed)).to.be.lessThan(5 * 300);
   });
 });
 
 describe('raft: logs that differ', () => {
-  /** Until the logs agree: how many requests the leader sends. Both sides skip what cannot agree. */
+  /** Counts the requests that the leader sends until the logs agree. Both sides skip entries that cannot match. */
   function requestsToAgree(leaderTerms: number[], followerTerms: number[]): number {
     const term = Math.max(...leaderTerms, ...followerTerms);
     const config = { appendEntriesMax: 5000, appendBytesMax: 100_000 };
@@ -220,7 +220,7 @@ describe('raft: logs that differ', () => {
     [[1, 1, 1, 5, 5], [1, 1, 1, 4, 4, 4, 4, 4], 2],
     // The follower's terms are all older: its hint is of a term that the leader has never seen.
     [[1, 1, 6, 6, 6], [1, 1, 2, 2, 3, 3, 4, 4], 2],
-    // Terms alternate: each request passes over one of each.
+    // The terms alternate, so each request skips one term on each side.
     [[1, 3, 5, 7], [1, 2, 4, 6], 4],
     [[], [1, 1, 1], 1],
   ] as const) {
@@ -229,7 +229,7 @@ describe('raft: logs that differ', () => {
     });
   }
 
-  it('of a thousand entries in one term agree as fast as of five', () => {
+  it('by a thousand entries of one term agree as fast as by five', () => {
     const long = Array.from({ length: 1000 }, () => 2);
     expect(requestsToAgree([1, ...long], [1, ...long.map(() => 1)])).to.equal(2);
   });
@@ -239,7 +239,7 @@ describe('raft: uncommitted bytes', () => {
   const refusalsOf = (commands: Command[]) =>
     commands.flatMap((each) => (each.kind === 'refused' ? [each] : []));
 
-  it('are bounded: what does not fit is refused, and fits again after a commit', () => {
+  it('are bounded: a proposal that does not fit is refused, and fits after a commit', () => {
     const member = leader({ uncommittedBytesMax: 10 });
     const commands = member.propose('aaaa', 'bbbb', 'cccc', 'dd');
     expect(refusalsOf(commands)).to.deep.equal([
@@ -265,7 +265,7 @@ describe('raft: uncommitted bytes', () => {
     expect(refusalsOf(member.propose('y'))).to.have.length(1);
   });
 
-  it('count for as long as the own disk does not have them, though others do', () => {
+  it("count until the leader's own disk has them, even if other members do", () => {
     const member = leader({ uncommittedBytesMax: 10 });
     member.propose('aaaaaaaa');
     member.ack('m2');
@@ -276,7 +276,7 @@ describe('raft: uncommitted bytes', () => {
     expect(refusalsOf(member.propose('bbbb'))).to.deep.equal([]);
   });
 
-  it('do not hold up a change of membership, which may be what helps', () => {
+  it('do not block a membership change, which may be the remedy', () => {
     const member = leader({ uncommittedBytesMax: 4 });
     member.propose('full');
     const changes = [{ kind: 'remove', id: 'm3' }] as const;
@@ -285,7 +285,7 @@ describe('raft: uncommitted bytes', () => {
   });
 });
 
-describe('raft: writes under way', () => {
+describe('raft: pending writes', () => {
   rule(
     'a write of entries that were replaced meanwhile does not vouch for those in their place',
     (rules) => {
@@ -350,7 +350,7 @@ describe('raft: snapshots', () => {
   const membership = votersOnly(['m1', 'm2', 'm3']);
   const snapshot: SnapshotMeta = { index: 6, term: 2, membership };
 
-  /** Leads term 2 with entries 1 to 8; all through 5 are gone, m3 has none of them. */
+  /** Returns the leader of term 2 with entries 1 to 8, compacted through 5. m3 has none of them. */
   function compacted(): LoneCore {
     const member = leader();
     for (let index = 2; index <= 8; index++) member.propose(`${index}`);
@@ -369,7 +369,7 @@ describe('raft: snapshots', () => {
     return member;
   }
 
-  it('go to a member whose entries are gone, which then gets nothing else', () => {
+  it('are sent to a member whose entries were compacted, which gets nothing else meanwhile', () => {
     const member = compacted();
     expect(member.beat('m3')).to.deep.equal([sentSnapshot]);
     expect(peer(member, 'm3')).to.deep.include({ state: 'snapshot', pendingSnapshot: 6, match: 0 });
@@ -377,26 +377,26 @@ describe('raft: snapshots', () => {
     expect(member.beat('m3')).to.deep.equal([]);
   });
 
-  it('lead back to entries as soon as the member says what it has', () => {
+  it('are followed by entries as soon as the member acknowledges', () => {
     const member = sending();
     expect(appends(member.ack('m3', 6), 'm3')).to.deep.equal(['6: 7 8']);
     expect(peer(member, 'm3')).to.deep.include({ state: 'replicate', match: 6, next: 9, pendingSnapshot: 0 });
   });
 
-  it('that were delivered lead to a probe after them with the next sign of life', () => {
+  it('that were delivered are followed by a probe after the next heartbeat response', () => {
     const member = sending();
     expect(member.step({ kind: 'snapshot-status', peer: 'm3', outcome: 'delivered' })).to.deep.equal([]);
     expect(appends(member.beat('m3'), 'm3')).to.deep.equal(['6: 7 8']);
   });
 
-  it('that failed are sent again with the next sign of life, not before', () => {
+  it('that failed are resent after the next heartbeat response, not before', () => {
     const member = sending();
     member.step({ kind: 'snapshot-status', peer: 'm3', outcome: 'failed' });
     expect(member.propose('x').some((each) => each.kind === 'send' && each.to === 'm3')).to.equal(false);
     expect(member.beat('m3')).to.deep.equal([sentSnapshot]);
   });
 
-  it('are not needed any more by a member that caught up by another way', () => {
+  it('are no longer needed by a member that caught up another way', () => {
     const member = sending();
     expect(appends(member.ack('m3', 5), 'm3')).to.deep.equal(['5: 6 7 8']);
     member.step({ kind: 'snapshot-status', peer: 'm3', outcome: 'failed' });
@@ -424,7 +424,7 @@ describe('raft: snapshots', () => {
     expect(member.core.status().membership).to.deep.equal(offered.membership);
   });
 
-  it('that are older than what the member knows to be committed are answered with that', () => {
+  it("that are older than the member's commit index are answered with that index", () => {
     const member = new LoneCore({ id: 'm3', term: 2, log: logOf(1, 1, 1, 1, 1, 2, 2), commit: 7 });
     expect(member.receive('m1', { kind: 'snapshot', term: 2, snapshot }).at(-1)).to.deep.equal(
       send('m1', { kind: 'append-response', term: 2, result: { accepted: true, match: 7 } }),
@@ -432,7 +432,7 @@ describe('raft: snapshots', () => {
     expect(member.log).to.equal('1/1 2/1 3/1 4/1 5/1 6/2 7/2');
   });
 
-  it('that stand for what the log has leave the entries after it in place', () => {
+  it('that the log already covers leave the later entries in place', () => {
     const log: Entry[] = logOf(1, 1, 1, 1, 1, 2, 2);
     const member = new LoneCore({ id: 'm3', term: 2, log });
     const commands = member.receive('m1', { kind: 'snapshot', term: 2, snapshot });
@@ -443,7 +443,7 @@ describe('raft: snapshots', () => {
     expect(member.log).to.equal('1/1 2/1 3/1 4/1 5/1 6/2 7/2');
   });
 
-  it('do not let the log be cut off before what the state machine has', () => {
+  it('never compact entries that the state machine has not applied', () => {
     const member = leader();
     for (let index = 2; index <= 8; index++) member.propose(`${index}`);
     member.sync();

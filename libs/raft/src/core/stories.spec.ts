@@ -1,13 +1,13 @@
 /**
- * Stories: `testdata/*.txt`, blocks of a command line, `----` and what it made happen. Lines that begin with `#` tell
- * why. ENXAME_REWRITE=1 writes what happens now in place of what should.
+ * Runs the stories in `testdata/*.txt`. Each block has a command line, `----` and the resulting events. Lines that
+ * start with `#` are comments. ENXAME_REWRITE=1 replaces the expected output with the actual output.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { StoryWorld } from './testing/story-world.js';
 
-/** The build does not copy text files: they are read where they are written. */
+/** The build does not copy text files, so they are read from the source directory. */
 const folder = fileURLToPath(new URL('../../../../../libs/raft/src/core/testdata/', import.meta.url));
 
 function retell(story: string): string {

@@ -5,7 +5,7 @@ import type { PeerMessage } from '../contract.js';
 import { defaultLimits } from '../contract.js';
 import { Calls, type CallsDependencies } from './calls.js';
 
-/** A member whose core and leader are in the hands of the test. */
+/** A fake member whose core and leader the test controls. */
 class Host implements CallsDependencies {
   readonly id = 'a';
   readonly limits = defaultLimits;
@@ -45,7 +45,7 @@ class Host implements CallsDependencies {
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-describe('raft driver: a change of membership that is asked for again', () => {
+describe('raft driver: a retried membership change', () => {
   let host: Host;
   let calls: Calls;
   let result: Promise<string>;
@@ -79,7 +79,7 @@ describe('raft driver: a change of membership that is asked for again', () => {
     calls.answered({ kind: 'answer', ref: last.ref, error: { code, message: 'words' } });
   };
 
-  it('waits until the change before it is applied here: that may be the removal of the same member', async () => {
+  it('waits until the previous change is applied, because that may remove the same member', async () => {
     host.isLate = true;
     ask();
     await tick();
@@ -89,7 +89,7 @@ describe('raft driver: a change of membership that is asked for again', () => {
     expect(host.steps).to.have.length(1);
   });
 
-  it('is refused by a rule where no attempt was placed', async () => {
+  it('fails with the refusal if no attempt reached the log', async () => {
     ask();
     refuse('not-leader');
     await tick();
@@ -97,7 +97,7 @@ describe('raft driver: a change of membership that is asked for again', () => {
     expect(await result).to.equal('failed-precondition');
   });
 
-  it('is unavailable where a rule refuses it after an attempt was placed', async () => {
+  it('fails as unavailable if it is refused after an attempt reached the log', async () => {
     ask();
     place();
     calls.leaderChanged();
@@ -106,7 +106,7 @@ describe('raft driver: a change of membership that is asked for again', () => {
     expect(await result).to.equal('unavailable');
   });
 
-  it('is refused by a rule where the member that was asked did not lead', async () => {
+  it('fails with the refusal if the earlier attempt went to a member that was not the leader', async () => {
     host.leading = 'b';
     ask();
     answer('not-manager');
@@ -136,7 +136,7 @@ describe('raft driver: a change of membership that is asked for again', () => {
     });
   }
 
-  it('tells another member whether its change was begun', async () => {
+  it('tells another member whether its change was started', async () => {
     const call = { kind: 'change-membership' as const, changes: [{ kind: 'add-learner' as const, id: 'c' }] };
     for (const [begin, code] of [
       [() => refuse('not-leader'), 'not-manager'],

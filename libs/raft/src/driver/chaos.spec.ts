@@ -1,4 +1,6 @@
-/** Whole nodes under faults drawn from a seed, which is in the test's name: what a caller may rely on, whatever happens. */
+/**
+ * Checks the guarantees that callers rely on, with complete nodes under random faults. The seed is in the test's title.
+ */
 import { expect } from 'chai';
 import { seededRandom } from '../core/testing/random.js';
 import { TestGroup } from './testing/test-group.js';
@@ -17,7 +19,8 @@ class Chaos {
   constructor(random: () => number) {
     this.#random = random;
 
-    // So little is kept that members meet snapshots all the time, and so small slices that work is always left over.
+    // Keep so little log that members need snapshots all the time, and use slices so small that work is always left
+    // over.
     this.group.limits = {
       snapshotEntries: 15,
       keptEntries: 2,
@@ -97,7 +100,7 @@ class Chaos {
     await faults[Math.floor(this.#random() * faults.length)]?.();
   }
 
-  /** Waits for so many acknowledgements, but not for long: with two members cut off there are none. */
+  /** Waits for `count` more acknowledgements, but only briefly, because none come while two members are cut off. */
   async #progress(count: number): Promise<void> {
     const wanted = this.acknowledged.length + count;
     for (let turns = 0; turns < 2_000 && this.acknowledged.length < wanted; turns++) await turn();

@@ -35,7 +35,7 @@ describe('raft: nodes of a group', function () {
     }, `${what}: the same lines everywhere`);
 
   describe('proposals', () => {
-    it('are taken by any member, which gives each the result that its own state machine gave', async () => {
+    it('are accepted by any member, which returns the result of its own state machine', async () => {
       await group.bootstrap('a', 'b', 'c');
       await group.leader();
       const results: unknown[] = [];
@@ -84,7 +84,7 @@ describe('raft: nodes of a group', function () {
       });
     });
 
-    it('are applied once though messages are lost and doubled', async () => {
+    it('are applied once even if messages are lost and duplicated', async () => {
       await group.bootstrap('a', 'b', 'c');
       await group.leader();
       group.network.passes = () => group.random() > 0.25;
@@ -96,7 +96,7 @@ describe('raft: nodes of a group', function () {
       expect(group.get('a').ledger.lines.toSorted()).to.deep.equal(lines.toSorted());
     });
 
-    it('reach a member that comes back late though memory has let them go', async () => {
+    it('reach a member that returns after they were evicted from memory', async () => {
       group.limits = { heldBytesMax: 1000, appendBytesMax: 300 };
       await group.bootstrap('a', 'b', 'c');
       const follower = await group.follower();
@@ -124,11 +124,11 @@ describe('raft: nodes of a group', function () {
       expect(old.ledger.lines).to.deep.equal(['before', 'meanwhile', 'stranded']);
     });
 
-    it('survive the change of leader though the first copy was committed and its answer lost', async () => {
+    it('are applied once across a leader change, if the first copy was committed but its response was lost', async () => {
       await group.bootstrap('a', 'b', 'c');
       const follower = await group.follower();
       const old = await group.leader();
-      // The follower hears nothing of what it proposed until another member leads.
+      // The follower receives no entries until another member leads.
       group.network.passes = (_from, to, message) => to !== follower.id || message.kind !== 'append-request';
       const pending = propose(follower, 'once');
       const third = [...group.members.values()].find((m) => m !== follower && m !== old) as TestMember;
@@ -142,7 +142,7 @@ describe('raft: nodes of a group', function () {
       expect(third.ledger.lines).to.deep.equal(['once', 'next']);
     });
 
-    it('without a leader are refused in time, and a late copy of them changes nothing', async () => {
+    it('time out without a leader, and a late copy has no effect', async () => {
       group.limits = { proposalTimeoutTicks: 30 };
       await group.bootstrap('a', 'b', 'c');
       const follower = await group.follower();
@@ -156,7 +156,7 @@ describe('raft: nodes of a group', function () {
       expect(follower.ledger.lines).to.deep.equal(['together']);
     });
 
-    it('over the limits are refused by name', async () => {
+    it('over the limits are refused with the reason', async () => {
       group.limits = { proposalBytesMax: 100, pendingProposalsMax: 2 };
       await group.bootstrap('a', 'b', 'c');
       const follower = await group.follower();
@@ -192,7 +192,7 @@ describe('raft: nodes of a group', function () {
       expect(kinds.filter((kind) => kind === 'read-request')).to.have.length(1);
     });
 
-    it('of a member that was cut off are refused in time', async () => {
+    it('time out on a member that was cut off', async () => {
       group.limits = { readTimeoutTicks: 30 };
       await group.bootstrap('a', 'b', 'c');
       const old = await group.leader();
@@ -223,7 +223,7 @@ describe('raft: nodes of a group', function () {
       expect((await refusalOf(propose(group.get('b'), 'still here'))).message).to.contain('was removed');
     });
 
-    it('changes several members at once, on the word of a follower', async () => {
+    it("changes several members at once, at a follower's request", async () => {
       await group.bootstrap('a', 'b', 'c');
       const follower = await group.follower();
       const { id: gone } = [...group.members.values()].find((m) => m !== follower) as TestMember;
@@ -255,7 +255,7 @@ describe('raft: nodes of a group', function () {
       await same('the others', ...rest);
     });
 
-    it('tells a member of its removal that was away meanwhile', async () => {
+    it('tells a member that it was removed while it was unreachable', async () => {
       await group.bootstrap('a', 'b', 'c');
       const away = await group.follower();
       group.network.isolate(away.id);
@@ -265,7 +265,7 @@ describe('raft: nodes of a group', function () {
       await group.until(() => away.wasRemoved, 'it knows');
     });
 
-    it('brings nobody back under an id that was removed', async () => {
+    it('never adds a removed id again', async () => {
       await group.bootstrap('a', 'b', 'c');
       const leader = await group.leader();
       const { id } = await group.follower();
@@ -275,7 +275,7 @@ describe('raft: nodes of a group', function () {
       expect(error.message).to.equal(`raft: member ${id} was removed, and member IDs cannot be reused`);
     });
 
-    it('refuses what makes no sense, with the rule', async () => {
+    it('refuses an invalid change, with the reason', async () => {
       await group.bootstrap('a', 'b', 'c');
       const follower = await group.follower();
       const all = ['a', 'b', 'c'].map((id) => ({ kind: 'remove' as const, id }));
@@ -285,7 +285,7 @@ describe('raft: nodes of a group', function () {
       expect((await refusalOf(follower.node.changeMembership([]))).code).to.equal('invalid-argument');
     });
 
-    it('that is there already is done at once', async () => {
+    it('completes a change at once if it is already in effect', async () => {
       await group.bootstrap('a', 'b', 'c');
       const follower = await group.follower();
       const { lastIndex } = (await group.leader()).node.status();
@@ -295,7 +295,7 @@ describe('raft: nodes of a group', function () {
   });
 
   describe('leadership', () => {
-    it('is handed over on the word of any member', async () => {
+    it("is transferred at any member's request", async () => {
       await group.bootstrap('a', 'b', 'c');
       for (const to of ['a', 'b', 'c', 'b']) {
         const other = await group.follower();
@@ -309,7 +309,7 @@ describe('raft: nodes of a group', function () {
       expect(error.code).to.equal('failed-precondition');
     });
 
-    it('outlasts a silence for as long as the members were told to wait, and no longer', async () => {
+    it('survives a silence up to the election timeout that was set, and no longer', async () => {
       await group.bootstrap('a', 'b', 'c');
       const leader = await group.leader();
       await propose(leader, 'x');
@@ -324,7 +324,7 @@ describe('raft: nodes of a group', function () {
       await group.until(() => terms().some((term) => term > before[0]!), 'an election', 400);
     });
 
-    it('moves once though it was asked for twice', async () => {
+    it('is transferred only once if two members request it', async () => {
       await group.bootstrap('a', 'b', 'c');
       const leader = await group.leader();
       const follower = await group.follower();
@@ -333,7 +333,7 @@ describe('raft: nodes of a group', function () {
       expect((await group.leader()).node.status().term).to.equal(term + 1);
     });
 
-    it('is known of every member, with the progress of the others', async () => {
+    it('is reported by every member, with the progress of the others', async () => {
       await group.bootstrap('a', 'b', 'c');
       const leader = await group.leader();
       await propose(leader, 'x');
@@ -369,7 +369,7 @@ describe('raft: nodes of a group', function () {
       await group.until(() => group.get('a').node.status().firstIndex > 2, 'the log is cut');
     }
 
-    it('bring a late member to where the log begins, and it goes on from there', async () => {
+    it('bring a new member up to the start of the log, from where it continues', async () => {
       await far();
       await group.start('b');
       await group.get('a').node.changeMembership([{ kind: 'add-voter', id: 'b' }]);
@@ -380,7 +380,7 @@ describe('raft: nodes of a group', function () {
       expect(again.ledger.lines).to.have.length(101);
     });
 
-    it('go on where a broken stream ended', async () => {
+    it('resume where a broken stream ended', async () => {
       await far();
       const sent: number[] = [];
       group.network.beforeChunk = (_to, number) => {
@@ -396,7 +396,7 @@ describe('raft: nodes of a group', function () {
       expect(sent[30]).to.equal(sent[29]);
     });
 
-    it('leave a late member readable until it takes over', async () => {
+    it("keep a lagging member's old state readable until they are installed", async () => {
       group.limits = limits;
       await group.bootstrap('a', 'b', 'c');
       const late = await group.follower();
@@ -412,7 +412,7 @@ describe('raft: nodes of a group', function () {
       expect(new Set(during)).to.deep.equal(new Set([1]));
     });
 
-    it('carry which proposals were applied, so that an old copy is known', async () => {
+    it('record which proposals were applied, so that an old copy is recognized', async () => {
       group.limits = limits;
       const copies: PeerMessage[] = [];
       await group.bootstrap('a', 'b', 'c');
@@ -436,7 +436,7 @@ describe('raft: nodes of a group', function () {
       expect(again.ledger.lines.filter((line) => line === 'once')).to.have.length(1);
     });
 
-    it('answer a proposal whose entry went by in one', async () => {
+    it('settle a proposal whose entry arrived only as part of a snapshot', async () => {
       group.limits = { ...limits, proposalRetryTicks: 1_000 };
       await group.bootstrap('a', 'b', 'c');
       const late = await group.follower();
@@ -455,7 +455,7 @@ describe('raft: nodes of a group', function () {
     });
   });
 
-  it('one goes on alone after a majority is lost for good, with all that its log holds', async () => {
+  it('one member continues alone with its whole log after a majority is permanently lost', async () => {
     await group.bootstrap('a', 'b', 'c');
     await propose(await group.leader(), 'before');
     await same('all', 'a', 'b', 'c');
@@ -473,7 +473,7 @@ describe('raft: nodes of a group', function () {
     expect(again.node.members()).to.deep.equal([{ id: 'a', kind: 'voter' }]);
   });
 
-  it('one of a cluster that has lost its majority for good begins anew alone, with all that it holds', async () => {
+  it('one member forces a new cluster with all its data, and an old member learns that it was removed', async () => {
     group.limits = { snapshotEntries: 20, keptEntries: 2, keptBytes: 0 };
     await group.bootstrap('a', 'b', 'c');
     const leader = await group.leader();
@@ -503,7 +503,7 @@ describe('raft: nodes of a group', function () {
     await group.until(() => old.wasRemoved, 'the old member knows');
   });
 
-  it('one whose disk stands still hands the leadership over, and comes back when the disk does', async () => {
+  it('a leader whose disk stalls transfers leadership, and recovers when the disk does', async () => {
     const held = new Map<string, (() => void)[]>();
     const stalled = new Set<string>();
     for (const id of ['a', 'b', 'c']) {
@@ -528,7 +528,7 @@ describe('raft: nodes of a group', function () {
     expect(old.ledger.lines.toSorted()).to.deep.equal(['before', 'meanwhile', 'under way']);
   });
 
-  it('one whose disk fails stops with the reason, and the others go on', async () => {
+  it('a member whose disk fails stops with the reason, and the others continue', async () => {
     await group.bootstrap('a', 'b');
     const { openStorage } = await failingStorage();
     group.overrides = { openStorage: openStorage.open };
@@ -549,7 +549,7 @@ describe('raft: nodes of a group', function () {
   });
 });
 
-/** Real files until told to fail. */
+/** Storage on real files, which the test can make fail. */
 async function failingStorage(): Promise<{
   openStorage: { fails: boolean; open: import('../contract.js').RaftNodeOptions['openStorage'] & object };
 }> {

@@ -64,7 +64,7 @@ describe('raft: a group over gRPC', function () {
 
     const ledgerOf = (id: string): string[] => members.get(id)?.ledger.lines ?? [];
 
-    it('elects, takes writes and a 10 MB proposal through any member, and goes on without one of three', async () => {
+    it('elects a leader, accepts writes and a 10 MB proposal on any member, and survives the loss of one of three', async () => {
       for (const id of ids) await start(id, { kind: 'bootstrap', members: ids });
       const large = 'x'.repeat(10 * 1024 * 1024);
       for (const id of ids) await members.get(id)?.node.propose(Buffer.from(`by ${id}`));
@@ -83,7 +83,7 @@ describe('raft: a group over gRPC', function () {
       );
     });
 
-    it('brings a member without a store up by a snapshot, on streams that the leader opened', async () => {
+    it('brings an empty member up to date with a snapshot, on streams that the leader opened', async () => {
       const node = await start(
         'a',
         { kind: 'bootstrap', members: ['a'] },
@@ -103,8 +103,8 @@ describe('raft: a group over gRPC', function () {
   });
 
   it('loses no acknowledged write and applies none twice while its processes are killed', async () => {
-    // Nobody may take a member's port while it is down: the loopback address is this process's own, and the ports are
-    // below those that the kernel hands out.
+    // No other program may take a member's port while it is down. So the loopback address is unique to this process,
+    // and the ports are below the ephemeral range.
     const { pid } = process;
     const host = `127.${64 + (pid >> 16)}.${(pid >> 8) & 255}.${pid & 255}`;
     const addresses = Object.fromEntries(ids.map((id, i) => [id, `${host}:${12_377 + i}`]));

@@ -65,7 +65,7 @@ describe('raft: node of one member', function () {
     expect(await node.readIndex()).to.equal(5);
   });
 
-  it('holds everything through restarts, each a new term', async () => {
+  it('keeps all data across restarts, each with a new term', async () => {
     for (let round = 1; round <= 3; round++) {
       const node = await open();
       expect(ledger.lines).to.have.length((round - 1) * 2);
@@ -75,7 +75,7 @@ describe('raft: node of one member', function () {
     }
   });
 
-  it('starts from a log that is too long for memory as from any other', async () => {
+  it('starts normally from a log that is too long for memory', async () => {
     const limits = { heldBytesMax: 2000, appendBytesMax: 500, segmentBytesMax: 5000 };
     const lines = Array.from({ length: 300 }, (_, i) => `line ${i}`);
     const node = await open(limits);
@@ -86,7 +86,7 @@ describe('raft: node of one member', function () {
     expect((await again.propose(Buffer.from('next'))).result).to.equal(301);
   });
 
-  it('makes snapshots, drops the log behind them and starts from both', async () => {
+  it('takes snapshots, drops the log before them, and starts from snapshot and log', async () => {
     const limits = { snapshotEntries: 100, keptEntries: 10, segmentBytesMax: 2000 };
     const node = await open(limits);
     const lines = Array.from({ length: 950 }, (_, i) => `line ${i}`);
@@ -123,7 +123,7 @@ describe('raft: node of one member', function () {
     );
   });
 
-  it('refuses a second process on the same folder', async () => {
+  it('refuses a second process on the same directory', async () => {
     const node = await open();
     const error = await refusalOf(open());
     expect(error.code).to.equal('conflict');
@@ -172,7 +172,7 @@ describe('raft: node of one member', function () {
     expect(error.message).to.contain('are missing');
   });
 
-  it('stops with clear words when the disk is full, and loses nothing acknowledged', async function () {
+  it('stops with a clear error when the disk is full, and loses no acknowledged write', async function () {
     const small = join(dir, 'small');
     mkdirSync(small);
     const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=256k', 'tmpfs', small]);

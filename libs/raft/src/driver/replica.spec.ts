@@ -10,8 +10,8 @@ const metaAt = (index: number, ...voters: string[]): SnapshotMeta => ({
   membership: votersOnly(voters),
 });
 
-describe('raft: the replica of a member that is late', () => {
-  it('takes nobody for removed whom only an older of two snapshots does not know', () => {
+describe('raft: the replica of a lagging member', () => {
+  it('does not treat a member as removed because only the older of two snapshots lacks it', () => {
     const [older, newer] = [metaAt(8, 'a', 'b'), metaAt(16, 'a', 'b', 'c')];
     const memberships: string[] = [];
     const replica = new Replica({
@@ -46,7 +46,7 @@ describe('raft: the replica of a member that is late', () => {
     expect(new Set(memberships)).to.deep.equal(new Set(['abc']));
   });
 
-  it('loads a snapshot in steps, with a turn for others after each, however often it is woken meanwhile', () => {
+  it('loads a snapshot one step per event loop turn, however often it is woken', () => {
     const meta = metaAt(8, 'a', 'b');
     const turns: (() => void)[] = [];
     const log: string[] = [];

@@ -8,7 +8,7 @@ import { systemClock } from '../driver/system-clock.js';
 import { nodeDisk } from '../wal/node-disk.js';
 import { inspectRaft, visitRaftEntries } from './inspect.js';
 
-describe('raft: a data folder from outside', () => {
+describe('raft: inspecting a data directory', () => {
   const keys = [{ id: 'k1', key: Buffer.alloc(32, 1) }];
   let dir: string;
   beforeEach(() => {
@@ -16,7 +16,7 @@ describe('raft: a data folder from outside', () => {
   });
   afterEach(() => rmSync(dir, { recursive: true }));
 
-  it('shows while it is in use what it holds, entry by entry', async () => {
+  it('shows its content entry by entry while it is in use', async () => {
     const node = createRaftNode({
       id: 'm1',
       origin: { kind: 'bootstrap', members: ['m1'] },

@@ -61,7 +61,7 @@ describe('raft transport over gRPC', function () {
     expect(b.received).to.deep.equal([{ from: 'a', message: heartbeat(1) }]);
   });
 
-  it('keeps one stream when both dial, and says that a peer is away when it ends', async () => {
+  it('keeps one stream when both dial, and reports the peer as unreachable when it ends', async () => {
     const a = await peer('a');
     const b = await peer('b', { limits: { politeMs: 0 } });
     TestPeer.introduce(a, b);
@@ -75,7 +75,7 @@ describe('raft transport over gRPC', function () {
     await eventually(() => a.unreachable.includes('b') && !a.transport.isReachable('b'));
   });
 
-  it('sends a 12 MB request in pieces while small messages pass it', async () => {
+  it('sends a 12 MB request in pieces while small messages overtake it', async () => {
     const a = await peer('a');
     const b = await peer('b');
     await meetOnOneStream(a, b);
@@ -95,7 +95,7 @@ describe('raft transport over gRPC', function () {
     expect(b.received[1]?.message).to.deep.equal(large);
   });
 
-  describe('the news of a commit', () => {
+  describe('a new commit index', () => {
     const append = (prevIndex: number, entryCount: number, commit: number): PeerMessage => ({
       kind: 'append-request',
       term: 1,
@@ -125,7 +125,7 @@ describe('raft transport over gRPC', function () {
       expect(b.received.map(({ message }) => message)).to.deep.equal([append(4, 2, 4), heartbeat(1)]);
     });
 
-    it('goes by itself when nothing follows', async () => {
+    it('is sent alone if no entries follow', async () => {
       const a = await peer('a');
       const b = await peer('b');
       await meetOnOneStream(a, b);
@@ -133,7 +133,7 @@ describe('raft transport over gRPC', function () {
       await eventually(() => b.received.length === 1);
     });
 
-    it('goes at once to a peer that has asked for something lately', async () => {
+    it('is sent at once to a peer that recently made a request', async () => {
       const a = await peer('a', { limits: never });
       const b = await peer('b');
       await meetOnOneStream(a, b);
@@ -191,7 +191,7 @@ describe('raft transport over gRPC', function () {
       const dialing = await peer('b', { credentials: foreign });
       const words = 'node node-c claims member ID b, but that ID belongs to node node-b';
       expect(await wordsFor(dialing, host)).to.contain(words);
-      // The other way round: whoever is dialed shows who it is, too.
+      // The other way round: the member that is dialed must prove its identity too.
       const answering = await peer('b', { credentials: foreign });
       host.transport.setPeers(new Map([['b', answering.address]]));
       await eventually(() => host.logged.some((line) => line.includes(`raft member b at`)));
@@ -226,7 +226,7 @@ describe('raft transport over gRPC', function () {
       await eventually(() => host.logged.join().includes('refused'));
     });
 
-    it('in the same words at every try, by which whoever writes them down can tell', async () => {
+    it('with the same message on every attempt, so that the log can throttle it', async () => {
       const others = [
         await cluster.credentials('b', 'worker'),
         await (await TestCluster.create('other')).credentials('c'),
@@ -300,7 +300,7 @@ describe('raft transport over gRPC', function () {
       ]);
     });
 
-    it('a peer that says nothing', async () => {
+    it('a peer that sends no hello', async () => {
       const silent = new Valve();
       running.push(silent);
       silent.hold();
@@ -318,7 +318,7 @@ describe('raft transport over gRPC', function () {
     const first = await peer('b', { through: (port) => valve.open(port) });
     a.transport.setPeers(new Map([['b', first.address]]));
     await meet(a, first);
-    // From here on nothing passes any more, and nobody says so: the machine is gone.
+    // From here on, traffic is silently dropped, as if the machine were gone.
     valve.hold();
     const second = await peer('b');
     second.transport.setPeers(new Map([['a', a.address]]));
@@ -327,7 +327,7 @@ describe('raft transport over gRPC', function () {
     await eventually(() => second.received.length === 1);
   });
 
-  it('opens its streams anew with renewed credentials, without a gap', async () => {
+  it('reopens its streams with renewed credentials, without losing messages', async () => {
     const a = await peer('a');
     const b = await peer('b');
     await meetOnOneStream(a, b);
@@ -342,7 +342,7 @@ describe('raft transport over gRPC', function () {
   });
 
   describe('snapshots', () => {
-    /** Keeps what it took, as a receiver with a disk does, and fails where it is told. */
+    /** Keeps the chunks that it received, like a receiver with a disk, and fails at `failAt`. */
     class Intake implements SnapshotIntake {
       chunks: Uint8Array[] = [];
       id = '';
@@ -378,7 +378,7 @@ describe('raft transport over gRPC', function () {
       return [a, b];
     }
 
-    it('arrive whole, and go on where a broken stream ended', async () => {
+    it('arrive complete, and resume where a broken stream ended', async () => {
       const intake = new Intake();
       const [a] = await pair(intake);
       intake.failAt = 12;
@@ -399,7 +399,7 @@ describe('raft transport over gRPC', function () {
       expect(Buffer.concat(intake.chunks).equals(Buffer.concat(chunks))).to.equal(true);
     });
 
-    it('end with clear words when the sender may not speak or the stream stands still', async () => {
+    it('fail with a clear error if the sender is not authorized or the stream stalls', async () => {
       const intake = new Intake();
       const [, b] = await pair(intake);
       const worker = await peer('c', { credentials: await cluster.credentials('c', 'worker') });
@@ -417,7 +417,7 @@ describe('raft transport over gRPC', function () {
       expect(stalled).to.contain('stalled for 200 ms');
     });
 
-    it('leave the receiver when the sender vanishes in the middle', async () => {
+    it('release the receiver if the sender disappears midway', async () => {
       const intake = new Intake();
       const valve = new Valve();
       running.push(valve);
@@ -444,7 +444,7 @@ describe('raft transport over gRPC', function () {
         });
       await sending;
       expect(ended).to.equal(true);
-      // The next attempt finds the receiver willing.
+      // The receiver accepts the next attempt.
       await eventually(() => a.transport.isReachable('b'));
       await a.transport.sendSnapshot('b', memorySnapshot(chunks, 'other'));
       expect(intake.taken).to.equal(1);

@@ -55,7 +55,7 @@ describe('raft transport: messages as bytes', () => {
     expect(decodeMessages(whole(messages))).to.deep.equal(messages);
   });
 
-  it('takes nothing of a message that ends too soon, wherever it is cut', () => {
+  it('rejects a truncated message, wherever it is cut', () => {
     for (const message of messages) {
       const encoded = whole([message]);
       for (let end = 1; end < encoded.length; end++) {
@@ -64,7 +64,7 @@ describe('raft transport: messages as bytes', () => {
     }
   });
 
-  it('refuses kinds of messages and entries that it does not know, and parts that belong to nothing', () => {
+  it('rejects unknown kinds of messages and entries, and unexpected parts', () => {
     const head = (json: string, parts = 0): Buffer => {
       const prefix = Buffer.alloc(8);
       prefix.writeUInt32LE(Buffer.byteLength(json), 0);
@@ -101,7 +101,7 @@ describe('raft transport: outbox', () => {
   });
   const heartbeat: PeerMessage = { kind: 'heartbeat', term: 1, commit: 0, readSequence: 0 };
 
-  /** Every envelope in short, and the messages that the receiver puts together from them. */
+  /** Empties the outbox. Returns the kind of each envelope, and the messages that a receiver would decode from them. */
   function drain(
     outbox: Outbox,
     between: (envelopes: number) => void = () => undefined,
@@ -135,7 +135,7 @@ describe('raft transport: outbox', () => {
     expect(outbox.isEmpty).to.equal(true);
   });
 
-  it('joins requests that follow each other, and acknowledgements of which the last says all', () => {
+  it('merges consecutive append requests, and acknowledgements that the last one covers', () => {
     const accept = (match: number, term = 1): PeerMessage => ({
       kind: 'append-response',
       term,
@@ -160,7 +160,7 @@ describe('raft transport: outbox', () => {
     ]);
   });
 
-  it('joins no more than fits in one envelope', () => {
+  it('merges no more than fits in one envelope', () => {
     const outbox = new Outbox({ outboxBytesMax: 10_000, envelopeBytesMax: 2_000 });
     for (let i = 0; i < 4; i++) outbox.add(append(600, 1, i));
     expect(
@@ -168,7 +168,7 @@ describe('raft transport: outbox', () => {
     ).to.deep.equal([2, 2]);
   });
 
-  it('cuts a large message in pieces, which small messages pass and entries do not', () => {
+  it('splits a large message into pieces, which small messages overtake and entries do not', () => {
     const outbox = new Outbox({ outboxBytesMax: 100_000, envelopeBytesMax: 1_000 });
     outbox.add(append(2_500, 1));
     outbox.add(append(10, 2));
@@ -179,7 +179,7 @@ describe('raft transport: outbox', () => {
     expect(received).to.deep.equal([heartbeat, append(2_500, 1), append(10, 2)]);
   });
 
-  it('drops entries when too much is waiting, small messages only when twice as much is', () => {
+  it('drops entries above the limit, and small messages only above twice the limit', () => {
     const outbox = new Outbox({ outboxBytesMax: 1_000, envelopeBytesMax: 10_000 });
     expect(outbox.add(append(2_500))).to.equal(true);
     expect(outbox.add(append(1))).to.equal(false);

@@ -13,12 +13,12 @@ const append = (payloadBytes: number, index: number): StorageRequest => ({
 });
 
 describe("raft: the mailbox of the storage's thread", () => {
-  it('brings every request once and in order, whichever way it takes, and every reply to its caller', async () => {
+  it('delivers every request once and in order, by slot or by port, and every reply to its caller', async () => {
     const mailbox = new Mailbox();
     const requests: StorageRequest[] = [
       append(300, 1),
       { kind: 'release', index: 7 },
-      // While the first one lies in the shared memory, and larger than that.
+      // These two use the port: the slot is still in use, and the second is too large for it.
       append(301, 2),
       append(3_000_000, 3),
       { kind: 'snapshot-read', handle: 1, number: 5 },
@@ -53,7 +53,7 @@ describe("raft: the mailbox of the storage's thread", () => {
     mailbox.end({ kind: 'done' });
   });
 
-  it('tells everybody who waits that nothing is answered any more', async () => {
+  it('fails all pending requests when it ends', async () => {
     const mailbox = new Mailbox();
     const death: StorageReply = { kind: 'failed', code: 'internal', message: 'it died', isFatal: true };
     const replies: StorageReply[] = [];

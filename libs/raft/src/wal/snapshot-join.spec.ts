@@ -13,7 +13,7 @@ interface Log {
   snapshot?: SnapshotMeta;
 }
 
-/** A log of one letter per entry, its term; `from` is the first index. */
+/** Builds a log with one entry per digit, which is the entry's term. `from` is the first index. */
 function log(from: number, terms: string, more: Partial<Log> = {}): Log {
   const entries = [...terms].map(
     (term, at): Entry => ({ index: from + at, term: Number(term), kind: 'noop', data: new Uint8Array(0) }),
@@ -64,7 +64,7 @@ describe('raft: a log and the newest snapshot', () => {
     });
   }
 
-  it('make known the term of a leader whose first word was the snapshot; the vote was for an earlier one', () => {
+  it("adopt the term of a leader whose first message was the snapshot, and drop the earlier term's vote", () => {
     const content = log(1, '11', { hardState: { term: 2, votedFor: 'm2', commit: 1 } });
     expect(join(content, snapshot)?.hardState).to.deep.equal({ term: 3, commit: 5 });
   });

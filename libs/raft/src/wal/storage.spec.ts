@@ -66,7 +66,7 @@ for (const [name, openStorage] of Object.entries(kinds)) {
       rmSync(dir, { recursive: true });
     });
 
-    it('tells of the last batch of each group, in order, and not before append has returned', async () => {
+    it('reports the last batch of each write, in order, and never before append has returned', async () => {
       for (let sequence = 1; sequence <= 20; sequence++) {
         const data = Buffer.from(`entry ${sequence}`);
         const entries = [{ index: sequence, term: 1, kind: 'data' as const, data }];
@@ -77,7 +77,7 @@ for (const [name, openStorage] of Object.entries(kinds)) {
       expect(persisted).to.deep.equal([1, 20]);
     });
 
-    it('leaves a log that is too long for memory on the disk, and reads from it what is asked for', async () => {
+    it('leaves a log that is too long for memory on disk, and reads entries on request', async () => {
       const entries = Array.from({ length: 30 }, (_, at) => ({
         index: at + 1,
         term: at < 10 ? 1 : 2,
@@ -98,7 +98,7 @@ for (const [name, openStorage] of Object.entries(kinds)) {
       expect(read).to.deep.equal(entries.slice(8, 12));
     });
 
-    it('gives back the newest snapshot and keeps as many old ones as it should', async () => {
+    it('returns the newest snapshot and keeps the configured number of old ones', async () => {
       expect(storage.newestSnapshot()).to.equal(undefined);
       await storage.writeSnapshot(meta(10), chunks);
       await storage.writeSnapshot(meta(20), chunks.slice(0, 3));
@@ -112,7 +112,7 @@ for (const [name, openStorage] of Object.entries(kinds)) {
       expect(files()).to.deep.equal(['0000000000000030-3.snapshot', '0000000000000040-3.snapshot']);
     });
 
-    it('carries a snapshot to another member through a stream that breaks', async () => {
+    it('transfers a snapshot to another member through a stream that breaks', async () => {
       await storage.writeSnapshot(meta(10), chunks);
       const reader = (await storage.openSnapshot()) as SnapshotReader;
       // A newer snapshot takes its place meanwhile.
@@ -137,7 +137,7 @@ for (const [name, openStorage] of Object.entries(kinds)) {
       await reader.close();
     });
 
-    it('refuses a received snapshot that is not what was sent, and leaves nothing of it', async () => {
+    it('rejects a received snapshot that does not match its id, and removes it', async () => {
       await storage.writeSnapshot(meta(10), chunks);
       const writer = await storage.receiveSnapshot(meta(20), '20-3-1-9-abc');
       await writer.write(0, Buffer.from('something'));
@@ -148,7 +148,7 @@ for (const [name, openStorage] of Object.entries(kinds)) {
       expect(files()).to.deep.equal(['0000000000000010-3.snapshot']);
     });
 
-    it('forgets half a snapshot when it is opened again', async () => {
+    it('removes a partial snapshot when it is reopened', async () => {
       await storage.writeSnapshot(meta(10), chunks);
       const writer = await storage.receiveSnapshot(meta(20), 'never finished');
       for (let number = 0; number < 6; ) number = await writer.write(number, Buffer.alloc(500_000));

@@ -14,7 +14,7 @@ import { packBatch } from './records.js';
 import { openWal, type Wal } from './wal.js';
 import { EntryList, LogShape, type WalContent } from './wal-content.js';
 
-/** Nothing is lost here, so nothing need wait for the disk. */
+/** No data is lost in these tests, so syncs are skipped. */
 const hastyDisk: Disk = {
   ...nodeDisk,
   syncDirectory: () => undefined,
@@ -95,9 +95,12 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       );
     const file = (sequence = 1): string => join(dir, `${String(sequence).padStart(12, '0')}.wal`);
 
-    /** Six frames in one file, and where each ends. What follows the last is room set aside. */
+    /**
+     * Writes six frames to one file, and returns its bytes and where each frame ends. Preallocated space follows the
+     * last one.
+     */
     function sample(): { bytes: Buffer; ends: number[] } {
-      // Little room set aside: less to write for each of many files.
+      // Preallocate little, so that each of the many files is quick to write.
       const little = { segmentBytesMax: 4000 };
       append([], little);
       const ends = [readFileSync(file()).length];
@@ -109,8 +112,8 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       return { bytes: readFileSync(file()).subarray(0, (ends.at(-1) ?? 0) + 2000), ends };
     }
 
-    it('reads any stretch back as the log stands, while it grows, is replaced, released and opened again', () => {
-      // Index, and how many entries follow from there: some take the place of others, also within a write.
+    it('reads any range correctly while the log grows, is overwritten, released and reopened', () => {
+      // Each pair is a start index and a count. Some entries replace others, even within one write.
       const write = fc.array(fc.tuple(fc.nat(60), fc.integer({ min: 1, max: 12 })), {
         minLength: 1,
         maxLength: 3,
@@ -150,7 +153,7 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       );
     });
 
-    it('gives back what was appended, with the newest hard state', () => {
+    it('returns what was appended, with the newest hard state', () => {
       append([[entry(1)], [entry(2), entry(3, 2)], []]);
       const content = read();
       expect(texts(content)).to.deep.equal(['entry 1', 'entry 2', 'entry 3']);
@@ -163,14 +166,14 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       expect(texts(read())).to.deep.equal(['entry 1', 'new 2']);
     });
 
-    it('goes on in new segments and reads across them', () => {
+    it('continues in new segments and reads across them', () => {
       const batches = Array.from({ length: 50 }, (_, i) => [entry(i + 1, 1, 'x'.repeat(100))]);
       append(batches, { segmentBytesMax: 900 });
       expect(readdirSync(dir).length).to.be.greaterThan(5);
       expect(read().entries.map((each) => each.index)).to.deep.equal(batches.map((_, i) => i + 1));
     });
 
-    it('releases whole segments behind a snapshot and keeps the hard state', () => {
+    it('releases whole segments before a snapshot and keeps the hard state', () => {
       manySegments();
       const { wal } = open();
       wal.release(12);
@@ -181,7 +184,7 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       expect(hardState.term).to.equal(3);
     });
 
-    it('sets room aside in zeros, and goes on within it', () => {
+    it('preallocates space with zeros, and appends within it', () => {
       append([[entry(1)]], { segmentBytesMax: 64 * 1024 });
       expect(readFileSync(file()).length).to.equal(64 * 1024);
       append([[entry(2)], [entry(3, 1, 'z'.repeat(64 * 1024))]], { segmentBytesMax: 64 * 1024 });
@@ -189,7 +192,7 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       expect(read().entries).to.have.length(3);
     });
 
-    it('needs room for what it writes alone, not for what it sets aside', () => {
+    it('needs disk space only for its frames, not for preallocation', () => {
       const disk: Disk = {
         ...nodeDisk,
         open(path, mode) {
@@ -214,7 +217,7 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       expect(texts(read())).to.deep.equal(['entry 1', 'entry 2', 'entry 3']);
     });
 
-    it('refuses a segment that is missing or stands in for another', () => {
+    it('rejects a missing segment, or one that was replaced by another', () => {
       manySegments();
       const bytes = readFileSync(file(2));
       rmSync(file(2));
@@ -232,7 +235,7 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       this.timeout(30_000);
       const { bytes, ends } = sample();
       const used = ends.at(-1);
-      // Within the first frame and the last one; between them at the ends.
+      // Cut at every byte of the first and the last frame, and at the ends of the others.
       const lengths = [...range(ends[0], ends[1]), ...ends.slice(2, 5), ...range(ends[5], used)];
       for (const length of lengths) {
         const wholeFrames = ends.filter((end) => end <= length).length - 1;
@@ -251,7 +254,7 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       }
     });
 
-    it('refuses a file in which any bit has flipped, says where, and leaves it alone', () => {
+    it('rejects a file with any flipped bit, reports the position, and does not modify it', () => {
       const { bytes, ends } = sample();
       const used = ends.at(-1) ?? 0;
       fc.assert(
@@ -268,7 +271,7 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       );
     });
 
-    it('loses nothing to a bit that flips in the room set aside', () => {
+    it('loses nothing if a bit flips in the preallocated space', () => {
       const { bytes, ends } = sample();
       const used = ends.at(-1) ?? 0;
       for (const at of [used, used + 9, used + 15, used + 16, used + 1500]) {
@@ -279,7 +282,7 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       }
     });
 
-    it('cuts a last frame of which any sectors never reached the disk, and refuses it before others', () => {
+    it('cuts off a last frame with missing sectors, and rejects such a frame in the middle', () => {
       append([[entry(1)]]);
       const begin = readFileSync(file()).findLastIndex((byte) => byte !== 0) + 1;
       append([[entry(2, 1, 'y'.repeat(2500))]]);
@@ -309,7 +312,7 @@ for (const owner of [{ keys: [] }, { keys: [key('first')], clusterId: 'blue' }] 
       );
     });
 
-    it('refuses a foreign file, and one of another format in clear words', () => {
+    it('rejects a foreign file, and a file of another format, with clear errors', () => {
       writeFileSync(file(), 'this is a letter, not a log');
       expect(damage().message).to.contain('at offset 0: the header is incomplete');
       writeFileSync(file(), Buffer.from('456e7857440000003df2c15d', 'hex'));
@@ -345,7 +348,7 @@ describe('raft: write-ahead log and its keys', () => {
     expect(readWhole(nodeDisk, join(dir, '000000000001.wal')).includes('a secret word')).to.equal(true);
   });
 
-  it('goes over to a new key, or to encryption, with a new segment', () => {
+  it('starts a new segment when it switches to a new key or to encryption', () => {
     run({ keys: [] }, [entry(1)]);
     run({ keys: [key('a')] }, [entry(2)]);
     run({ keys: [key('b'), key('a')] }, [entry(3)]);
@@ -355,7 +358,7 @@ describe('raft: write-ahead log and its keys', () => {
     expect(message).to.contain('000000000002.wal is encrypted with key a, which is not among');
   });
 
-  it('refuses a wrong key, and a log that goes back to none', () => {
+  it('rejects a wrong key, and an unencrypted segment after an encrypted one', () => {
     run({ keys: [key('a')] }, [entry(1)]);
     const wrong = { id: 'a', key: Buffer.alloc(32, 'other') };
     expect(refusalOf(() => run({ keys: [wrong] })).message).to.contain(
@@ -379,7 +382,7 @@ describe('raft: write-ahead log and its keys', () => {
     expect(run({ keys: [key('a')], clusterId: 'blue' })).to.deep.equal(['entry 1']);
   });
 
-  it('passes over frames that a snapshot stands for, unless they end others', () => {
+  it('skips frames that a snapshot covers, unless they replace later entries', () => {
     const batch = (...entries: Entry[]) => ({ entries });
     const shape = new LogShape(4);
     expect(shape.take(batch(entry(1), entry(2)))).to.equal(false);
@@ -391,7 +394,7 @@ describe('raft: write-ahead log and its keys', () => {
     expect(() => shape.take(batch(entry(7, 2)))).to.throw(RangeError, 'entries are missing before entry 7');
   });
 
-  it('needs every frame from one that ends others on, to have no gap when a later one counts again', () => {
+  it('keeps every frame after one that replaces entries, so that later entries follow without a gap', () => {
     const shape = new LogShape(4);
     const list = new EntryList();
     for (const entries of [

@@ -13,7 +13,7 @@ function snapshot(index: number, term: number): Pick<Recovered, 'snapshot'> {
   return { snapshot: { index, term, membership: votersOnly(['m1']) } };
 }
 
-/** Findings of the checker when a disk that had taken entries of the terms 1 1 2 2 comes back as `after`. */
+/** Returns the checker's findings when a disk with entries of the terms 1 1 2 2 is recovered as `after`. */
 function findings(after: Partial<Recovered>): string[] {
   const found: string[] = [];
   const checker = new Durability((finding) => found.push(finding));
@@ -26,11 +26,11 @@ function findings(after: Partial<Recovered>): string[] {
 }
 
 describe('sim: durability', () => {
-  it('is kept when everything is there again', () => {
+  it('holds if everything is recovered', () => {
     expect(findings({ entries: entries(1, 1, 1, 2, 2) })).to.deep.equal([]);
   });
 
-  it('is broken by an entry that is gone, or another one', () => {
+  it('is violated by a missing or different entry', () => {
     expect(findings({ entries: entries(1, 1, 1, 2) })).to.deep.equal([
       'durability: m1 came back without entry 4 of term 2',
     ]);
@@ -39,25 +39,25 @@ describe('sim: durability', () => {
     ]);
   });
 
-  it('is broken by a vote or a term that is gone', () => {
+  it('is violated by a lost vote or term', () => {
     const log = { entries: entries(1, 1, 1, 2, 2) };
     expect(findings({ ...log, hardState: { term: 2, votedFor: 'm3', commit: 1 } })).to.have.length(1);
     expect(findings({ ...log, hardState: { term: 1, votedFor: 'm2', commit: 1 } })).to.have.length(1);
     expect(findings({ ...log, hardState: { term: 3, commit: 1 } })).to.deep.equal([]);
   });
 
-  it('of entries after a snapshot is kept as long as they follow what it stands for', () => {
+  it('covers the entries after a snapshot, as long as they are consistent with it', () => {
     expect(findings({ ...snapshot(3, 2), entries: entries(4, 2) })).to.deep.equal([]);
     expect(findings({ ...snapshot(3, 2) })).to.deep.equal([
       'durability: m1 came back without entry 4 of term 2',
     ]);
   });
 
-  it('of entries that went another way than a snapshot which the leader sent just before the crash is over', () => {
+  it('does not cover entries that conflict with a snapshot received just before the crash', () => {
     expect(findings({ ...snapshot(3, 3) })).to.deep.equal([]);
   });
 
-  it('is broken by what is applied before the disk has it', () => {
+  it('is violated if an entry is applied before it is on disk', () => {
     const found: string[] = [];
     const checker = new Durability((finding) => found.push(finding));
     checker.recovered(member, { hardState: { term: 1, commit: 0 }, entries: entries(1, 1) });

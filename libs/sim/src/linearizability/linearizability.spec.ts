@@ -81,7 +81,7 @@ const good: Record<string, string> = {
     a 4-5 get x = 1`,
 };
 
-/** With the operations that must be left when the offence is as small as it can be. */
+/** `left` lists the operations that must remain after the violation is shrunk. */
 const bad: Record<string, { of: string; left: string[] }> = {
   'a stale read': {
     of: `
@@ -179,7 +179,7 @@ describe('sim: linearizability', () => {
     });
   }
 
-  it('names a small offence inside a long history', () => {
+  it('finds a small violation inside a long history', () => {
     const random = new SeededRandom(1);
     const operations = drawLinearizable(random, { count: 400, clients: 5, lost: 0.1 });
     const reads = operations.filter(({ input, answer }) => input.op === 'get' && answer !== undefined);
@@ -202,7 +202,7 @@ describe('sim: linearizability', () => {
     }
   });
 
-  it('agrees with trying every order, on short histories of arbitrary answers', () => {
+  it('agrees with a brute-force search, on short histories with arbitrary responses', () => {
     let refused = 0;
     for (let seed = 1; seed <= 3000; seed++) {
       const random = new SeededRandom(seed);
@@ -214,7 +214,7 @@ describe('sim: linearizability', () => {
     expect(refused).to.be.within(500, 2500);
   });
 
-  it('says when it gave up', () => {
+  it('reports when it reaches its step limit', () => {
     const operations = drawLinearizable(new SeededRandom(3), { count: 100, clients: 4, lost: 0.2 });
     const verdict = judge(keyValueModel, operations, 10);
     expect(verdict.kind).to.equal('undecided');
@@ -223,7 +223,7 @@ describe('sim: linearizability', () => {
 });
 
 describe('sim: recorded histories', () => {
-  it('come back from their lines, and mean what was recorded', () => {
+  it('are parsed back into the operations that were recorded', () => {
     const seen: unknown[] = [];
     const recorder = new HistoryRecorder((event) => seen.push(event));
     const write = recorder.call('c1', { op: 'put', key: 'a', value: 'x' });
@@ -245,7 +245,7 @@ describe('sim: recorded histories', () => {
     ]);
   });
 
-  it('may end in the middle of a line, as their recorder may', () => {
+  it('may end in the middle of a line, as when the recorder is killed', () => {
     const recorder = new HistoryRecorder();
     recorder.answer(recorder.call('c1', { op: 'append', key: 'a', value: 'x' }), null);
     const text = formatHistory(recorder.events);
@@ -272,7 +272,7 @@ describe('sim: recorded histories', () => {
     });
   }
 
-  it('refuse an answer to nothing, and two answers', () => {
+  it('reject an answer without a call, and a second answer', () => {
     expect(() => toOperations([{ id: 1, event: 'answer', output: null }])).to.throw(
       'history: answer of operation 1: nothing was called under this id',
     );
@@ -300,7 +300,7 @@ function drawInput(random: SeededRandom, value: string): KeyValueInput {
   }
 }
 
-/** Clients of a map, each operation done at one moment between its call and its answer. */
+/** Generates a linearizable history: each operation takes effect at one moment between its call and its response. */
 function drawLinearizable(
   random: SeededRandom,
   { count, clients, lost }: { count: number; clients: number; lost: number },
@@ -359,7 +359,10 @@ function drawArbitrary(random: SeededRandom, count: number): KeyValueOperation[]
   return operations;
 }
 
-/** The definition itself: some order of some subset, that has every answered operation and keeps real time. */
+/**
+ * Checks the definition by brute force: is there an order of some subset that includes every answered operation and
+ * respects real time?
+ */
 function someOrderExplains(operations: readonly KeyValueOperation[]): boolean {
   const explains = (left: readonly KeyValueOperation[], state: string | null): boolean => {
     if (left.every(({ answer }) => answer === undefined)) return true;

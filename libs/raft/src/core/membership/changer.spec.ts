@@ -6,7 +6,7 @@ import { changeOneVoter, enterJoint, flawOf, leaveJoint, nextMembership } from '
 import { decodeMembershipEntry, encodeMembershipEntry, type MembershipEntry } from './codec.js';
 import { emptyMembership, isJoint, isVoter, membersOf, votersOnly } from './membership.js';
 
-/** `a b / c d` is joint; `; x` are learners, `> y` become learners, `!` leaves by itself. */
+/** `a b / c d` is joint, `; x` lists learners, `> y` lists future learners, and `!` sets `autoLeave`. */
 function parse(text: string): Membership {
   const part = (mark: RegExp): string[] => (mark.exec(text)?.[1] ?? '').trim().split(/\s+/).filter(Boolean);
   return {
@@ -79,14 +79,14 @@ describe('raft: changes of membership', () => {
     });
   }
 
-  it('goes through a joint phase for one voter where that is asked for, and stays in it where that is', () => {
+  it('uses a joint phase for a single voter on request, and stays in it on request', () => {
     const ask = (transition: 'joint' | 'joint-until-left') =>
       told(nextMembership(parse('a b c'), { kind: 'change', changes: changes('-c'), transition }));
     expect(ask('joint')).to.deep.equal(parse('a b / a b c !'));
     expect(ask('joint-until-left')).to.deep.equal(parse('a b / a b c'));
   });
 
-  it('refuses what makes no sense', () => {
+  it('refuses invalid changes', () => {
     const joint = parse('a b / b c !');
     expect(told(enterJoint(joint, changes('+d'), true))).to.contain('already in progress');
     expect(told(enterJoint(emptyMembership, changes('+d'), true))).to.contain('without voters');
@@ -129,7 +129,7 @@ describe('raft: changes of membership', () => {
     { maxLength: 12 },
   );
 
-  it('leaves no flaw behind, whatever is asked for in whatever order', () => {
+  it('always produces a valid membership, for any sequence of changes', () => {
     fc.assert(
       fc.property(steps, (entries) => {
         let now = votersOnly(['a']);
@@ -144,7 +144,7 @@ describe('raft: changes of membership', () => {
     );
   });
 
-  it('lets any quorum of before and any of after share a voter', () => {
+  it('makes every old quorum overlap with every new one', () => {
     const quorumsOf = (voters: readonly MemberId[]): MemberId[][] =>
       voters
         .reduce<MemberId[][]>((all, id) => all.concat(all.map((set) => [...set, id])), [[]])
@@ -172,7 +172,7 @@ describe('raft: changes of membership', () => {
     );
   });
 
-  it('reaches the same end through a joint phase as change by change', () => {
+  it('gives the same result through a joint phase as with single changes', () => {
     fc.assert(
       fc.property(someChanges, (asked) => {
         const begin = votersOnly(['a', 'b', 'c']);
@@ -182,7 +182,7 @@ describe('raft: changes of membership', () => {
         let now = begin;
         for (const change of asked) {
           const next = changeOneVoter(now, [change]);
-          // On the way the last voter may not be taken, which a joint phase does not mind.
+          // Single changes must not remove the last voter along the way, while a joint phase allows that.
           fc.pre(next.ok);
           now = next.membership;
         }
@@ -191,7 +191,7 @@ describe('raft: changes of membership', () => {
     );
   });
 
-  it('tells who is in it', () => {
+  it('lists its members and voters', () => {
     const joint = parse('b c d / a b c ; x > a');
     expect(membersOf(joint)).to.deep.equal(['a', 'b', 'c', 'd', 'x']);
     expect(['a', 'd', 'x', 'y'].map((id) => isVoter(joint, id))).to.deep.equal([true, true, false, false]);
@@ -212,7 +212,7 @@ describe('raft: changes of membership', () => {
     }
   });
 
-  it('sorts what an entry establishes, and refuses it when it is flawed', () => {
+  it('sorts an established membership, and refuses an invalid one', () => {
     expect(told(nextMembership(parse('x'), { kind: 'establish', membership: parse('c a b') }))).to.deep.equal(
       parse('a b c'),
     );

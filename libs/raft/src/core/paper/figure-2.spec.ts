@@ -94,7 +94,7 @@ describe('raft: paper, figure 2, state', () => {
       { id: 'm2', match: 3, next: 4 },
       { id: 'm3', match: 0, next: 3 },
     ]);
-    // An older answer that comes late takes nothing back.
+    // A late, older response does not move the progress back.
     member.ack('m2', 1);
     expect(known()[0]).to.deep.equal({ id: 'm2', match: 3, next: 4 });
     member.receive('m3', append(member.term + 1, [0, 0]));
@@ -179,7 +179,7 @@ describe('raft: paper, figure 2, AppendEntries receiver', () => {
       apply(entry(1, 1), entry(2, 1)),
     ]);
     expect(member.core.status().commit).to.equal(2);
-    // An older request does not take it back.
+    // An older request does not lower the commit index.
     member.receive('m2', append(3, [2, 1], [], 1));
     expect(member.core.status().commit).to.equal(2);
   });
@@ -311,7 +311,7 @@ describe('raft: paper, figure 2, rules for candidates', () => {
       const member = new LoneCore({ term: 1, membership: { voters: ['m1', 'm2', 'm3', 'm4', 'm5'] } }, rules);
       member.becomeCandidate();
       expect(member.receive('m2', vote(2, true))).to.deep.equal([]);
-      // Twice the same vote is one vote, and a vote of an earlier term is none.
+      // A duplicate vote counts once, and a vote from an earlier term does not count.
       expect(member.receive('m2', vote(2, true))).to.deep.equal([]);
       expect(member.receive('m3', vote(1, true))).to.deep.equal([]);
       expect(member.core.status().role).to.equal('candidate');
@@ -391,7 +391,7 @@ describe('raft: paper, figure 2, rules for leaders', () => {
     const log = logOf(1, 1, 1, 2, 2);
     const member = new LoneCore({ term: 2, log }, rules);
     member.becomeLeader();
-    // m2 ends at 5 with entries of term 1: nothing of term 2 can agree, so one step goes back over all of it.
+    // m2's log ends at 5 with entries of term 1. No entry of term 2 can match, so one step skips the whole term.
     const rejection: Message = {
       kind: 'append-response',
       term: 3,

@@ -7,7 +7,7 @@ import type { Rules } from '../rules.js';
 const voters = ['s1', 's2', 's3', 's4', 's5'];
 const old = logOf(1, 2);
 
-/** (c): S1 leads term 4, and its entry 2, of term 2, has just come to a majority. S3 and S2 hold it too. */
+/** (c): S1 leads term 4, and its entry 2, from term 2, has just reached a majority: S1, S2 and S3. */
 function momentC(rules: Rules): LoneCore {
   const s1 = new LoneCore({ id: 's1', membership: { voters }, term: 3, log: old }, rules);
   s1.becomeLeader();

@@ -21,7 +21,7 @@ const heartbeat = (readSequence: number, commit: number): Message => ({
 
 const answerTo = (readSequence: number): Message => ({ kind: 'heartbeat-response', term: 2, readSequence });
 
-/** Leads term 2 and has committed its first entry; m2 has it, m3 nothing. */
+/** Returns the leader of term 2, which has committed its first entry. m2 has that entry, and m3 has nothing. */
 function leader(rules: Rules, config: LoneCore['situation']['config'] = {}): LoneCore {
   const member = new LoneCore({ term: 1, config }, rules);
   member.becomeLeader();
@@ -102,7 +102,7 @@ describe('raft: thesis 6.4, reads by index', () => {
     expect(read(member, 2, 3)).to.deep.equal([send('m2', { kind: 'read-request', term: 2, context: 0 })]);
     const response = { kind: 'read-response', term: 2, context: 0, index: 7 } as const;
     expect(member.receive('m2', response)).to.deep.equal([ready([2, 3], 7)]);
-    // A doubled answer answers nothing else.
+    // A duplicate response has no effect.
     expect(member.receive('m2', response)).to.deep.equal([]);
   });
 
@@ -229,7 +229,7 @@ describe('raft: thesis 6.4.1, reads under a lease', () => {
     (rules) => {
       const member = new LoneCore({ term: 2, config }, rules);
       member.receive('m2', heartbeat(1, 0));
-      // The member learns of a higher term and forgets the leader, but not its promise.
+      // The member learns of a higher term and forgets the leader, but still honors the lease.
       member.receive('m3', { kind: 'vote-response', term: 7, granted: false });
       member.tick(9);
       const asks = { kind: 'vote-request', force: false, lastIndex: 9, lastTerm: 7 } as const;
@@ -270,7 +270,7 @@ describe('raft: thesis 6.4.1, reads under a lease', () => {
 describe('raft: thesis 6.2, a leader without a quorum', () => {
   rule('steps down after an election timeout in which no quorum was heard', (rules) => {
     const member = leader(rules);
-    // The first period counts everybody as heard.
+    // In the first period, all members count as active.
     member.tick(19);
     expect(member.core.status().role).to.equal('leader');
     expect(member.tick()).to.deep.equal([role('follower', 2)]);
@@ -507,7 +507,7 @@ describe('raft: a leader whose connection broke', () => {
     expect(member.tick()).to.deep.equal([role('pre-candidate', 2), send('m2', asks), send('m3', asks)]);
   });
 
-  it('is not protected from others any more', () => {
+  it('no longer keeps the member from voting for others', () => {
     const member = new LoneCore({ term: 2 });
     member.receive('m2', heartbeat(1, 0));
     member.step({ kind: 'unreachable', peer: 'm2' });
@@ -516,7 +516,7 @@ describe('raft: a leader whose connection broke', () => {
     ]);
   });
 
-  it('is believed in again with its next message', () => {
+  it('is trusted again after its next message', () => {
     const member = new LoneCore({ term: 2 });
     member.receive('m2', heartbeat(1, 0));
     member.step({ kind: 'unreachable', peer: 'm2' });
@@ -527,14 +527,14 @@ describe('raft: a leader whose connection broke', () => {
     ]);
   });
 
-  it('keeps the lease that it was promised', () => {
+  it('keeps its lease', () => {
     const member = new LoneCore({ term: 2, config: { readLease: { clockDriftMax: 0.1 } } });
     member.receive('m2', heartbeat(1, 0));
     member.step({ kind: 'unreachable', peer: 'm2' });
     expect(member.tick(9)).to.deep.equal([]);
   });
 
-  it('is no other member', () => {
+  it('is not suspected when the broken connection is to another member', () => {
     const member = new LoneCore({ term: 2 });
     member.receive('m2', heartbeat(1, 0));
     member.step({ kind: 'unreachable', peer: 'm3' });
@@ -542,8 +542,8 @@ describe('raft: a leader whose connection broke', () => {
   });
 });
 
-describe('raft: what is handed over', () => {
-  it('is no more than the state machine takes, and one entry of any size', () => {
+describe('raft: entries passed to the state machine', () => {
+  it('stay within its byte limit, except for a single entry of any size', () => {
     const log = [entry(1, 1, 'x'.repeat(30)), entry(2, 1, 'x'.repeat(60)), entry(3, 1, 'y')];
     const member = new LoneCore({ term: 1, log, config: { applyingBytesMax: 50 } });
     const commit = {

@@ -34,7 +34,7 @@ const refused = (ref: number, reason: string, detail?: string): Command =>
     afterPersist: 0,
   }) as Command;
 
-/** Leads term 2 and has committed its first entry. */
+/** Returns the leader of term 2, which has committed its first entry. */
 function leader(rules: Rules, membership: Partial<Membership> = {}): LoneCore {
   const member = new LoneCore({ term: 1, membership }, rules);
   member.becomeLeader();
@@ -50,7 +50,7 @@ function ask(
   return member.step({ kind: 'propose-membership', ref: 9, changes, transition });
 }
 
-/** The disk here and those members take the change, the disk learns that it is committed. */
+/** Makes the change durable here and on the `acks` members, then makes its commit durable too. */
 function commitChange(member: LoneCore, ...acks: MemberId[]): Command[] {
   member.sync();
   for (const peer of acks) member.ack(peer);
@@ -109,12 +109,12 @@ describe('raft: thesis 4.1, safety of changes', () => {
     expect(now(member).voters).to.deep.equal(['m1', 'm2', 'm3']);
     member.sync();
     const membership = { ...emptyMembership, voters: ['m1', 'm2', 'm3', 'm4'] };
-    // First the disk must know that it is committed.
+    // The commit index must reach the disk first.
     expect(member.ack('m2').filter((each) => each.kind !== 'send')).to.deep.equal([
       persist(4, { term: 2, votedFor: 'm1', commit: 2 }),
     ]);
     expect(now(member).voters).to.deep.equal(['m1', 'm2', 'm3']);
-    // The new member is sent to at once.
+    // Replication to the new member starts at once.
     expect(member.sync()).to.deep.equal([
       { kind: 'apply', entries: [added], afterPersist: 0 },
       { kind: 'membership-changed', index: 2, membership, afterPersist: 0 },
@@ -152,8 +152,8 @@ describe('raft: thesis 4.1, safety of changes', () => {
   );
 
   rule('a change is not acted on before the disk knows that it is committed', (rules) => {
-    // The removed members may be gone at once. Should everybody who knew forget by a crash, those that stay would
-    // still need their votes.
+    // The removed members may be gone at once. If a crash made every member forget the commit, the remaining members
+    // would still need their votes.
     const member = new LoneCore({ term: 1, log: [change(1, 1, addVoter('m4')), entry(2, 1)] }, rules);
     const news = {
       kind: 'append-request',
@@ -189,7 +189,7 @@ describe('raft: thesis 4.1, safety of changes', () => {
       commit: 1,
     });
     const write = commands.find((each) => each.kind === 'persist');
-    // Else a restart would leave a log of two changes of which none is known to hold.
+    // Otherwise a restart would leave a log with two changes, neither of which is known to be committed.
     expect(write).to.deep.include({ hardState: { term: 1, commit: 1 } });
   });
 });
@@ -225,7 +225,7 @@ describe('raft: thesis 4.2, availability', () => {
     ask(member, [{ kind: 'remove', id: 'm1' }]);
     member.sync();
     expect(member.core.status().role).to.equal('leader');
-    // The others hear of the commit, and one that has everything is asked to take over.
+    // The others are told of the commit, and an up-to-date member is asked to take over.
     const news = {
       kind: 'append-request',
       term: 2,
@@ -435,8 +435,8 @@ describe('raft: thesis 4.3, joint membership', () => {
   });
 
   rule('an election tells each side what the other knows to be committed', (rules) => {
-    // The demotion of m2 is committed, and m1 does not know. Its log is shorter than the one of m2, whose vote it
-    // would need by the old membership, while m2 by the new one is none to be elected.
+    // The demotion of m2 is committed, but m1 does not know that. By the old membership m1 needs the vote of m2, whose
+    // log is longer. By the new one, m2 cannot be elected.
     const demotion: MembershipEntry = {
       kind: 'change',
       changes: [{ kind: 'add-learner', id: 'm2' }],
@@ -446,7 +446,7 @@ describe('raft: thesis 4.3, joint membership', () => {
     const member = new LoneCore({ term: 1, log, membership: { voters: ['m1', 'm2'] } }, rules);
     member.tick(10);
     const no = { kind: 'pre-vote-response', term: 1, granted: false } as const;
-    // Other entries at that index say nothing.
+    // A different entry at that index proves nothing.
     member.receive('m2', { ...no, committed: { index: 2, term: 7 } });
     member.sync();
     expect(now(member).voters).to.deep.equal(['m1', 'm2']);
@@ -454,7 +454,7 @@ describe('raft: thesis 4.3, joint membership', () => {
     member.sync();
     expect(now(member).voters).to.deep.equal(['m1']);
     expect(member.core.status()).to.deep.include({ role: 'candidate', term: 2 });
-    // The other way round: whoever is asked learns it from the question.
+    // The other way round: the receiver of a request learns the commit from it.
     const asked = new LoneCore({ id: 'm2', term: 1, log, membership: { voters: ['m1', 'm2'] } }, rules);
     const question = { kind: 'pre-vote-request', term: 2, lastIndex: 2, lastTerm: 1 } as const;
     asked.receive('m1', { ...question, committed: { index: 2, term: 1 } });

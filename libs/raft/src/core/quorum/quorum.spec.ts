@@ -12,7 +12,7 @@ function subsets(ids: readonly MemberId[]): MemberId[][] {
   return ids.reduce<MemberId[][]>((all, id) => all.concat(all.map((set) => [...set, id])), [[]]);
 }
 
-/** By the definition: some quorum has it all, for the highest index there is. */
+/** Computes the quorum index by its definition: the highest index that all members of some quorum have. */
 function bruteForceIndex({ voters, outgoing }: VoterSets, ackOf: (id: MemberId) => number): number {
   const holds = (ids: readonly MemberId[], index: number): boolean =>
     subsets(ids).some((set) => set.length * 2 > ids.length && set.every((id) => ackOf(id) >= index));
@@ -66,7 +66,7 @@ describe('raft: quorum', () => {
   for (const { voters, outgoing, acks, expected } of [
     { voters: 'abc', outgoing: '', acks: { a: 7, b: 6 }, expected: 6 },
     { voters: 'abc', outgoing: 'abc', acks: { a: 7, b: 6 }, expected: 6 },
-    // The new half alone has 9, but nobody of the old half.
+    // The new voters have 9, but none of the old ones does.
     { voters: 'cde', outgoing: 'ab', acks: { c: 9, d: 9, e: 9 }, expected: 0 },
     { voters: 'cde', outgoing: 'ab', acks: { a: 5, b: 4, c: 9, d: 9 }, expected: 4 },
     // A voter in both halves counts in both.
@@ -123,7 +123,7 @@ describe('raft: quorum', () => {
     );
   });
 
-  it('knows a loss exactly when no further vote could win', () => {
+  it('reports a loss exactly when no further votes could win', () => {
     const threeWay = fc.constantFrom(true, false, undefined);
     fc.assert(
       fc.property(

@@ -2,9 +2,9 @@ import { expect } from 'chai';
 import { soundRules } from '../rules.js';
 import { faultNames, faults, faultyRules } from './faults.js';
 
-/** Whether each fault is noticed is tested where whole groups run: in `libs/sim`. */
+/** That each fault is detected is tested with whole groups, in `libs/sim`. */
 describe('raft: faults', () => {
-  it('each say what they break, and break a rule that there is', () => {
+  it('each describe what they break, and override an existing rule', () => {
     expect(faultNames.length).to.be.at.least(12);
     for (const name of faultNames) {
       expect(faults[name].breaks, name).to.match(/\w+/);

@@ -16,8 +16,8 @@ function told({ state, match, next, isPaused, pendingSnapshot, inflights }: Prog
   return { state, match, next, isPaused, pendingSnapshot, inflight: [inflights.count, inflights.bytes] };
 }
 
-describe('raft: requests under way', () => {
-  it('are full by count', () => {
+describe('raft: requests in flight', () => {
+  it('are limited by count', () => {
     const inflights = new Inflights(2, 1000);
     inflights.add(5, 10);
     expect(inflights.isFull).to.equal(false);
@@ -26,7 +26,7 @@ describe('raft: requests under way', () => {
     expect(() => inflights.add(7, 10)).to.throw('too many requests in flight');
   });
 
-  it('are full by bytes, and one of any size goes', () => {
+  it('are limited by bytes, but one request of any size is allowed', () => {
     const inflights = new Inflights(8, 100);
     inflights.add(5, 5000);
     expect(inflights.isFull).to.equal(true);
@@ -45,7 +45,7 @@ describe('raft: requests under way', () => {
     expect(inflights.count).to.equal(1);
   });
 
-  it('are fewer after each loss, and more again with each that arrives', () => {
+  it('have a window that shrinks after each loss and grows with each success', () => {
     const inflights = new Inflights(5, 1000);
     const room = (): number => {
       let count = 0;
@@ -61,7 +61,7 @@ describe('raft: requests under way', () => {
     expect(rooms).to.deep.equal([5, 2, 1, 1, 2, 3, 4, 5, 5]);
   });
 
-  it('count as a plain list would, over any number of turns of the ring', () => {
+  it('match a plain list, however often the ring wraps around', () => {
     const moves = fc.array(
       fc.record({ add: fc.boolean(), step: fc.nat({ max: 5 }), bytes: fc.nat({ max: 60 }) }),
     );
@@ -92,7 +92,7 @@ describe('raft: requests under way', () => {
 describe('raft: progress of a member', () => {
   const fresh = { match: 0, isPaused: false, pendingSnapshot: 0, inflight: [0, 0] };
 
-  it('begins to probe after the end of the log', () => {
+  it('starts by probing after the end of the log', () => {
     expect(told(new Progress(8, limits))).to.deep.equal({ ...fresh, state: 'probe', next: 8 });
   });
 
@@ -112,7 +112,7 @@ describe('raft: progress of a member', () => {
     expect(progress.next).to.equal(4);
   });
 
-  it('goes back by at least one, and never behind what is known to match', () => {
+  it('goes back by at least one, but never before the known match', () => {
     const progress = new Progress(8, limits);
     progress.reject(7, 20);
     expect(progress.next).to.equal(7);
@@ -121,7 +121,7 @@ describe('raft: progress of a member', () => {
     expect(progress.next).to.equal(6);
   });
 
-  it('sends on without answers while replicating, until the window is full', () => {
+  it('keeps sending without responses while replicating, until the window is full', () => {
     const progress = replicating(4);
     progress.sent(2, 20, 4);
     progress.sent(1, 10, 4);
@@ -139,7 +139,7 @@ describe('raft: progress of a member', () => {
     expect([progress.isPaused, progress.inflights.bytes]).to.deep.equal([false, 90]);
   });
 
-  it('takes an older answer for no news', () => {
+  it('ignores an older acknowledgement', () => {
     const progress = replicating(4);
     progress.sent(3, 30, 4);
     expect([progress.accept(7), progress.accept(5), progress.accept(7)]).to.deep.equal([true, false, false]);
@@ -155,7 +155,7 @@ describe('raft: progress of a member', () => {
     expect(told(progress)).to.deep.equal({ ...fresh, state: 'probe', match: 4, next: 5 });
   });
 
-  it('sends nothing while a snapshot is on its way, and goes on after it', () => {
+  it('sends nothing while a snapshot is in flight, and continues after it', () => {
     const progress = replicating(4);
     progress.becomeSnapshot(20);
     expect(told(progress)).to.deep.include({ state: 'snapshot', pendingSnapshot: 20, next: 5 });
@@ -164,7 +164,7 @@ describe('raft: progress of a member', () => {
     expect(told(progress)).to.deep.equal({ ...fresh, state: 'probe', match: 4, next: 21, isPaused: true });
   });
 
-  it('goes on where it was when the snapshot failed', () => {
+  it('resumes at its old position if the snapshot failed', () => {
     const progress = replicating(4);
     progress.becomeSnapshot(20);
     progress.snapshotEnded('failed');
@@ -173,7 +173,7 @@ describe('raft: progress of a member', () => {
     expect(progress.next).to.equal(5);
   });
 
-  it('remembers the commit it sent only as far as it is sure to have arrived', () => {
+  it('resets the sent commit index to the known match when it starts probing', () => {
     const progress = replicating(4);
     progress.sent(3, 30, 7);
     expect(progress.sentCommit).to.equal(7);
