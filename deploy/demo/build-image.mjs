@@ -33,7 +33,7 @@ const compilerFlags = [
   '-fstack-protector-strong',
 ];
 
-/** Go's names, as image configs carry them. */
+/** Maps Node's architecture names to Go's, which image configs use. */
 const architectures = { x64: 'amd64', arm64: 'arm64' };
 
 function archivePath(variant) {
@@ -89,7 +89,7 @@ function jsonBytes(value) {
   return Buffer.from(JSON.stringify(value));
 }
 
-/** The blobs of one image and the files that name them. */
+/** Returns the files of one image's archive: its blobs, and the index files that refer to them. */
 function describeImage(variant, layerTar, layer) {
   const architecture = process.env.DEMO_ARCH ?? architectures[process.arch] ?? process.arch;
   const config = jsonBytes({
@@ -190,7 +190,7 @@ async function build() {
   mkdirSync(outputDir, { recursive: true });
   for (const variant of variants) {
     const archive = await tarOf(describeImage(variant, layerTar, layer));
-    // A whole archive or none: set-up may be interrupted.
+    // Write and rename, so that an interrupted setup leaves no partial archive.
     const temporary = `${archivePath(variant)}.${process.pid}`;
     writeFileSync(temporary, archive);
     renameSync(temporary, archivePath(variant));

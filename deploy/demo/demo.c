@@ -1,5 +1,5 @@
 /*
- * The demo image's only program: a small HTTP/1.1 server that says which task answered, and that leaves without
+ * The demo image's only program: a small HTTP/1.1 server that reports which task answered, and that shuts down without
  * failing a single request.
  *
  *   /demo               serves port 8080
@@ -41,10 +41,12 @@ enum {
   response_bytes_max = 4096,
   shown_bytes_max = 256,
   idle_ms = 120 * 1000,
-  /* After SIGTERM: how long a silent connection may still bring a request, and how long all of it may take. */
+  /*
+   * After SIGTERM: how long an idle connection stays open for another request, and the limit for the whole shutdown.
+   */
   leave_linger_ms = 1000,
   leave_ms_max = 8000,
-  /* After our FIN: how long we read on, so that unread input does not turn the close into a reset. */
+  /* How long to keep reading after sending FIN, so that unread input does not turn the close into a reset. */
   close_linger_ms = 1000,
 };
 
@@ -59,7 +61,7 @@ struct connection {
   bool last;
   /* After 101 Switching Protocols. */
   bool echoing;
-  /* The output waits until then; 0: it does not wait. */
+  /* The output is held back until this time. 0 means no delay. */
   long long delayed_until_ms;
   long long active_at_ms;
   uint32_t watched;
@@ -95,7 +97,7 @@ static void on_signal(int number) {
   leaving = 1;
 }
 
-/* Copies an environment variable, keeping only what may stand in a header line and in a JSON string unescaped. */
+/* Copies an environment variable, dropping characters that would need escaping in a header line or a JSON string. */
 static void read_setting(char *to, const char *name, const char *otherwise) {
   const char *value = getenv(name);
   size_t length = 0;
@@ -143,7 +145,7 @@ static void burn_cpu(long long ms) {
   for (clock_t until = clock() + ms * (CLOCKS_PER_SEC / 1000); clock() < until;) continue;
 }
 
-/* A child process does it, so that requests are still answered. It ends with the container. */
+/* Burns CPU in a child process, so that requests are still answered. The child exits with the container. */
 static void stay_busy(void) {
   if (!settings.busy_percent || fork() != 0) return;
   for (;;) {
@@ -161,7 +163,7 @@ static void watch_listener(bool on) {
 
 static void watch(struct connection *c) {
   bool output = c->output_sent < c->output_length;
-  /* While answers wait for the client to read them no more requests are taken: its pipeline is its own to fill. */
+  /* Backpressure: read no more requests until the client has read the pending responses. */
   bool input = c->phase == phase_closing || (!c->last && !output);
   struct epoll_event event = {.events = (input ? EPOLLIN : 0u) | (output ? EPOLLOUT : 0u), .data.ptr = c};
   if (c->delayed_until_ms) event.events = 0;
@@ -177,7 +179,7 @@ static void drop(struct connection *c) {
   watch_listener(true);
 }
 
-/* Sends FIN and reads on until the client has closed, too. */
+/* Sends FIN and keeps reading until the client has closed too. */
 static void begin_close(struct connection *c) {
   shutdown(c->fd, SHUT_WR);
   c->phase = phase_closing;
@@ -217,13 +219,13 @@ static bool header_holds(const char *head, const char *name, const char *word) {
   return found && (!end || found < end);
 }
 
-/* `name` ends with its equals sign. */
+/* Returns a numeric query parameter. `name` includes the equals sign. */
 static long long parameter(const char *query, const char *name, long long otherwise) {
   const char *found = strstr(query, name);
   return found ? atoll(found + strlen(name)) : otherwise;
 }
 
-/* Spends the time that a page should take, and returns its status. Failures are spread evenly. */
+/* Applies the request's delay and CPU load, and returns its status code. Failures are spread evenly. */
 static int simulate_work(struct connection *c, const char *query) {
   static long long requests;
   long long delay_ms = parameter(query, "delay=", settings.delay_ms);
@@ -275,7 +277,7 @@ static void answer(struct connection *c, char *head) {
     snprintf(body, sizeof body, "%lld\n", settings.number);
     respond(c, 200, "OK", "text/plain", body, is_head);
   } else if (strcmp(target, "/ws") == 0) {
-    /* The answer to the key in the example of RFC 6455, 1.3. */
+    /* Sec-WebSocket-Accept is fixed: it matches the example key in RFC 6455, 1.3. */
     static const char upgraded[] =
         "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
         "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\n";
@@ -331,7 +333,7 @@ static void answer_all(struct connection *c) {
       respond(c, 400, "Bad Request", "text/plain", "bad request\n", false);
       return;
     }
-    /* The last header line keeps its CRLF for header(); the empty line's first byte becomes the end. */
+    /* The last header line keeps its CRLF for header(). The NUL replaces the first byte of the empty line. */
     end[2] = 0;
     answer(c, c->input);
     memmove(c->input, c->input + head_length, c->input_length - head_length);
@@ -339,7 +341,7 @@ static void answer_all(struct connection *c) {
   }
 }
 
-/* False: the connection is gone. */
+/* Returns false if the connection was dropped. */
 static bool write_out(struct connection *c) {
   if (c->delayed_until_ms) return true;
   while (c->output_sent < c->output_length) {
@@ -357,7 +359,7 @@ static bool write_out(struct connection *c) {
   return true;
 }
 
-/* Answers and writes until there is nothing left to do with what has been read. */
+/* Answers buffered requests and writes the responses until no more progress is possible. */
 static void proceed(struct connection *c) {
   for (;;) {
     size_t before = c->input_length;
@@ -398,7 +400,7 @@ static void serve(struct connection *c, uint32_t events) {
   proceed(c);
 }
 
-/* Takes every waiting connection. Above the limit they wait in the kernel's backlog. */
+/* Accepts all pending connections. Those above the limit wait in the kernel's backlog. */
 static void accept_all(void) {
   int search = 0, one = 1;
   while (connection_count < connections_max) {
@@ -428,7 +430,7 @@ static void accept_all(void) {
   watch_listener(false);
 }
 
-/* Sends delayed answers that are due, and closes what has been silent for too long. Returns when to look again, in ms from now. */
+/* Sends delayed responses that are due and closes idle connections. Returns the ms until the next check. */
 static int run_timers(void) {
   long long now = now_ms();
   int wait_ms = connection_count ? 500 : -1;
@@ -445,7 +447,7 @@ static int run_timers(void) {
       if (c->delayed_until_ms - now < wait_ms) wait_ms = (int)(c->delayed_until_ms - now);
       continue;
     }
-    /* A client that is about to send on this connection must not be cut off: the linger counts from SIGTERM. */
+    /* Count the linger time from SIGTERM at the earliest, so that a client that is about to send is not cut off. */
     long long since = leaving && c->active_at_ms < leaving_since_ms ? leaving_since_ms : c->active_at_ms;
     if (c->phase == phase_closing && now - c->active_at_ms >= close_linger_ms) drop(c);
     else if (c->phase == phase_open && now - since >= (leaving ? leave_linger_ms : idle_ms)) begin_close(c);
@@ -459,8 +461,8 @@ static int run_timers(void) {
 }
 
 /*
- * After SIGTERM the server goes on accepting and serving: a balancer that stopped sending a moment ago may have
- * connections on the way. It ends when every connection is closed, or after leave_ms_max.
+ * Returns true when the server should exit. After SIGTERM it keeps accepting and serving, because connections from a
+ * load balancer may still be in flight. It exits when all connections are closed, or after leave_ms_max.
  */
 static bool leave(void) {
   if (!leaving) return false;
@@ -477,7 +479,7 @@ static int run_server(void) {
   struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(port)};
   sigset_t blocked, waiting;
   int one = 1;
-  /* As process 1 the kernel drops signals without a handler. They are let in only while epoll_pwait sleeps. */
+  /* The kernel drops signals to PID 1 that have no handler. The signals are unblocked only during epoll_pwait. */
   sigemptyset(&blocked);
   sigaddset(&blocked, SIGTERM);
   sigaddset(&blocked, SIGINT);

@@ -43,7 +43,7 @@ export function writeAptRepository(directory, key) {
   ];
   gpg(key, ['--clearsign', '--output', join(directory, 'InRelease')], { input: `${release.join('\n')}\n` });
   gpg(key, ['--output', join(directory, 'enxame.gpg'), '--export', key]);
-  // As apt will check it.
+  // Verify the signature the way apt will.
   run('gpgv', ['--keyring', './enxame.gpg', 'InRelease'], { cwd: directory });
 }
 

@@ -1,4 +1,4 @@
-/** A tree of files as a .deb and as a tarball, byte for byte the same for the same tree and time. */
+/** Packs a tree of files as a .deb or a tarball. The same tree and timestamp produce the same bytes. */
 import {
   chmodSync,
   copyFileSync,
@@ -30,7 +30,7 @@ export function makeDebianPackage({ files, output, version, architecture, builtA
     chmodSync(join(control, name), /^(pre|post)/.test(name) ? 0o755 : 0o644);
   }
   const file = join(output, `enxame_${version}_${architecture}.deb`);
-  // Every distribution with the C library that the programs need has a dpkg that reads zstd.
+  // Every distribution whose glibc is new enough for the programs has a dpkg that reads zstd.
   run('dpkg-deb', ['--root-owner-group', '-Zzstd', '-z9', '--build', files, `${file}.new`], {
     env: { ...process.env, SOURCE_DATE_EPOCH: String(builtAtSeconds) },
   });

@@ -16,7 +16,10 @@ export function packagesOf(inputs) {
   return [...new Set(directories)].sort();
 }
 
-/** A new dependency without a licence file stops the build until its notice has been found. */
+/**
+ * Returns the notice of a known package that has no licence file. Throws for any other, so that a new dependency cannot
+ * ship without a notice.
+ */
 function noticeWithoutFile(directory, name) {
   if (name === '@bufbuild/protobuf') {
     const headers = ['index.js', 'wire/varint.js'].map((file) =>

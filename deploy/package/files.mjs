@@ -1,4 +1,4 @@
-/** Files of a package, laid out as on the machine. */
+/** Lays out a package's files as they are installed on a machine. */
 import { chmodSync, copyFileSync, cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,6 +1,7 @@
 /**
- * `prepare` in package.json: npm runs it for `npm pack`, and for `npm install git+...`, whose clone has no build. Its environment
- * tells these from a plain `npm install` in the project and from `npx enxame` there, for which nothing is built.
+ * The `prepare` script in package.json. It builds the project for `npm pack`, and for `npm install git+...`, whose
+ * clone has no build. npm also runs it for a plain `npm install` and for `npx enxame` in the project. It detects those
+ * cases from the environment and builds nothing.
  */
 import {
   copyFileSync,
@@ -24,7 +25,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 
 function build() {
   const cwd = root;
-  // With --global npm puts the compiler elsewhere: it hands that option on to the installation in the clone.
+  // npm passes --global on to the installation in the clone, which then puts the compiler elsewhere.
   if (!existsSync(join(root, 'node_modules/@typescript/native'))) {
     const env = Object.entries(process.env).filter(([name]) => !name.toLowerCase().startsWith('npm_'));
     run('npm', ['ci', '--include=dev', '--ignore-scripts', '--no-audit'], {
@@ -45,7 +46,7 @@ function build() {
   const isal = 'libisal.so.2';
   const library = run('cc', [`-print-file-name=${isal}`]).trim();
   copyFileSync(realpathSync(library), join(root, 'libs/images/native/build', isal));
-  // The command of the package is a file that the project itself has not: npx would else install the project into its cache.
+  // The package's `bin` file must not exist in a normal clone. Otherwise npx would install the project into its cache.
   mkdirSync(join(root, 'dist/package'), { recursive: true });
   writeFileSync(
     join(root, 'dist/package/enxame.js'),
@@ -79,6 +80,6 @@ function build() {
   writeNotices(join(root, 'dist/package'), { name, version }, components);
 }
 
-// `npx enxame` in a clone links the project into npm's cache: there it is built, and its commands are found.
+// `npx enxame` in a clone links the project into npm's cache and runs this script. That must not trigger a build.
 const { npm_package_resolved: resolved = 'null' } = process.env;
 if (resolved !== 'null') build();

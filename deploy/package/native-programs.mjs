@@ -1,11 +1,11 @@
-/** The C programs for a machine of either architecture, linked so that they run where Enxame's own Node does. */
+/** Builds the C programs for either architecture, linked so that they run wherever the bundled Node.js does. */
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, cpSync, existsSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { unpackPackages } from '../setup/other-release.mjs';
 import { run } from './run.mjs';
 
-/** Where the package keeps its Node, which `enxame-runtime` asks to read a container's configuration. */
+/** The path of the packaged Node.js, which `enxame-runtime` runs to translate a container's configuration. */
 const installedNode = '/usr/lib/enxame/bin/node';
 
 export const programs = {
@@ -25,7 +25,7 @@ export function buildNativePrograms({ root, folder, architecture }) {
   for (const library of Object.keys(programs)) {
     const sources = join(root, 'libs', library, 'native');
     const target = join(folder, 'native', library);
-    // Copies keep their times, or make would build everything again.
+    // Preserve timestamps, or make would rebuild everything.
     cpSync(sources, target, {
       recursive: true,
       preserveTimestamps: true,
@@ -47,7 +47,7 @@ function isForeign(compiler) {
   return run(compiler, ['-dumpmachine']).trim() !== own;
 }
 
-/** Debian's packages of the other architecture, unpacked and never installed. */
+/** Unpacks Debian's libraries for the other architecture, without installing them. */
 function foreignLibraries(folder, { debian, triplet }) {
   const complete = join(folder, 'complete');
   if (existsSync(complete)) return folder;

@@ -37,7 +37,7 @@ export function provideRestic({ debian }) {
   return { program: join(directory, 'usr/bin/restic'), component: { ...common, version, purl, notice } };
 }
 
-/** Each text once, below the names of the files that have it. */
+/** Returns each distinct licence text once, headed by the names of the files that contain it. */
 function licensesIn(directory) {
   const files = readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /^(licen[cs]e|copying|notice)/i.test(entry.name))

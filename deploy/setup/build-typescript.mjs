@@ -1,5 +1,8 @@
 #!/usr/bin/env node
-/** `npm run build:ts`: compiles the TypeScript, forgets what has no source any more, and bundles the programs and the dashboard. */
+/**
+ * `npm run build:ts`: removes output whose source is gone, compiles the TypeScript, and bundles the programs and the
+ * dashboard.
+ */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
-/** A spec that was deleted or renamed would else run for ever. */
+/** Removes compiled files whose source is gone. Otherwise a deleted or renamed spec would keep running. */
 function removeOrphans(folder) {
   const emitted = join(root, 'dist', folder);
   if (!existsSync(emitted)) return;
@@ -32,7 +35,7 @@ function compile() {
 
 for (const folder of ['apps', 'libs', 'e2e']) removeOrphans(folder);
 compile();
-// Loaded last: a type error is told without it.
+// Imported late, so that type errors are reported without loading the bundler.
 const { bundlePrograms } = await import('./bundle-programs.mjs');
 const { bundleDashboard } = await import('./bundle-dashboard.mjs');
 await Promise.all([bundlePrograms(root), bundleDashboard(root)]);

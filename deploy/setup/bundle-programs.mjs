@@ -1,6 +1,6 @@
 /**
- * Makes one file of each program. Node needs 1.4 s of processor time to find and load the 2,000 modules of a manager,
- * and 0.3 s for the same code in one file: that is most of the time until a killed manager answers again.
+ * Bundles each program into one file. Node needs 1.4 s of CPU time to find and load the manager's 2,000 modules, but
+ * 0.3 s for the same code in one file. Loading is most of the time that a killed manager takes to answer again.
  */
 import { build } from 'esbuild';
 import { execFileSync } from 'node:child_process';
@@ -22,10 +22,13 @@ const programs = {
   'history-worker': 'dist/apps/agent/src/log-history/history-worker.js',
 };
 
-/** The part of enxame-runtime that is not C. It is started for each container, so it is what Node starts quickest: a script. */
+/**
+ * The TypeScript part of enxame-runtime. It runs for each container, so it is bundled as a CommonJS script, which Node
+ * starts fastest.
+ */
 const scripts = { 'runtime-translator': 'dist/libs/runtime/src/oci/main.js' };
 
-/** Optional packages of NestJS that are not installed and never asked for. */
+/** Optional NestJS packages that are neither installed nor used. */
 const absent = [
   '@nestjs/microservices',
   '@nestjs/websockets',
@@ -36,7 +39,7 @@ const absent = [
   'class-transformer/storage',
 ];
 
-/** Packages get a map that names their files only: with all their lines it would be five times the size. */
+/** Source maps name only the files of npm packages. Mapping their lines too would make the maps five times as large. */
 const namesOfPackageFiles = {
   name: 'names-of-package-files',
   setup(bundle) {
@@ -138,7 +141,7 @@ export async function bundlePrograms(root) {
   const esm = {
     ...common,
     format: 'esm',
-    // Packages written for require() ask for Node's own modules with it.
+    // CommonJS packages load Node's built-in modules with require().
     banner: {
       js: "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);",
     },
@@ -147,7 +150,7 @@ export async function bundlePrograms(root) {
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
     // NestJS, the ASN.1 parser and errors use the names of classes.
     keepNames: true,
-    // A third less to read at each start; nothing else is made shorter.
+    // Leaves a third less to read at each start. Names and syntax are not minified.
     minifyWhitespace: true,
     sourcemap: 'linked',
     sourcesContent: false,
@@ -155,7 +158,7 @@ export async function bundlePrograms(root) {
   };
   const modules = await build({ ...esm, entryPoints: programs });
   for (const name of ['agent.js', 'manager.js']) keepOnlyConstructorNames(join(folder, name));
-  // The command is split, because parsing the code of all its subcommands would take half of a short run.
+  // The CLI is split into chunks, because parsing all its subcommands would take half the time of a short run.
   for (const name of readdirSync(folder)) if (name.startsWith('enxame-')) rmSync(join(folder, name));
   const command = await build({
     ...esm,
@@ -174,13 +177,13 @@ export async function bundlePrograms(root) {
   );
 }
 
-/** Without the packages whose code the bundler has dropped. */
+/** Returns the npm packages in the bundles, except those whose code the bundler has dropped entirely. */
 function packagesIn(...results) {
   const outputs = results.flatMap(({ metafile }) => Object.values(metafile.outputs));
   return packagesOf(outputs.flatMap(({ inputs }) => Object.keys(inputs)));
 }
 
-/** A build of the commit with the version's tag is that version; any other names its commit. */
+/** Returns the version, plus the commit hash unless the commit has that version's tag. */
 function describeBuild(root) {
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const git = (...args) => {
@@ -200,7 +203,7 @@ function describeBuild(root) {
   return isRelease ? { version } : { version, commit };
 }
 
-/** The inputs' list is written last, so its time is that of the whole bundle. */
+/** The list of inputs is written last, so its modification time stands for the whole bundle. */
 export function isNewerThanInputs(root, inputsFile) {
   if (!existsSync(inputsFile)) return false;
   const bundledAtMs = statSync(inputsFile).mtimeMs;

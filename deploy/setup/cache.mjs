@@ -18,7 +18,10 @@ const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'enx
 
 const abandonedAfterMs = 24 * 3_600_000;
 
-/** A killed build leaves its directory behind. A younger one may belong to another clone's running build. */
+/**
+ * Removes the directories that killed builds left behind. Recent ones are kept, because another clone may still be
+ * building.
+ */
 function removeAbandoned() {
   for (const name of readdirSync(cache).filter((each) => each.startsWith('unfinished-'))) {
     const changedAtMs = statSync(join(cache, name), { throwIfNoEntry: false })?.ctimeMs ?? 0;

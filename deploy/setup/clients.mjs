@@ -1,6 +1,6 @@
 /**
- * Other people's clients of Docker's API, for the tests that use a node through them. One that cannot be had is no
- * reason to stop: why is written down, and its test says so.
+ * Provides third-party Docker API clients for the compatibility tests. An unavailable client does not fail the setup:
+ * the reason is recorded in missing.json, and the client's test reports it.
  */
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,9 +13,9 @@ const debianClients = [
   { client: 'docker-sdk-python', probe: ['python3', ['-c', 'import docker']], packages: ['python3-docker'] },
   { client: 'compose-1', probe: ['docker-compose', ['version']], packages: ['docker-compose'] },
 ];
-/** Tools for images. What they are linked with comes with skopeo, which set-up installs. */
+/** Image tools. Their shared libraries come with skopeo, which setup installs. */
 const imageTools = ['buildah', 'umoci'];
-/** Of the docker CLI; their packages are called like their programs. Debian 12 has none of them. */
+/** Plugins of the docker CLI. Each package is named after its program. Debian 12 has none of them. */
 const cliPlugins = ['docker-compose', 'docker-buildx'];
 const pluginRelease = 'trixie';
 
@@ -37,7 +37,10 @@ function provideDebian({ probe, packages }, aptUpdate) {
   });
 }
 
-/** From the next release's packages, unpacked and never installed: its lists stay in a folder of their own. */
+/**
+ * Unpacks the plugins from the next Debian release without installing them. That release's apt lists stay in a separate
+ * directory.
+ */
 function providePlugins(folder) {
   const plugins = join(folder, 'cli-plugins');
   const missing = cliPlugins.filter((name) => !existsSync(join(plugins, name)));
@@ -68,7 +71,7 @@ function provideUnpacked(folder, name, aptUpdate) {
   rmSync(unpacked, { recursive: true, force: true });
 }
 
-/** Ansible's modules for Docker: unpacked, for they run by themselves with python3-docker beside them. */
+/** Unpacks Ansible's Docker modules without installing them. They run standalone and need only python3-docker. */
 function provideAnsible(folder, aptUpdate) {
   provideDebian(
     { probe: ['/usr/bin/python3', ['-c', 'import docker, requests']], packages: ['python3-docker'] },
@@ -80,7 +83,7 @@ function provideAnsible(folder, aptUpdate) {
   run('apt-get', ['-o', 'APT::Sandbox::User=root', 'download', '-q', 'ansible', 'ansible-core'], {
     cwd: debs,
   });
-  // Of the collections, 20,000 files, the one for Docker is enough.
+  // The collections have 20,000 files, so unpack only the one for Docker.
   const wanted = './usr/lib/python3/dist-packages/ansible';
   const unpack = 'dpkg --fsys-tarfile "$1" | tar -x -C "$2" "$3"';
   for (const [name, path = ''] of [
@@ -92,7 +95,7 @@ function provideAnsible(folder, aptUpdate) {
   rmSync(debs, { recursive: true, force: true });
 }
 
-/** Goes on by itself while the packages of Debian come. */
+/** Asynchronous, so that npm runs while the Debian packages download. */
 async function provideNpm(folder) {
   if (existsSync(join(folder, 'node_modules', 'testcontainers'))) return;
   mkdirSync(folder, { recursive: true });

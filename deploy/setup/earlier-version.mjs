@@ -17,9 +17,9 @@ function build(result) {
   mkdirSync(cwd);
   // A shallow clone lacks the commit: `git fetch --unshallow` gets it.
   run('bash', ['-o', 'pipefail', '-c', 'git archive "$0" | tar -x -C "$1"', commit, cwd], { cwd: root });
-  // Packages that only earlier versions import, such as sorted-btree, stay among the devDependencies for this.
+  // Packages that only earlier versions import, such as sorted-btree, are kept in devDependencies for this build.
   symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'));
-  // Packages may have other types by now.
+  // Skip type checking, because the packages' types may have changed since that commit.
   run(process.execPath, ['node_modules/@typescript/native/bin/tsc', '-p', 'tsconfig.json', '--noCheck'], {
     cwd,
   });

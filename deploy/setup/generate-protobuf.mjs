@@ -1,6 +1,6 @@
 /**
- * Generates libs/rpc/src/generated from proto/*.proto. The generated code is committed, so only who changes a .proto
- * file needs to run this. Everything it uses comes out of node_modules; nothing is downloaded.
+ * Generates libs/rpc/src/generated from proto/*.proto. The generated code is committed, so run this only after changing
+ * a .proto file. All tools come from node_modules, and nothing is downloaded.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
@@ -11,7 +11,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 const output = join(root, 'libs/rpc/src/generated');
 const files = readdirSync(join(root, 'proto')).filter((name) => name.endsWith('.proto'));
 
-/** Times in nanoseconds are more than a number holds. */
+/** These files use bigint, because timestamps in nanoseconds do not fit into a number. */
 const withBigIntegers = ['buildkit-filesync.proto'];
 
 rmSync(output, { recursive: true, force: true });

@@ -1,6 +1,6 @@
 /**
- * Generates libs/runtime/src/sandbox/generated/syscalls.ts from the kernel's headers of this machine. What it makes is
- * committed, so only who wants the system calls of newer headers needs to run it.
+ * Generates libs/runtime/src/sandbox/generated/syscalls.ts from this machine's kernel headers. The output is committed,
+ * so run this only to add the system calls of newer headers.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 const output = join(root, 'libs/runtime/src/sandbox/generated/syscalls.ts');
 const lineLengthMax = 110;
 
-/** As asm/unistd.h of arm64 has it, which only a cross compiler's headers include. */
+/** Mirrors arm64's asm/unistd.h, which only a cross compiler's headers include. */
 const arm64 = `
 #define __ARCH_WANT_RENAMEAT
 #define __ARCH_WANT_NEW_STAT

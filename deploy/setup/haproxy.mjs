@@ -39,7 +39,7 @@ exec "$root/haproxy" --library-path "$root/usr/lib/${ownArchitecture.triplet}" -
 const [tools = '', mode] = process.argv.slice(2);
 const program = join(tools, 'bin/haproxy');
 
-/** By renaming, because a local cluster may be running the old one. */
+/** Replaces the program by renaming, because a local cluster may be running the old one. */
 function install(content) {
   mkdirSync(join(tools, 'bin'), { recursive: true });
   writeFileSync(`${program}.new`, content);

@@ -1,6 +1,6 @@
 /**
- * `node machine-root.mjs LINK` provides the root file system of the machines that tests boot: Debian 12 as users have it. Building
- * it takes a minute and a half, so LINK leads into the cache.
+ * `node machine-root.mjs LINK` provides the root file system of the machines that tests boot: a stock Debian 12.
+ * Building it takes a minute and a half, so LINK is a symlink into the cache.
  */
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -27,7 +27,7 @@ const options = [
   '--customize-hook=chroot "$1" apt-get clean',
   '--customize-hook=chroot "$1" apt-get install -qq --download-only docker.io',
   '--customize-hook=mkdir "$1"/opt/docker.io && mv "$1"/var/cache/apt/archives/*.deb "$1"/opt/docker.io',
-  // Which services run is for the tests to say.
+  // Disable all services. Each test starts the ones that it needs.
   '--customize-hook=rm -rf "$1"/etc/systemd/system/*.wants',
 ];
 

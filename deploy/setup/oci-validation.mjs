@@ -1,7 +1,7 @@
 /**
- * The validation programs of the OCI's runtime-tools, which drive any runtime through the specification rule by rule.
- * Debian has their sources alone. All of them become one program, known by the name it is started with: one link instead
- * of sixty.
+ * Builds the validation programs of the OCI's runtime-tools, which check a runtime against each rule of the
+ * specification. Debian ships only their sources. They are joined into one program that dispatches on argv[0], so the
+ * linker runs once instead of sixty times.
  */
 import { spawnSync } from 'node:child_process';
 import {
@@ -19,7 +19,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { aptOptionsOf, downloadedFile } from './other-release.mjs';
 
-/** Debian 12's own archive has lost the file. */
+/** The source archive is missing from Debian 12's repository. */
 const sourceRelease = 'trixie';
 const sourcePackage = 'golang-github-opencontainers-runtime-tools';
 const importPath = 'github.com/opencontainers/runtime-tools';
@@ -44,7 +44,7 @@ function run(command, args, options = {}) {
   throw new Error(`${command} ${args[0]}: ${result.error?.message ?? result.stderr.trim().slice(-600)}`);
 }
 
-/** The compiler with its libraries, unpacked and never installed. Returns its folder. */
+/** Unpacks the Go compiler and libraries without installing them. Returns GOROOT. */
 function unpackCompiler(work) {
   const [version] =
     run('apt-cache', ['depends', 'golang-go']).match(/(?<=Depends: golang-)[\d.]+(?=-go)/) ?? [];
@@ -64,7 +64,10 @@ function unpackSources(work, target) {
   run('tar', ['-xf', downloadedFile(work, '.orig.tar.'), '-C', target, '--strip-components=1']);
 }
 
-/** Each program as a package whose `Main` is called by a name. Returns their names. */
+/**
+ * Turns each program into a Go package, and writes a main function that selects one by name. Returns the programs'
+ * names.
+ */
 function joinPrograms(sources) {
   const joined = join(sources, 'joined');
   const programs = readdirSync(join(sources, 'validation')).filter((name) => !/^util$|^\./.test(name));
@@ -100,7 +103,10 @@ function joinPrograms(sources) {
   return programs;
 }
 
-/** `folder`: build/tools/oci-validation. What is in it afterwards is what the programs want around them. */
+/**
+ * Fills `folder` (build/tools/oci-validation) with the programs and the files that they expect in their working
+ * directory.
+ */
 function build(folder) {
   const work = `${folder}.new`;
   rmSync(work, { recursive: true, force: true });
@@ -137,7 +143,7 @@ function build(folder) {
   renameSync(work, folder);
 }
 
-/** The validation suite cannot be had everywhere; without it its test is skipped and says so. */
+/** The validation suite is not available everywhere. Without it, its test is skipped with a message. */
 export function provideOciValidation(folder, aptUpdate) {
   if (existsSync(join(folder, insider))) return 'present';
   try {

@@ -1,4 +1,7 @@
-/** Packages of another Debian release than this machine's, unpacked and never installed: apt with lists of its own. */
+/**
+ * Downloads and unpacks packages of another Debian release without installing them. apt uses separate package lists for
+ * this.
+ */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '../package/run.mjs';
@@ -6,8 +9,8 @@ import { run } from '../package/run.mjs';
 const key = '/usr/share/keyrings/debian-archive-keyring.gpg';
 
 /**
- * Options for apt-get, which downloads into the folder it is run in. `folder`: for its lists. `kind`: `deb` for packages,
- * `deb-src` for their sources. `security`: with the release's security updates.
+ * Returns options for apt-get, which downloads into its working directory. `folder` holds the package lists. `kind` is
+ * `deb` for packages or `deb-src` for sources. `security` adds the release's security updates.
  */
 export function aptOptionsOf(release, kind, folder, { security = false } = {}) {
   for (const name of ['lists/partial', 'cache/archives/partial'])

@@ -37,7 +37,7 @@ export const runtimePackages = [
   },
 ];
 
-/** Ubuntu lacks it. */
+/** Ubuntu does not install this package by default. */
 export const debianKeyring = {
   name: 'debian-archive-keyring',
   commands: [],
@@ -122,7 +122,7 @@ export const testPackages = [
 /** For the slow tests and the benches only, because it is large. */
 export const browserPackage = { name: 'chromium', commands: ['chromium'], why: 'tests the dashboard' };
 
-/** Packages of the test machines beside Debian's essential ones. */
+/** Packages that the test machines have in addition to Debian's essential ones. */
 export const machinePackages = [
   { name: 'systemd-sysv', why: 'process 1' },
   { name: 'udev', why: 'touches every network device that appears' },
@@ -146,8 +146,8 @@ export const machinePackages = [
 ];
 
 /**
- * Programs only tests run. They are unpacked into build/tools and never installed as services. `dependencyOf` names a
- * package whose first dependency is the one to unpack: the current kernel has its version in its name.
+ * Programs that only tests run. They are unpacked into build/tools and never installed as services. `dependencyOf`
+ * names a metapackage whose first dependency is unpacked, because the name of the kernel package contains its version.
  */
 export const testTools = [
   {
@@ -197,7 +197,7 @@ export const testTools = [
   },
 ];
 
-/** The same, for the slow tests only. */
+/** Like `testTools`, but only for the slow tests. */
 export const slowTestTools = [
   {
     // SeaweedFS, an S3 server to back up to.
@@ -222,7 +222,8 @@ export const slowTestTools = [
     programs: ['usr/sbin/sshd'],
   },
   {
-    // With the server, of which e2e/harness/postgres.ts makes an image. A release has one version of each package.
+    // Includes the server, from which e2e/harness/postgres.ts builds an image. Each Debian release has only one of the
+    // listed versions of a package.
     command: 'psql',
     preferPath: false,
     ownLibraries: true,
@@ -270,7 +271,7 @@ export const slowTestTools = [
   { command: 'lego', preferPath: false, debianPackages: ['lego'], programs: ['usr/bin/lego'] },
 ];
 
-/** The same, for the release tests only. */
+/** Like `testTools`, but only for the release tests. */
 export const releaseTestTools = [
   {
     // Checks .github/workflows.
@@ -306,7 +307,7 @@ export const releaseTestTools = [
   },
 ];
 
-/** Peers of `npm run bench`, unpacked with their libraries and never installed. */
+/** The programs that `npm run bench` compares with. They are unpacked with their libraries and never installed. */
 export const benchTools = [
   {
     command: 'dockerd',

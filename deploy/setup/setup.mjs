@@ -54,7 +54,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 const buildDir = join(root, 'build');
 const logFile = join(buildDir, 'setup.log');
 const toolsBin = join(buildDir, 'tools', 'bin');
-/** Set-up links it into node_modules/.bin, which npm's scripts and npx search first. */
+/** Setup links this Node.js into node_modules/.bin, which npm scripts and npx search first. */
 const ownNode = join(buildDir, 'tools', 'node', 'bin', 'node');
 const forBench = process.argv.includes('--for-bench');
 const forPackage = process.argv.includes('--for-package');
@@ -92,7 +92,7 @@ function fail(message) {
   throw new StepFailure(message);
 }
 
-/** Runs a command with its output in the log; throws a StepFailure with the output's end. */
+/** Runs a command and logs its output. If the command fails, throws a StepFailure with the last lines of the output. */
 function run(command, args, { cwd = root, env = {} } = {}) {
   appendFileSync(logFile, `\n$ ${command} ${args.join(' ')}\n`);
   const result = spawnSync(command, args, {
@@ -161,7 +161,7 @@ function installDebianPackages(wanted) {
     );
   }
   aptUpdate();
-  // A new machine often runs unattended upgrades.
+  // Wait for dpkg's lock, because a new machine is often running unattended upgrades.
   const options = ['-y', '-q', '--no-install-recommends', '-o', 'DPkg::Lock::Timeout=300'];
   run('apt-get', ['install', ...options, ...missing.map((entry) => entry.name)], {
     env: { DEBIAN_FRONTEND: 'noninteractive' },
@@ -169,7 +169,7 @@ function installDebianPackages(wanted) {
   return `installed ${missing.map((entry) => entry.name).join(', ')}`;
 }
 
-/** A tool lists its packages' names in all supported releases. */
+/** Returns whether this release has the package. A tool lists its package names for all supported releases. */
 function isAvailable(name) {
   return run('apt-cache', [...aptCache, 'madison', name]).includes(' Packages');
 }
@@ -180,7 +180,7 @@ function firstDependency(name) {
   return [...listing.matchAll(/^\s*Depends: (\S+)$/gm)].slice(0, 1).map((match) => match[1]);
 }
 
-/** `boot/vmlinuz-*` below a folder: a star may stand at the end of the last part. */
+/** Returns the files in `folder` that match a path such as `boot/vmlinuz-*`. Only a trailing `*` is supported. */
 function filesLike(folder, path) {
   const [directory, name] = [join(folder, dirname(path)), basename(path)];
   if (!name.endsWith('*')) return existsSync(join(directory, name)) ? [join(directory, name)] : [];
@@ -233,7 +233,7 @@ function provideTool(tool) {
   else symlinkSync(program, link);
 }
 
-/** By renaming, because a local cluster may be running the old one. */
+/** Replaces the program by renaming, because a local cluster may be running the old one. */
 function installProgram(program) {
   const target = join(toolsBin, basename(program));
   if (existsSync(target) && readFileSync(target).equals(readFileSync(program))) return 'present';
@@ -253,7 +253,7 @@ function installRestic() {
   }
 }
 
-/** Copies the packages' Node.js into the clone, because other users cannot read root's cache. */
+/** Copies the Node.js that packages ship into the clone, because other users cannot read root's cache. */
 function installNode() {
   const directory = dirname(dirname(ownNode));
   const stampFile = join(directory, 'source');
@@ -276,7 +276,9 @@ function installNode() {
   }
 }
 
-/** For a program whose libraries were unpacked beside it, and are not where the system looks. */
+/**
+ * Returns a wrapper script for a program whose libraries were unpacked next to it, outside the system's search path.
+ */
 function wrapperOf(program, folder) {
   const libraries = ['usr/lib', 'lib'].map((path) => join(folder, path, 'x86_64-linux-gnu')).join(':');
   return `#!/bin/sh\nLD_LIBRARY_PATH='${libraries}' exec '${program}' "$@"\n`;
@@ -287,7 +289,7 @@ function provideTools() {
   return `${tools.map((tool) => tool.command).join(', ')} in build/tools/bin`;
 }
 
-/** npm's own record of what it installed is compared by the lock file's content, not its time. */
+/** Runs `npm ci` unless this lock file is already installed. Compares the file's content, not its modification time. */
 function installNpmPackages() {
   const stampFile = join(root, 'node_modules', '.enxame-lock-sha256');
   const hash = createHash('sha256')
@@ -301,8 +303,9 @@ function installNpmPackages() {
 }
 
 /**
- * `npx enxame` finds it here. The file that package.json names is there in packages alone: were it here, npx would install
- * the project into its cache, which fails for anybody but the clone's owner.
+ * Links the commands into node_modules/.bin, where `npx enxame` finds them. The `bin` file named in package.json exists
+ * only in packages. If it existed in a clone, npx would install the project into its cache, which fails for everybody
+ * but the clone's owner.
  */
 function linkOwnCommands() {
   const folder = join(root, 'node_modules', '.bin');
@@ -328,7 +331,7 @@ function buildDemoImage() {
   return 'built';
 }
 
-/** In a process of its own, so that it runs during the other steps. Resolves with its output. */
+/** Runs a setup script in a child process, concurrently with the other steps. Resolves with its output. */
 async function runScript(name, ...args) {
   const running = promisify(execFile)(process.execPath, [join(root, 'deploy/setup', name), ...args]);
   process.once('exit', () => running.child.kill());
@@ -375,7 +378,7 @@ const longSteps = [
     : []),
 ];
 
-/** Checked before anything is written: nothing else works without these. */
+/** Checks the Node.js version and root privileges before anything is written. Exits if a check fails. */
 function requireGround() {
   try {
     requireNode();

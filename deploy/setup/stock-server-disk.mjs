@@ -38,7 +38,10 @@ const serverPackages = [
   'ufw',
 ];
 
-/** The server has no internet, so apt finds these in a repository on the disk. libc6 is there to be installed again. */
+/**
+ * The server has no internet, so apt finds these in a repository on the disk. libc6 is included so that it can be
+ * reinstalled.
+ */
 const availablePackages = ['nftables', 'conntrack', 'wireguard-tools', 'libc6'];
 
 /** Debian 12 is configured as by Debian's installer; Debian 13 like the cloud images of Debian and Ubuntu. */
@@ -78,7 +81,7 @@ const debian = {
 /** @type {Record<string, Server>} */
 const servers = {
   ...debian,
-  // Debian 13 with what Ubuntu 24.04, Ubuntu 26.04 and providers' images set differently, all at once.
+  // Debian 13 with the differing settings of Ubuntu 24.04, Ubuntu 26.04 and providers' images, all combined.
   'ubuntu-like': {
     ...debian[13],
     installed: [...debian[13].installed, 'needrestart', 'binutils', 'sudo-rs', 'rust-coreutils'],

@@ -1,6 +1,7 @@
 /**
- * Assignments of a node: a keyed set of items that the leader sends whole once per session and then as deltas. Every
- * message carries a generation that only grows; a node refuses an older one and acknowledges the newest it has applied.
+ * A node's assignments are a keyed set of items. The leader sends the full set once per session, and deltas after that.
+ * Every message carries an increasing generation. A node rejects an older generation and acknowledges the newest one
+ * that it has applied.
  */
 import type { GuardedVolume } from './node-volumes.js';
 import type { NetworkSpec, TaskSpec } from './docker-spec.js';
@@ -18,7 +19,7 @@ import type {
 import type { RegistryAuth, ServiceEndpoint, TaskNetwork, TaskStatus } from './objects.js';
 import type { DesiredState } from './task-state.js';
 
-/** A task of this node. `stopAllowed` is set only after every live node has taken the task out of its balancer. */
+/** A task assigned to this node. */
 export interface TaskItem {
   kind: 'task';
   id: TaskId;
@@ -28,7 +29,7 @@ export interface TaskItem {
   networks: TaskNetwork[];
   genericResources?: GenericResources;
   guardedVolumes?: GuardedVolume[];
-  /** The task belongs to a job or a scheduled run, so it gets anonymous volumes of its own. */
+  /** The task belongs to a job or a scheduled run, so it gets its own anonymous volumes. */
   isOneOff?: true;
   /** Ports that its service publishes in host mode. The task fails to start if one of them is in use on its node. */
   hostPorts?: { protocol: 'tcp' | 'udp' | 'sctp'; port: number }[];
@@ -53,26 +54,29 @@ export interface RevisionItem {
   serviceLabels: Record<string, string>;
   taskTemplate: TaskSpec;
   registryAuth?: RegistryAuth;
-  /** Networks of the template that each node makes for itself. */
+  /** The template's networks that each node creates locally. */
   nodeLocalNetworks?: NodeLocalNetwork[];
 }
 
-/** A network of the cluster with a driver other than overlay: every node has its own part, and gives addresses there. */
+/**
+ * A cluster network with a driver other than overlay. Each node creates its own instance and assigns the addresses in
+ * it.
+ */
 export interface NodeLocalNetwork {
   id: NetworkId;
   name: string;
   driver: string;
-  /** Configuration network of the node that has the settings; empty: `spec` has them. */
+  /** The config-only network on the node that holds the settings. Empty if `spec` holds them. */
   configFrom: string;
   spec: NetworkSpec;
 }
 
-/** An IPv4 subnet, and the addresses of IPv6 that go with its own. */
+/** An IPv4 subnet and the IPv6 range that its addresses map to. */
 export interface TwinSubnets {
   subnet: string;
-  /** Absent: the network has no IPv6. */
+  /** Absent if the network has no IPv6. */
   ipv6Subnet?: string;
-  /** Address there that goes with the subnet's first one. Absent: the first. */
+  /** The IPv6 address that the IPv4 subnet's first address maps to. Defaults to the start of `ipv6Subnet`. */
   ipv6Start?: string;
 }
 
@@ -81,29 +85,29 @@ export interface NetworkItem extends TwinSubnets {
   kind: 'network';
   id: NetworkId;
   name: string;
-  /** Beside the first one. */
+  /** Subnets in addition to the first. */
   moreSubnets?: readonly TwinSubnets[];
   vni: number;
   internal: boolean;
-  /** Containers outside services may join it. */
+  /** Standalone containers may join the network. */
   attachable: boolean;
   createdAtMs: number;
   labels: Record<string, string>;
   blocks: Record<NodeId, string[]>;
-  /** Chosen by the user. Absent: the largest that the path between the nodes takes. */
+  /** Chosen by the user. Defaults to the largest MTU that the path between the nodes allows. */
   mtu?: number;
   /** Its packets are encrypted between the nodes. */
   encrypted?: true;
 }
 
-/** A container outside services on a network of the cluster. */
+/** A standalone container's connection to a cluster network. */
 export interface AttachmentItem {
   kind: 'attachment';
   id: AttachmentId;
   nodeId: NodeId;
   networkId: NetworkId;
   names: string[];
-  /** Absent: none could be allocated, for the reason in `error`. */
+  /** Absent if no address could be allocated. `error` then gives the reason. */
   address?: string;
   error?: string;
 }
@@ -113,24 +117,24 @@ export interface PeerItem {
   kind: 'peer';
   id: NodeId;
   hostname: string;
-  /** Small unique number; VTEP address and marks derive from it. */
+  /** A small unique number, from which the node's VTEP address and packet marks are derived. */
   index: number;
-  /** Underlay address: where overlay traffic goes to and comes from. */
+  /** The underlay address: the source and destination of the node's overlay traffic. */
   address: string;
-  /** The node's address as seen by others, where that is another one (`--advertise-addr`). */
+  /** The node's address as seen by others (`--advertise-addr`), if it differs from `address`. */
   advertisedAddress?: string;
-  /** Where its own connections to IPv4 addresses come from, if `address` is of IPv6. */
+  /** The source address of the node's own IPv4 connections. Set if `address` is IPv6. */
   ipv4Address?: string;
   /** MTU of the underlay device. */
   mtu?: number;
-  /** WireGuard's public key, and its UDP port. Absent: the node cannot be on encrypted networks. */
+  /** WireGuard's public key and UDP port. Absent if the node cannot join encrypted networks. */
   linkKey?: string;
   linkPort?: number;
-  /** Absent: it encrypts whole networks alone, as earlier versions do. */
+  /** The node supports encrypting all traffic to another node. Earlier versions encrypt only per network. */
   linksNodes?: true;
-  /** TCP port of the manager there. Absent: there is none. */
+  /** The TCP port of the node's manager. Absent if the node has no manager. */
   managerPort?: number;
-  /** Address of the router that hides the node's own. Absent: none does. */
+  /** The address of the NAT router that the node is behind, if any. */
   site?: string;
   /** The leader has declared it down. */
   isDown?: true;
@@ -141,9 +145,9 @@ export interface EndpointItem {
   taskId: TaskId;
   nodeId: NodeId;
   slot: number;
-  /** DNS names of this task alone. */
+  /** DNS names that resolve to this task only. */
   hostnames?: string[];
-  /** It runs the version that `BalanceItem.newPercent` is for. */
+  /** The task runs the new version, to which `BalanceItem.newPercent` applies. */
   isNew?: true;
   networks: TaskNetwork[];
 }
@@ -176,7 +180,10 @@ export interface BalanceItem {
   newPercent?: number;
   /** `enxame.balance=local` */
   prefersLocal?: true;
-  /** The idle time of a service that scales to zero and that other containers can call. Without endpoints, its callers are held. */
+  /**
+   * The idle timeout of a service that scales to zero and that other containers can call. While it has no endpoints,
+   * their connections are held.
+   */
   sleepsAfterMs?: number;
 }
 
@@ -194,38 +201,43 @@ export interface SettingsItem {
   dataPathPort: number;
   /** The cluster is a rehearsal, whose containers must not connect to anything outside it. */
   blocksOutside?: true;
-  /** All pools networks are cut from: traffic inside them is never masqueraded. */
+  /** All pools from which networks are allocated. Traffic inside them is never masqueraded. */
   addressPools: string[];
-  /** Subnets that users chose for networks, whether the node has these or not: its own networks keep out of them. */
+  /**
+   * Subnets that users chose for cluster networks, including networks that this node is not on. The node's local
+   * networks avoid them.
+   */
   chosenSubnets?: string[];
-  /** Packets between nodes go encrypted where one of them has a public address. */
+  /** Traffic between two nodes is encrypted if one of them has a public address. */
   encryptsPublicLinks?: true;
-  /** Packets between nodes go encrypted between any two that can. */
+  /** Traffic is encrypted between any two nodes that support it. */
   encryptsAllLinks?: true;
-  /** Passes on what nodes behind different routers send to each other. Absent: no manager has a public address. */
+  /**
+   * The node that relays traffic between nodes behind different NAT routers. Absent if no manager has a public address.
+   */
   relay?: NodeId;
   /** `TaskDefaults.LogDriver`: for new containers of services that name no log driver. */
   taskLogDriver?: TaskSpec['LogDriver'];
 }
 
-/** A secret or config of at least one task of this node. Kept in memory alone. */
+/** A secret or config that at least one task on this node uses. It is kept only in memory. */
 export interface PayloadItem {
   kind: 'secret' | 'config';
   id: SecretId | ConfigId;
   name: string;
   /** Base64. */
   data: string;
-  /** Go template that is expanded for each task. */
+  /** `data` is a Go template that is expanded for each task. */
   isTemplate: boolean;
 }
 
-/** An item of a feature, whose own type extends this one. Its kind is `FEATURE/NOUN`. */
+/** The base type of the items that features define. The kind is `FEATURE/NOUN`. */
 export interface FeatureItem {
   kind: `${string}/${string}`;
   id: string;
 }
 
-/** Names what a feature reports from a node to the leader: `FEATURE/NOUN`. */
+/** The kind of a report that a feature sends from a node to the leader: `FEATURE/NOUN`. */
 export type ReportKind = `${string}/${string}`;
 
 export type AssignmentItem =

@@ -1,4 +1,4 @@
-/** The replica count of a service, which is the autoscaler's while the service has the label `enxame.scale`. Pure. */
+/** The replica count of a service. The autoscaler controls it while the service has the label `enxame.scale`. Pure. */
 import type { FeatureItem } from './assignment.js';
 import type { ServiceSpec } from './docker-spec.js';
 import type { ServiceId, TaskId } from './ids.js';
@@ -31,7 +31,7 @@ export function wantedReplicas(service: Pick<Service, 'spec' | 'scaleDecisions'>
 export interface LoadRequestItem extends FeatureItem {
   kind: 'autoscaling/request';
   id: ServiceId;
-  /** Where each task reports a number. There is no host: a node asks only the task itself. */
+  /** Where each task reports a metric. There is no host, because a node only queries the task itself. */
   url?: { port: number; path: string };
 }
 
@@ -43,7 +43,7 @@ export interface TaskLoad {
   cpuMillicores?: number;
   /** Without the file cache that the kernel can drop. */
   memoryBytes?: number;
-  /** The answer to `url`. */
+  /** The number that the task returned at `url`. */
   value?: number;
   /** Why there is no `value`. */
   problem?: string;

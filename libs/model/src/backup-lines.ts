@@ -1,7 +1,8 @@
 /**
- * Who wrote a backup, and which backup a restore takes. Several clusters can share a target: production, staging, and copies that were
- * restored from either. Each is a writer. A line is a run of backups by one writer in which each continues the data of the one before.
- * Retention works inside one line, and a restore never prefers another writer's line to its own. Pure.
+ * Tracks which cluster wrote a backup, and chooses the backup to restore. Several clusters can share a target:
+ * production, staging, and copies that were restored from either. Each is a writer. A line is a series of backups by
+ * one writer in which each continues the data of the previous one. Retention works within one line, and a restore never
+ * prefers another writer's line to its own. Pure.
  */
 import { EnxameError } from './errors.js';
 import { historyOf, type Cluster } from './objects.js';
@@ -10,7 +11,10 @@ import type { VolumeBackup, Writer } from './volume-backups.js';
 
 export const backupLinesFeature = 'backup-lines';
 
-/** A writer that has stored nothing for this long, while a copy of it has, is taken to be gone. The state is backed up daily. */
+/**
+ * A writer is considered gone if it has stored nothing for this long while a restored copy of it has. The state is
+ * backed up daily.
+ */
 export const writerGoneAfterMs = 8 * 86_400_000;
 
 /** Stands for the unknown writer of backups that version 0.6.0 made. */
@@ -61,8 +65,8 @@ export function nextSequence(backups: readonly { sequence?: number | undefined }
 }
 
 /**
- * Groups the backups by writer, and keeps their order. A backup of version 0.6.0 belongs to the writer that continued its line. If none
- * did, it is taken for the asking cluster's own if that existed at the time.
+ * Groups the backups by writer and keeps their order. A backup of version 0.6.0 belongs to the writer that continued
+ * its line. If no writer did, it counts as the asking cluster's own, provided that this cluster existed at the time.
  */
 function byWriter(backups: readonly VolumeBackup[], asking: Writer): Map<string, VolumeBackup[]> {
   const heirs = new Map(backups.flatMap((each) => (each.writer ? [[lineOf(each), each.writer.id]] : [])));
@@ -79,7 +83,10 @@ function byWriter(backups: readonly VolumeBackup[], asking: Writer): Map<string,
   return groups;
 }
 
-/** What this cluster wrote. Here and below, `backups` are all those of one volume, in written order. */
+/**
+ * Returns the backups that this cluster wrote. Here and below, `backups` are all backups of one volume, in written
+ * order.
+ */
 export function ownBackups(backups: readonly VolumeBackup[], writer: Writer): VolumeBackup[] {
   return byWriter(backups, writer).get(writer.id) ?? [];
 }
@@ -94,11 +101,14 @@ export interface BackupChoice {
   writer: Writer;
   /** No backup after this time is used. */
   limitMs?: number | undefined;
-  /** A line, or a writer for all of its lines. */
+  /** Restricts the choice to one line, or to all lines of one writer. */
   line?: string | undefined;
 }
 
-/** The latest backup of each line that a restore could mean: one if that is clear, and none if nothing matches. */
+/**
+ * Returns the latest backup of each line that a restore could use: one if the choice is unambiguous, and none if
+ * nothing matches.
+ */
 export function restoreCandidates(
   backups: readonly VolumeBackup[],
   { writer, limitMs = Infinity, line }: BackupChoice,
@@ -117,13 +127,15 @@ export function restoreCandidates(
     const isUnclear = signed !== undefined && signed.volumeCreatedAtMs !== latest.volumeCreatedAtMs;
     return isUnclear ? [signed, latest] : [latest];
   }
-  // A cluster with backups of its own does not fall back to a stranger's just because those are older.
+  // A cluster that has its own backups does not fall back to another cluster's just because only those are old enough.
   if (family.some((id) => groups.has(id) && id !== writer.id)) return [];
   if (ownBackups(backups, writer).some(({ parent }, index) => index === 0 && parent === undefined)) return [];
   return [...groups.values()].flatMap((list) => inTime(list).slice(-1));
 }
 
-/** The backup that a restore takes, and what the user should know about it. Throws if there is none, or if the line is unclear. */
+/**
+ * Returns the backup to restore, and warnings for the user. Throws if there is no backup, or if the line is ambiguous.
+ */
 export function chooseVolumeBackup(
   volume: string,
   backups: readonly VolumeBackup[],
@@ -142,7 +154,7 @@ export function chooseVolumeBackup(
   return { backup, warnings: warningsAbout(volume, backup, backups, choice.writer) };
 }
 
-/** Names a writer other than this cluster, and the newer backups that are not used. */
+/** Returns warnings if another cluster wrote the backup, or if newer backups are not used. */
 export function warningsAbout(
   volume: string,
   backup: VolumeBackup,

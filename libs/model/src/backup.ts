@@ -1,14 +1,14 @@
-/** Head of a cluster's backup. */
+/** The format version in the header of a cluster backup. */
 import type { ClusterId, NodeId } from './ids.js';
 import type { BackupPlan } from './objects.js';
 
 export const backupFormat = 1;
 
-/** On a manager's private socket: the backup itself, and what became of it. */
+/** Routes on a manager's private socket: one returns the backup, and the other receives a report of the outcome. */
 export const clusterBackup = '/_enxame/backup';
 export const backupMade = '/_enxame/backup-made';
 
-/** The same two through any Docker context. */
+/** The same two routes in the public API, reachable through any Docker context. */
 export const publicBackup = '/enxame/v1/backup';
 export const publicBackupMade = '/enxame/v1/backup-made';
 
@@ -28,39 +28,45 @@ export interface HeldImage {
 /** With this in its query, `GET /images/get` keeps names of the form NAME@DIGEST, which Docker drops. */
 export const keepDigestsParameter = 'enxame-digests';
 
-/** In a node's state folder from the beginning of a restore to its end. */
+/** Exists in a node's state directory while a restore is in progress. */
 export const unfinishedRestoreFile = 'restore-unfinished';
 
-/** In a node's state folder until `enxame restore --from` has brought back all images and volumes. */
+/** Exists in a node's state directory until `enxame restore --from` has restored all images and volumes. */
 export const recoveryFile = 'recovery.json';
 
-/** In the state folder of a restored manager until it has found that it is alone. */
+/**
+ * Exists in a restored manager's state directory until the manager has confirmed that the original cluster is not
+ * running.
+ */
 export const restoredFile = 'restored.json';
 
 export interface RestoredManager {
   clusterId: ClusterId;
-  /** host:port of the managers that the backup knows. */
+  /** The host:port of each manager recorded in the backup. */
   managers: string[];
-  /** The one that answered: its cluster lives, and this manager stays apart from it. */
+  /** A manager that answered. The original cluster is still running, so the restored manager stays isolated from it. */
   answered?: string;
 }
 
 export interface BackupHead {
   enxameBackup: typeof backupFormat;
   clusterId: ClusterId;
-  /** The manager that made it: the node that comes back from it. */
+  /** The manager that made the backup. A restore recreates this node. */
   nodeId: NodeId;
-  /** Of the last log entry it holds, and of the leader at that time. */
+  /** The index of the last log entry in the backup, and the leader's term at that time. */
   index: number;
   term: number;
   atMs: number;
-  /** Where external CAs alone sign: what they know that manager by. PEM. */
+  /**
+   * The manager's key and certificate as PEM. Set if only external CAs sign, because they authenticate the manager by
+   * these.
+   */
   credentials?: { keyPem: string; certificatePem: string };
 }
 
-/** How the backups of the cluster's state to its target are going. */
+/** The status of the backups of the cluster's state to the backup target. */
 export interface TargetBackupHealth {
-  /** The time of the last backup, or else of the request for the first. */
+  /** The time of the last backup or, if there is none, the time when the first was requested. */
   sinceMs: number;
   lastAtMs?: number | undefined;
   error?: string | undefined;

@@ -1,4 +1,4 @@
-/** No registry has the images that `enxame deploy` builds, so the nodes keep them. */
+/** The images that `enxame deploy` builds are in no registry, so the nodes keep copies of them. */
 import type { FeatureItem } from './assignment.js';
 import type { NodeId } from './ids.js';
 
@@ -21,7 +21,7 @@ export interface BuiltImage {
 export const imageCopiesParameter = 'enxame-copies';
 
 export interface ImageCopies {
-  /** On connected nodes. */
+  /** The number of copies on connected nodes. */
   copies: number;
   /** Zero for an image that the cluster does not keep. */
   wanted: number;

@@ -1,4 +1,7 @@
-/** What the leader sends to gateways so that each can serve every name over HTTPS and answer every ACME challenge. */
+/**
+ * The items that the leader sends to gateways, so that every gateway can serve every name over HTTPS and answer every
+ * ACME challenge.
+ */
 import type { FeatureItem } from './assignment.js';
 
 /** The cluster's gateway CA, an ACME CA, or the user's own certificate from a secret. */
@@ -8,7 +11,10 @@ export type CertificateIssuer = (typeof certificateIssuers)[number];
 /** The item for clients that ask for an unknown name, or for none. */
 export const defaultCertificateId = 'default';
 
-/** Only the default item ever changes. Any other is replaced by one with a new id, so a name may briefly be in two. */
+/**
+ * Only the default item is ever updated. Any other is replaced by an item with a new ID, so a name may briefly be in
+ * two items.
+ */
 export interface CertificateItem extends FeatureItem {
   kind: 'certificates/certificate';
   /** Safe as a file name. */

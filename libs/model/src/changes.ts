@@ -1,4 +1,4 @@
-/** Changes as they travel in the Raft log, and the views that the control loops read. */
+/** The changes that are stored in the Raft log, and the views that the control loops read. */
 import type { NetworkId, NodeId, ServiceId } from './ids.js';
 import type { NetworkKind } from './network-kinds.js';
 import type {
@@ -24,10 +24,10 @@ type Stored<T extends TableName> = Tables[T];
 export type Draft<T extends ObjectMeta> = Omit<T, keyof ObjectMeta>;
 
 /**
- * One change of one object. `ifVersion` refuses the whole transaction with `version-mismatch` when the object has
- * moved on since it was read. A `put` makes a new object and refuses an id that exists; a `patch` replaces the named
- * top-level fields of an existing one (an `undefined` field is removed, written as null on the wire).
- * Patches that would move a task's status or desired state backwards lose those fields without an error.
+ * One change of one object. `ifVersion` fails the whole transaction with `version-mismatch` if the object has changed
+ * since it was read. A `put` creates an object and fails if the ID exists. A `patch` replaces the named top-level
+ * fields of an existing object (an `undefined` field is removed, and written as null on the wire). If a patch would
+ * move a task's status or desired state backwards, those fields are silently dropped.
  */
 export type Change = {
   [T in TableName]:
@@ -42,12 +42,15 @@ export type Change = {
     | { op: 'delete'; table: T; id: Stored<T>['id']; ifVersion?: number };
 }[TableName];
 
-/** The payload of a log entry. All of it applies, or none. */
+/** The payload of a log entry. It is applied atomically. */
 export interface Transaction {
-  /** The proposer's clock, milliseconds since the epoch; `apply` reads no other. */
+  /** The proposer's time in milliseconds since the epoch. `apply` reads no other clock. */
   atMs: number;
   changes: Change[];
-  /** Refuses the transaction when its entry is of another term: a leader's decisions count only while it leads. */
+  /**
+   * Fails the transaction if its log entry has another term, so that a leader's decisions count only while it is the
+   * leader.
+   */
   ifTerm?: number;
 }
 
@@ -67,19 +70,19 @@ export interface StoreEvent {
   changes: readonly AppliedChange[];
 }
 
-/** The same object in later views for as long as nothing in the table changes. */
+/** A read-only table. Later views return the same object as long as the table has not changed. */
 export interface TableView<T> {
   get(id: string): Readonly<T> | undefined;
   /** In ascending order of id. */
   all(): Iterable<Readonly<T>>;
-  /** By the beginning of their ids. */
+  /** Returns the rows whose ID starts with the prefix. */
   startingWith(prefix: string): readonly Readonly<T>[];
   readonly size: number;
 }
 
-/** A frozen picture of the whole store. Later changes do not show in it. */
+/** An immutable snapshot of the whole store. Later changes do not affect it. */
 export interface ClusterView {
-  /** Raft index of the last entry in this picture. */
+  /** The Raft index of the last entry in this snapshot. */
   readonly index: number;
   readonly cluster: Readonly<Cluster> | undefined;
   readonly nodes: TableView<Node>;
@@ -101,16 +104,16 @@ export interface ClusterView {
   networkByName(name: string): Readonly<Network> | undefined;
   secretByName(name: string): Readonly<Secret> | undefined;
   configByName(name: string): Readonly<Config> | undefined;
-  /** Nodes with a manager of the Raft group, in ascending order of id. */
+  /** Nodes whose manager is a member of the Raft group, in ascending order of id. */
   managers(): readonly Readonly<Node>[];
-  /** In ascending order, with services of which only tasks or revisions are left. */
+  /** In ascending order. Includes removed services that still have tasks or revisions. */
   serviceIds(): readonly ServiceId[];
   /** In ascending order of id; empty for an unknown id. */
   tasksOfService(id: ServiceId): readonly Readonly<Task>[];
   tasksOfNode(id: NodeId): readonly Readonly<Task>[];
   attachmentsOfNode(id: NodeId): readonly Readonly<Attachment>[];
   attachmentsOfNetwork(id: NetworkId): readonly Readonly<Attachment>[];
-  /** Those with neither an address nor a reason why not. */
+  /** Attachments that have neither an address nor an allocation error. */
   waitingAttachments(): readonly Readonly<Attachment>[];
   networksOfKind(kind: NetworkKind): readonly Readonly<Network>[];
   /** Services whose spec names the network by its id or by its name. */
@@ -118,27 +121,27 @@ export interface ClusterView {
   revisionsOfService(id: ServiceId): readonly Readonly<Revision>[];
   /** Tasks that are `new` or `pending`. */
   waitingTasks(): readonly Readonly<Task>[];
-  /** Services that have this published port or ask for it by number: `80/tcp`. */
+  /** Services that publish or explicitly request this port, such as `80/tcp`. */
   servicesOfPort(port: string): readonly Readonly<Service>[];
   /**
-   * Holders of the network's addresses from `first` to `last`, both included: services by their virtual IPs, tasks until
-   * they have ended, containers outside services by their attachments.
+   * Returns the holders of the network's addresses from `first` to `last`, inclusive: services (their virtual IPs),
+   * tasks that have not ended, and the attachments of standalone containers.
    */
   addressHolders(network: NetworkId, first: string, last: string): readonly Readonly<AddressHolder>[];
-  /** How many they are, without a look at each. */
+  /** Counts the `addressHolders` without iterating over them. */
   addressesHeld(network: NetworkId, first: string, last: string): number;
 }
 
 export type AddressHolder = Service | Task | Attachment;
 
 /**
- * The replicated store as its users see it. `propose` resolves when the transaction is on disk at a quorum and
- * applied here, with the index of its entry; it rejects with an EnxameError (`version-mismatch`, `conflict`,
- * `not-found`, `unavailable`) when nothing was applied.
+ * The interface of the replicated store. `propose` resolves with the entry's index once the transaction is on disk at a
+ * quorum and has been applied locally. It rejects with an EnxameError (`version-mismatch`, `conflict`, `not-found`,
+ * `unavailable`) when nothing was applied.
  */
 export interface ClusterStore {
   view(): ClusterView;
   propose(changes: Change[], options?: { ifTerm?: number }): Promise<{ index: number }>;
-  /** Calls back after every applied entry, in order. Returns the way to stop. */
+  /** Calls the listener after every applied entry, in order. Returns a function that unsubscribes. */
   watch(listener: (event: StoreEvent) => void): () => void;
 }

@@ -7,7 +7,7 @@ export const runLabel = 'com.enxame.run';
 /** On a run's container: the size that its terminal starts with, as `ROWSxCOLUMNS`. */
 export const runTerminalLabel = 'com.enxame.run.terminal';
 
-/** A run's result concerns only its client: it is no problem or alert, and no part of a deployment. */
+/** A run's result concerns only its client. It causes no problem report or alert, and is not part of a deployment. */
 export function isCommandRun(spec: Labelled | undefined): boolean {
   return spec?.Labels?.[runLabel] !== undefined;
 }
@@ -19,7 +19,7 @@ export interface TerminalSize {
 
 /** What a manager asks of a task's node, in the body of `POST /containers/:id/channel`. */
 export type ChannelRequest = {
-  /** The ID of a service that must not fall asleep while the channel is open. */
+  /** The ID of a service that must not scale to zero while the channel is open. */
   keepsAwake?: string;
 } & (
   | { kind: 'exec'; command: string[]; env?: string[]; user?: string; terminal?: TerminalSize }

@@ -1,7 +1,6 @@
 /**
- * Placement constraints: `key==value` and `key!=value` over facts of a node. The scheduler filters by them, global
- * services exist where they hold, and the API warns of those that can never hold; so their one meaning is here.
- * Source: SwarmKit `manager/constraint`.
+ * Placement constraints: `key==value` and `key!=value` on a node's attributes. The scheduler, global services and the
+ * API's warnings about unsatisfiable constraints all share this implementation. Source: SwarmKit `manager/constraint`.
  */
 import type { Node } from './objects.js';
 
@@ -23,7 +22,7 @@ const labelPrefixes = ['node.labels.', 'engine.labels.'] as const;
 const keyPattern = /^[a-z_][a-z0-9\-_./]+$/i;
 const valuePattern = /^[a-z0-9:\-_\s.*()?+[\]\\^$|/]+$/i;
 
-/** Reads one constraint, or says in SwarmKit's words what is wrong with it. */
+/** Parses one constraint. Error messages use SwarmKit's wording. */
 export function parseConstraint(text: string): Constraint | { error: string } {
   const operator = text.includes('==') ? '==' : text.includes('!=') ? '!=' : undefined;
   if (operator === undefined) return { error: 'constraint expected one operator from ==, !=' };
@@ -36,8 +35,8 @@ export function parseConstraint(text: string): Constraint | { error: string } {
 }
 
 /**
- * Says so when no node can ever satisfy a constraint, as its key names nothing that nodes have. SwarmKit takes such a service and
- * lets it wait: refusing it would leave the rest of its stack undeployed.
+ * Returns a warning if no node can ever satisfy the constraint because its key is unknown. Like SwarmKit, Enxame
+ * accepts such a service and leaves it pending: rejecting it would leave the rest of its stack undeployed.
  */
 export function constraintWarning(text: string): string | undefined {
   const constraint = parseConstraint(text);
@@ -54,7 +53,7 @@ function isKnownKey(key: string): boolean {
   return isLabel || plainKeys.some((known) => known === lowerKey);
 }
 
-/** True when a node satisfies every one of the constraints. A constraint that does not parse is satisfied by none. */
+/** Returns whether the node satisfies all constraints. No node satisfies a constraint that does not parse. */
 export function satisfiesConstraints(node: Readonly<Node>, constraints: readonly string[] = []): boolean {
   return constraints.every((text) => {
     const constraint = parseConstraint(text);
@@ -71,7 +70,7 @@ function holdsEqual(node: Readonly<Node>, key: string, value: string): boolean {
   for (const prefix of labelPrefixes) {
     if (!lowerKey.startsWith(prefix)) continue;
     const labels = prefix === 'node.labels.' ? node.spec.Labels : node.description.engine.labels;
-    // The label's own name is case-sensitive, as labels are.
+    // The label's name is case-sensitive, unlike the rest of the key.
     return sameText(labels?.[key.slice(prefix.length)] ?? '', value);
   }
   switch (lowerKey) {
@@ -96,7 +95,7 @@ function sameText(a: string, b: string): boolean {
   return a.toLowerCase() === b.toLowerCase();
 }
 
-/** The kernel's and Go's names of one architecture are the same thing: `x86_64` is `amd64`. */
+/** Converts an architecture's name to Go's, so that `x86_64` equals `amd64`. */
 export function normalArchitecture(name: string): string {
   const lower = name.toLowerCase();
   if (lower === 'x86_64' || lower === 'x86-64') return 'amd64';

@@ -3,10 +3,13 @@ import type { AttachmentId } from './ids.js';
 /** Addresses of an interface in one family, IPv4 or IPv6. */
 export interface NetworkPlace {
   address: string;
-  /** Empty: the network has no gateway. */
+  /** Empty if the network has no gateway. */
   gateway: string;
   subnet: string;
-  /** The node's own address in the subnet, which Docker shows as the gateway. Absent: none, or the same as `gateway`. */
+  /**
+   * The node's own address in the subnet, which Docker shows as the gateway. Absent if there is none, or if it equals
+   * `gateway`.
+   */
   nodeAddress?: string;
   /** The container's default route goes through this interface; at most one has it. */
   defaultRoute: boolean;
@@ -20,30 +23,36 @@ export interface NetworkPlace {
 export interface ContainerInterface extends NetworkPlace {
   /** Inside the container: eth0, eth1, ... */
   name: string;
-  /** Which of the container's interfaces it is. Absent: the number that its name ends with. */
+  /** The interface's position among the container's interfaces. Defaults to the number at the end of its name. */
   index?: number;
   hostName: string;
-  /** Absent: the kernel chooses another one at every start. */
+  /** If absent, the kernel chooses a new address at every start. */
   macAddress?: string;
   ipv6?: NetworkPlace;
-  /** The network is of a plugin, which gives the device and the gateways at every start. */
+  /** Set if a plugin manages the network. The plugin provides the device and the gateways at every start. */
   plugin?: PluginPlace;
-  /** Further destinations through this interface, in CIDR. */
+  /** Additional routes through this interface, in CIDR notation. */
   routes?: readonly { destination: string; gateway?: string }[];
-  /** A network without IPv4: `address` is the node's word for the container, which does not have it. */
+  /**
+   * The network has no IPv4. The node uses `address` only to identify the container, and does not assign it to the
+   * interface.
+   */
   isIpv6Only?: true;
-  /** IPv4 addresses beside that of the subnet (`--link-local-ip`). */
+  /** Additional link-local IPv4 addresses (`--link-local-ip`). */
   linkLocalAddresses?: readonly string[];
   /** An internal network, which has no default route. */
   isInternal?: boolean;
-  /** The interface with the highest gets the default route. Absent: 0. */
+  /** The interface with the highest priority gets the default route. Defaults to 0. */
   gatewayPriority?: number;
-  /** 0 with `parent`: as the parent has it. */
+  /** With `parent`, 0 inherits the parent's MTU. */
   mtu: number;
   parent?: ParentDevice;
-  /** Bridge that the host end is a port of. Absent: the node has a route to the container. */
+  /** The bridge that the host end is attached to. If absent, the node has a route to the container instead. */
   bridge?: string;
-  /** The containers on `bridge` reach each other directly, as on a LAN. Absent: only through the node. */
+  /**
+   * The containers on `bridge` reach each other directly, as on a LAN. If absent, their traffic is routed through the
+   * node.
+   */
   isSwitched?: true;
   /** Keys as paths below /proc/sys: `net/ipv4/conf/eth0/log_martians`. */
   sysctls?: Readonly<Record<string, string>>;
@@ -53,32 +62,37 @@ export interface ContainerInterface extends NetworkPlace {
   network?: {
     id: string;
     name: string;
-    /** DNS names of the container on the network, beside its name and the beginning of its id. */
+    /** The container's DNS names on the network, in addition to its name and short ID. */
     aliases: string[];
-    /** `--link`: names that this container alone has for others on the network, `NAME:ALIAS` or `NAME`. */
+    /**
+     * `--link`: names for other containers on the network that only this container resolves, as `NAME:ALIAS` or `NAME`.
+     */
     links?: string[];
     /** The user chose the address (`--ip`). */
     isAddressAsked: boolean;
     isIpv6AddressAsked?: boolean;
-    /** How the user has written that address, where it is not the usual writing. */
+    /** The IPv6 address as the user wrote it, if that differs from the canonical form. */
     ipv6Writing?: string;
-    /** A network of the cluster, which assigns an address at every start: before the first there is none. */
+    /** Set for a cluster network. It assigns an address at every start, so there is none before the first start. */
     cluster?: { attachmentId?: AttachmentId };
   };
 }
 
-/** What a network plugin knows the container's place by. */
+/** The IDs by which a network plugin knows the container's endpoint. */
 export interface PluginPlace {
   driver: string;
   networkId: string;
   endpointId: string;
-  /** Of the plugin that gives addresses. Absent: the node does. */
+  /** The IPAM plugin and its address pool. Absent if the node assigns the addresses. */
   pool?: { driver: string; id: string };
-  /** The plugin leads from ports of the node to the container while it runs. */
+  /** The plugin forwards the published ports to the container while it runs. */
   publishes?: true;
 }
 
-/** Parent of a macvlan or ipvlan interface, through which the node is out of reach: `hostName` leads there, for DNS alone. */
+/**
+ * The parent of a macvlan or ipvlan interface. The node cannot be reached through it, so the veth pair `hostName` is
+ * added for DNS only.
+ */
 export interface ParentDevice {
   device: string;
   kind: ParentKind;
@@ -87,8 +101,8 @@ export interface ParentDevice {
 }
 
 /**
- * Driver and mode, in the kernel's words; the last word of ipvlan's is what its children are to each other. `moved`: the device itself
- * goes over to the container.
+ * The driver and mode, as the kernel names them. ipvlan's last word says how the children may reach each other. `moved`
+ * means that the device itself is moved into the container.
  */
 export type ParentKind =
   | 'moved'

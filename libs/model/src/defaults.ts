@@ -1,4 +1,7 @@
-/** SwarmKit's defaults (`api/defaults/service.go`), in the API's units; a user's spec is read through these. */
+/**
+ * SwarmKit's defaults (`api/defaults/service.go`), in the API's units. They apply to fields that a user's spec leaves
+ * out.
+ */
 import type { HealthConfig, RestartPolicy, UpdateConfig } from './docker-spec.js';
 
 export const nanosecondsPerMillisecond = 1_000_000;

@@ -39,12 +39,12 @@ export interface TaskSpec {
   Runtime?: string;
 }
 
-/** A plugin that each node installs; the only part of a spec with names in small letters. */
+/** A plugin that each node installs. This is the only part of a spec with lower-case field names. */
 export interface PluginSpec {
-  /** Absent: that of `remote`. */
+  /** Defaults to the name in `remote`. */
   name?: string;
   remote: string;
-  /** What the plugin may do. */
+  /** The privileges granted to the plugin. */
   privileges?: { name: string; description?: string; value: string[] }[];
   disabled?: boolean;
   /** `NAME=value`. */
@@ -104,7 +104,7 @@ export interface Ulimit {
   Hard: number;
 }
 
-/** Where a secret or config is to be in the container. */
+/** The file in the container that holds a secret or config. */
 export interface FileTarget {
   Name?: string;
   UID?: string;
@@ -124,13 +124,16 @@ export interface ConfigReference {
   File?: FileTarget;
 }
 
-/** A secret or a config: the two differ in how they are shown and where they go, not in what they are. */
+/**
+ * A secret or a config. The two have the same structure, and differ only in how they are shown and where they are
+ * mounted.
+ */
 export interface PayloadSpec {
   Name: string;
   Labels?: Record<string, string>;
   /** Base64. */
   Data?: string;
-  /** Placeholders of the data are filled in for each task. */
+  /** If set, the data is a template that is expanded for each task. */
   Templating?: { Name?: string; Options?: Record<string, string> };
 }
 
@@ -175,7 +178,7 @@ export interface ResourceRequirements {
   MemorySwappiness?: number;
 }
 
-/** One of the two. */
+/** Exactly one of the two fields is set. */
 export interface GenericResource {
   DiscreteResourceSpec?: { Kind?: string; Value?: number };
   NamedResourceSpec?: { Kind?: string; Value?: string };
@@ -217,10 +220,12 @@ export interface PortConfig {
   PublishMode?: 'ingress' | 'host';
 }
 
-/** Id and name of the network that every node has of itself: its own namespace. No subnet, no addresses. */
+/**
+ * The ID and name of the network that stands for each node's own network namespace. It has no subnet and no addresses.
+ */
 export const hostNetwork = 'host';
 
-/** The same of the network that a node's containers are on when nobody names one. */
+/** The ID and name of each node's default network, which containers join if no network is specified. */
 export const bridgeNetwork = 'bridge';
 
 export interface NetworkAttachmentConfig {
@@ -237,13 +242,13 @@ export interface NodeSpec {
   Availability: 'active' | 'pause' | 'drain';
 }
 
-/** A signer beside the cluster. */
+/** An external CA that signs node certificates. */
 export interface ExternalCa {
-  /** `cfssl`, the only one. */
+  /** Only `cfssl` is supported. */
   Protocol: string;
   URL: string;
   Options?: Record<string, string>;
-  /** PEM of the root whose key it has; empty: the cluster's present one. */
+  /** The root certificate whose key the CA holds, as PEM. Empty means the cluster's current root. */
   CACert?: string;
 }
 
@@ -260,12 +265,15 @@ export interface SwarmSpec {
   };
   Dispatcher?: { HeartbeatPeriod?: number };
   CAConfig?: { NodeCertExpiry?: number; ExternalCAs?: ExternalCa[]; ForceRotate?: number };
-  /** `DataPath`: of the overlays' packets between nodes; absent: only of networks that ask for it. */
+  /**
+   * `DataPath` controls the encryption of overlay traffic between nodes. If absent, only networks that request it are
+   * encrypted.
+   */
   EncryptionConfig?: { AutoLockManagers?: boolean; DataPath?: 'on' | 'off' | 'auto' };
   TaskDefaults?: { LogDriver?: { Name?: string; Options?: Record<string, string> } };
 }
 
-/** Whether each node makes the network for itself, from a driver that no other node hears of. */
+/** Whether each node creates its own instance of the network, independently of the other nodes. */
 export function isNodeLocal({ Driver: driver = 'overlay' }: NetworkSpec): boolean {
   return driver !== 'overlay';
 }

@@ -1,4 +1,4 @@
-/** The drivers that every node has, by Docker's kinds of plugins; sorted, as `docker info` shows them. */
+/** The drivers that every node has, by Docker's plugin type. Sorted as `docker info` shows them. */
 export const drivers = {
   Log: ['fluentd', 'gelf', 'journald', 'json-file', 'local', 'none', 'syslog'],
   Network: ['bridge', 'host', 'ipvlan', 'macvlan', 'null', 'overlay'],

@@ -1,6 +1,6 @@
 /**
- * The one catalogue of errors that cross a boundary. HTTP status, gRPC status and whether a retry can help are
- * facts of the code, never of the place that throws.
+ * The catalogue of errors that cross a boundary. The error code alone determines the HTTP status, the gRPC status and
+ * whether a retry can help, regardless of where the error is thrown.
  */
 export const errorCatalogue = {
   'invalid-argument': { http: 400, grpc: 3, retry: false },
@@ -30,7 +30,7 @@ export const errorCodeHeader = 'enxame-error-code';
 
 export const errorCodeOf = (error: unknown): ErrorCode => (isEnxameError(error) ? error.code : 'internal');
 
-/** An operating error: something outside the program's control, worth telling the caller in words. */
+/** An operational error: its cause is outside the program's control, and its message is meant for the caller. */
 export class EnxameError extends Error {
   readonly code: ErrorCode;
 
@@ -49,12 +49,12 @@ export class EnxameError extends Error {
   }
 }
 
-/** The commonest refusal: 400 with these words. */
+/** Returns an error with HTTP status 400 and this message. */
 export function invalidArgument(message: string): EnxameError {
   return new EnxameError('invalid-argument', message);
 }
 
-/** Tells an error that this project threw on purpose from every other one. */
+/** Distinguishes the errors that this project throws on purpose from all others. */
 export function isEnxameError(error: unknown): error is EnxameError {
   return error instanceof EnxameError;
 }
@@ -69,7 +69,8 @@ export function describeError(error: unknown): string {
       break;
     }
     const { message, cause } = current;
-    // Node's `ENOSPC: no space left on device, write` says nothing new below `pull: no space left on device`.
+    // Skip a cause that adds nothing, such as Node's `ENOSPC: no space left on device, write` under `pull: no space
+    // left on device`.
     const reason = /^E[A-Z0-9]+: ([^,]+),/.exec(message)?.[1] ?? message;
     if (!parts.some((part) => part.includes(reason))) parts.push(message);
     current = cause;
@@ -77,7 +78,7 @@ export function describeError(error: unknown): string {
   return parts.join(': ');
 }
 
-/** A branch that cannot be reached while the types are right. */
+/** Marks a branch that is unreachable as long as the types are correct. */
 export function assertNever(value: never, what: string): never {
   throw new Error(`unexpected ${what}: ${JSON.stringify(value)}`);
 }

@@ -1,7 +1,7 @@
-/** Volatile facts: never in the Raft log. */
+/** Events are not stored in the Raft log. */
 import type { NodeId } from './ids.js';
 
-/** Line of `docker events`. Times are nanoseconds since the epoch in `timeNano`. */
+/** One line of `docker events`. `timeNano` is in nanoseconds since the epoch. */
 export interface ClusterEvent {
   /** `service`, `node`, `task`, `container`, `image`, `network`, `volume`, `daemon`. */
   Type: string;

@@ -1,16 +1,22 @@
-/** Fault domains: the part of a process that an uncaught error of a callback ends or restarts, instead of the process. */
+/**
+ * A fault domain is the unit of work that an uncaught error in a callback aborts or restarts, instead of the whole
+ * process.
+ */
 
 export interface FaultDomain {
-  /** Label in log and metrics: `request`, `container`. */
+  /** The label in logs and metrics, such as `request` or `container`. */
   readonly kind: string;
   /** Id within the kind, for the log. */
   readonly name: string;
   /**
-   * Called after an uncaught error of a callback. `during`: work passed to `contain` was pending and has been rejected with it.
-   * `after`: no promise was left to reject.
+   * Called after an uncaught error in a callback. `when` is `during` if work passed to `contain` was pending and has
+   * been rejected with the error, and `after` if no promise was left to reject.
    */
   faulted?(error: unknown, when: 'during' | 'after'): void;
-  /** Whether callbacks that run after the work has settled still belong to the domain. Default: no, their errors end the process. */
+  /**
+   * Whether callbacks that run after the work has settled still belong to the domain. By default they do not, and their
+   * errors end the process.
+   */
   isOpen?(): boolean;
 }
 

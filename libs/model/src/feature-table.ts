@@ -9,7 +9,7 @@ import type { FeatureRow, FeatureTableName, ObjectMeta, DerivedFields } from './
 
 type Row = ObjectMeta & { id: string };
 
-/** Computes one key of a row. Rows without the key are not in the index. */
+/** Computes one key of a row. A row is left out of the index if this returns undefined. */
 type KeyOf<T extends Row> = (row: Readonly<Draft<T>>) => string | undefined;
 
 export interface RowChange<T> {
@@ -22,7 +22,10 @@ export interface RowChange<T> {
 export interface TableDeclaration<T extends Row, Unique extends string, Index extends string> {
   /** `FEATURE/NOUN`, such as `api-tokens/token`. The noun appears in error messages. */
   name: `${FeatureName}/${string}`;
-  /** The rows record what is happening, and are not settings. Changes to all other tables lead to a backup of the cluster's state. */
+  /**
+   * The rows record status, not settings, so changing them does not trigger a backup of the cluster's state. Changes to
+   * all other tables do.
+   */
   isStatus?: true;
   /** Keys that no two rows may share: a write that would repeat one fails with `conflict`. */
   unique?: Record<Unique, KeyOf<T>>;
@@ -84,7 +87,7 @@ export class FeatureTable<T extends Row, Unique extends string = never, Index ex
     return { op: 'delete', table: this.name, id, ...(ifVersion === undefined ? {} : { ifVersion }) };
   }
 
-  /** What a log entry changed in this table. */
+  /** Returns the changes that a log entry made to this table. */
   changesIn({ changes }: Pick<StoreEvent, 'changes'>): RowChange<T>[] {
     return changes.filter(({ table }) => table === this.name) as unknown as RowChange<T>[];
   }

@@ -12,7 +12,7 @@ import type { Node } from './objects.js';
 export const features = {
   alerts: '0.6.0',
   'api-tokens': '0.3.0',
-  // The state of repositories. It also tells the leader which nodes keep retention inside a line.
+  // Stores the state of repositories. It also tells the leader which nodes apply retention per line.
   'backup-lines': '0.7.0',
   'backup-target': '0.6.0',
   'built-images': '0.5.0',
@@ -23,7 +23,7 @@ export const features = {
   'chat-alerts': '0.7.0',
   // `enxame exec`, `run` and `forward`. It has no table.
   commands: '0.6.0',
-  // Files beside the Raft log, and no table. It tells managers which of them keep a copy.
+  // Stored in files next to the Raft log, not in a table. It tells managers which of them keep a copy.
   'event-history': '0.6.0',
   deployments: '0.7.0',
   gateway: '0.4.0',
@@ -32,7 +32,8 @@ export const features = {
   'volume-backups': '0.6.0',
   'volume-locations': '0.3.0',
   'volume-homes': '0.5.0',
-  // What the target has of each volume and the last restore, in the records of `volume-backups`. Nodes can undo a restore.
+  // Each volume's backups in the target and its last restore, in the records of `volume-backups`. On a node it means
+  // that it can undo a restore.
   'volume-protection': '0.7.0',
   // Locks on volumes, and the fields of a move that copies while its tasks run.
   'volume-transfers': '0.6.0',
@@ -58,7 +59,9 @@ export type FeatureName = keyof typeof features;
 
 export const supportedFeatures: readonly string[] = Object.keys(features).sort();
 
-/** Managers that have not reported support for the feature. It may write only while there are none. */
+/**
+ * Returns the managers that have not reported support for the feature. The feature may write only while there are none.
+ */
 export function managersWithout(view: Pick<ClusterView, 'managers'>, feature: string): Readonly<Node>[] {
   return view.managers().filter(({ description }) => description.features?.includes(feature) !== true);
 }

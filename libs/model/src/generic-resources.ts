@@ -1,15 +1,15 @@
 /**
- * Resources that only a node's users know: GPUs, licences, radios. A kind is counted, or its pieces have names, of which
- * a task gets its own. Source: SwarmKit `api/genericresource`.
+ * User-defined node resources, such as GPUs, licences or radios. A kind is either a count or a set of named units, each
+ * of which is assigned to one task. Source: SwarmKit `api/genericresource`.
  */
 import type { GenericResource } from './docker-spec.js';
 
-/** By kind: how many, or which. */
+/** Maps each kind to its count or to the names of its units. */
 export type GenericResources = Record<string, number | string[]>;
 
 /**
- * `node-generic-resources` of a configuration: `ssd=3` counts, `gpu=UUID1` and `gpu=UUID2` name. Undefined when a text is
- * neither, or a kind is both.
+ * Parses the setting `node-generic-resources`: `ssd=3` is a count, and `gpu=UUID1` and `gpu=UUID2` are named units.
+ * Returns undefined if an entry is malformed, or if a kind has both a count and other entries.
  */
 export function parseGenericResources(texts: readonly string[]): GenericResources | undefined {
   const values = new Map<string, Set<string>>();
@@ -29,7 +29,7 @@ export function parseGenericResources(texts: readonly string[]): GenericResource
   return resources;
 }
 
-/** As Docker's API has them. */
+/** Converts the resources to the format of Docker's API. */
 export function shownGenericResources(resources: GenericResources): GenericResource[] {
   return Object.entries(resources).flatMap(([Kind, has]): GenericResource[] =>
     typeof has === 'number'
@@ -38,7 +38,7 @@ export function shownGenericResources(resources: GenericResources): GenericResou
   );
 }
 
-/** How a task's program learns what it was given: `DOCKER_RESOURCE_GPU=UUID1,UUID2`. */
+/** Returns the environment variables that tell a task its resources: `DOCKER_RESOURCE_GPU=UUID1,UUID2`. */
 export function genericResourceVariables(resources: GenericResources): string[] {
   return Object.entries(resources).map(
     ([kind, has]) => `DOCKER_RESOURCE_${kind.toUpperCase()}=${[has].flat().join(',')}`,

@@ -1,4 +1,4 @@
-/** Health of the nodes beyond Docker's API, for `enxame status`. */
+/** Node health data that Docker's API lacks, for `enxame status`. */
 import type { TargetBackupHealth } from './backup.js';
 import type { NodeId } from './ids.js';
 import type { BackupPlan } from './objects.js';
@@ -6,17 +6,20 @@ import type { TaskFailure } from './task-failure.js';
 import type { TaskState } from './task-state.js';
 import type { TrafficEncryption } from './traffic-encryption.js';
 
-/** Route of one node's health, for its machine and for the cluster's managers. */
+/** The route that returns one node's health, to local clients and to the cluster's managers. */
 export const nodeHealth = '/_enxame/health';
-/** Route of all nodes' health, gathered by a manager for its own machine. */
+/** The route that returns the health of all nodes. A manager gathers it for local clients. */
 export const clusterHealth = '/_enxame/cluster-health';
 
-/** Route of what a manager's loops did last, for its own machine. */
+/** The route that returns the latest activity of a manager's control loops to local clients. */
 export const managerLoops = '/_enxame/loops';
 
 export interface NodeHealth {
   nowMs: number;
-  /** The file system that has images, containers and volumes. `freeBytes`: free to users other than root. */
+  /**
+   * The file system that holds images, containers and volumes. `freeBytes` is the space available to users other than
+   * root.
+   */
   disk: {
     path: string;
     bytes: number;
@@ -24,19 +27,19 @@ export interface NodeHealth {
     /** Set if the disk fills steadily, and will be full within about a day. */
     fullInMs?: number;
   };
-  /** Absent: the node is in no cluster. */
+  /** Absent if the node is not in a cluster. */
   certificateEndsAtMs?: number;
-  /** Last check of the paths to other nodes. */
+  /** The result of the last connectivity check to other nodes. */
   links?: LinkReport;
-  /** Nodes whose probes arrived here through the overlay since this node was asked for its own, or began them. */
+  /** The nodes whose overlay probes have arrived here since this node's own check was requested or started. */
   heard?: NodeId[];
-  /** Why a container did not start that was tried for this answer (`?start=1`). */
+  /** With `?start=1` the node starts a test container. This is the reason if that failed. */
   startFault?: string;
-  /** Absent: there are none. */
+  /** Absent if there are none. */
   portConflicts?: PortConflict[];
-  /** Those of `docker info`. Absent: there are none. */
+  /** The warnings of `docker info`. Absent if there are none. */
   warnings?: string[];
-  /** Running tasks in which the kernel has killed a process for lack of memory. Absent: there are none. */
+  /** Running tasks in which the kernel has killed a process for lack of memory. Absent if there are none. */
   memoryKills?: { taskId: string; count: number; agoMs: number }[];
   /** The TCP ports of the container that was named in `?listeners=ID`, if it runs. */
   listeners?: ListeningPort[];
@@ -52,16 +55,19 @@ export interface PortConflict {
   service: string;
   protocol: 'tcp' | 'udp' | 'sctp';
   port: number;
-  /** Where the other one listens. Absent: on all addresses. */
+  /** The address that the other program listens on. Absent if it listens on all addresses. */
   address?: string;
   /** For example `sshd (pid 612)`. */
   holder: string;
-  /** True: it was there first and keeps the port. False: it came later, and its clients reach the service instead. */
+  /**
+   * True if the other program was first and keeps the port. False if it came later, so that its clients reach the
+   * service instead.
+   */
   isKept: boolean;
 }
 
 export interface LinkReport {
-  /** Number of nodes probed: in a large cluster each check takes some of them. */
+  /** The number of nodes probed. In a large cluster, each check probes only some of them. */
   tried: number;
   faults: LinkFault[];
   /** The nodes to which no overlay packet could be sent. Absent before 0.7.0, which counted them as open. */
@@ -73,7 +79,7 @@ export interface LinkFault {
   hostname: string;
   /** `2377/tcp` */
   port: string;
-  /** `silent`: nothing comes back, as where a firewall drops packets. `narrow`: small packets alone get there. */
+  /** `silent`: no reply, as when a firewall drops packets. `narrow`: only small packets arrive. */
   how: 'silent' | 'refused' | 'narrow';
   /** Size of the largest packet, for the overlay. */
   packetBytes?: number;
@@ -81,10 +87,12 @@ export interface LinkFault {
 
 export interface ClusterHealth {
   rootEndsAtMs: number;
-  /** Absent: nobody has made a backup. */
+  /** Absent if no backup has been made. */
   backup?: BackupPlan;
   targetBackup?: TargetBackupHealth;
-  /** Of traffic between the nodes. Absent, as two fields of nodes are: from a manager of an earlier version. */
+  /**
+   * The encryption of traffic between nodes. A manager of an earlier version omits this, and two fields of `nodes` too.
+   */
   encryption?: TrafficEncryption;
   nodes: GatheredHealth[];
   /** Absent from a manager of an earlier version. */
@@ -102,11 +110,14 @@ export interface GatheredHealth {
   overlayAddress?: string;
   hasWireGuard?: boolean;
   /**
-   * Why it did not answer. `stopped`: the machine refuses the connection. `unreachable`: the machine is silent, too. `clock`: its
-   * certificate is not valid yet by this manager's clock.
+   * Why the node did not answer. `stopped`: the machine refuses the connection. `unreachable`: the machine does not
+   * respond at all. `clock`: its certificate is not valid yet by this manager's clock.
    */
   silence?: 'stopped' | 'unreachable' | 'clock';
-  /** Absent: no answer. `clockAheadMs`: the clock's offset beyond what the round trip explains; negative: behind. */
+  /**
+   * Absent if the node did not answer. `clockAheadMs` is the clock offset that the round trip cannot explain, and is
+   * negative if the clock is behind.
+   */
   health?: NodeHealth & { clockAheadMs: number };
 }
 
@@ -118,7 +129,7 @@ export interface ScheduleNote {
   fixes: { purpose: string; command: string }[];
 }
 
-/** What a service's tasks show beyond the number that are running. */
+/** The health of a service's tasks, beyond the number that are running. */
 export interface ServiceHealth {
   name: string;
   /** It runs on a schedule, and the other fields describe its last run. */
@@ -130,7 +141,9 @@ export interface ServiceHealth {
   abandoned: number;
   /** Some replica has exited several times in the last minutes, although it may be running right now. */
   isCrashLooping: boolean;
-  /** Replicas in a crash loop that have only just started again. They count as running, but will hardly serve. */
+  /**
+   * Replicas in a crash loop that have only just restarted. They count as running, but are unlikely to serve requests.
+   */
   unsteady?: number;
   /** Set during an update or a rollback, from 0.7.0 on. */
   duringUpdate?: {
@@ -144,7 +157,7 @@ export interface ServiceHealth {
   /** The unavailable node that its missing replicas are waiting for. */
   lostNode?: string;
   rolloutWait?: RolloutWait;
-  /** The most recent task that ended when it should not have, and one that has not started yet. */
+  /** The most recent task that ended unexpectedly, and a task that has not started yet. */
   tasks: TaskTrouble[];
 }
 

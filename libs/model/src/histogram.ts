@@ -1,6 +1,6 @@
-/** How often things took how long, as Prometheus counts it. */
+/** A histogram of durations, with Prometheus-style buckets. */
 export interface HistogramState {
-  /** Observations by bound, and last those above all bounds. */
+  /** The number of observations in each bucket. The last entry counts those above all bounds. */
   counts: number[];
   bounds: readonly number[];
   sum: number;

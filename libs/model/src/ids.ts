@@ -38,11 +38,11 @@ const digitsAtOnce = 5;
 const fiveDigits = 36 ** digitsAtOnce;
 
 /**
- * Turns 16 random bytes into an object id: 25 base-36 characters, as SwarmKit's `identity.NewID`.
- * The caller brings the randomness, so that pure code can be run again with the same ids.
+ * Turns 16 random bytes into an object ID of 25 base-36 characters, like SwarmKit's `identity.NewID`. The caller
+ * supplies the randomness, so that pure code can be replayed with the same IDs.
  */
 export function objectIdFromBytes<Id extends ObjectId>(random: Uint8Array): Id {
-  // Long division by hand, five digits at a time: each of thousands of tasks gets an id, and big integers take ten times as long.
+  // Long division, five digits at a time. BigInt takes ten times as long, and thousands of tasks each need an ID.
   const rest: number[] = [];
   for (let at = 0; at < 16; at += 2) rest.push(((random[at] ?? 0) << 8) | (random[at + 1] ?? 0));
   const codes = Array<number>(idLength);
@@ -61,5 +61,5 @@ export function objectIdFromBytes<Id extends ObjectId>(random: Uint8Array): Id {
   return String.fromCharCode(...codes) as Id;
 }
 
-/** Makes a fresh id of the asked type. Pure code takes one of these as an argument. */
+/** Creates a new ID of the requested type. Pure code receives this function as an argument. */
 export type IdSource = <Id extends ObjectId>() => Id;

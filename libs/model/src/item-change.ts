@@ -1,6 +1,6 @@
 /**
- * What changed of an item with a long list: a node that has the item is told the entries that are new or gone, and not the thousands
- * that stay. To make a change twice is to make it once.
+ * Deltas for items with long lists. A node that already has the item receives only the added and removed entries, not
+ * the thousands that are unchanged. Applying a change is idempotent.
  */
 import type {
   AssignmentItem,
@@ -22,14 +22,14 @@ export type ItemChange =
   | ({ kind: 'balance'; id: ServiceId; inactive?: TaskChanges<InactiveTask> } & TaskChanges<EndpointItem>)
   | { kind: 'network'; id: NetworkId; put: Record<NodeId, string[]>; remove: NodeId[] };
 
-/** Undefined where more has changed than the list, or most of it. */
+/** Returns undefined if anything other than the list has changed, or if most of the list has. */
 export function changeOf(before: AssignmentItem, after: AssignmentItem): ItemChange | undefined {
   if (before.kind === 'balance' && after.kind === 'balance') return changeOfEndpoints(before, after);
   if (before.kind === 'network' && after.kind === 'network') return changeOfBlocks(before, after);
   return undefined;
 }
 
-/** The item with the change made; `failed-precondition` where there is no such item. */
+/** Returns the item with the change applied. Throws `failed-precondition` if there is no such item. */
 export function withChange(item: AssignmentItem | undefined, change: ItemChange): BalanceItem | NetworkItem {
   if (item?.kind === 'balance' && change.kind === 'balance') {
     const { inactive: before = [], ...rest } = item;
@@ -106,10 +106,10 @@ function changeOfBlocks(before: NetworkItem, after: NetworkItem): ItemChange | u
 
 export interface AssignmentDelta {
   generation: number;
-  /** True: this is the whole set and replaces all the node had. */
+  /** If true, this is the full set and replaces all items that the node had. */
   complete: boolean;
   put: AssignmentItem[];
-  /** Of items that the node has or that `put` brings. To be made after it, in their order. */
+  /** Changes to items that the node already has or that are in `put`. They are applied in order, after `put`. */
   changes: ItemChange[];
   remove: { kind: AssignmentKind; id: string }[];
 }

@@ -1,35 +1,41 @@
-/** A container's place on a network as links, addresses and routes: for whoever makes them, at its start or later. Pure. */
+/**
+ * Translates a container's interface into kernel links, addresses and routes, for the code that creates them at the
+ * container's start or later. Pure.
+ */
 import type { ContainerInterface, NetworkPlace, ParentDevice } from './container-interface.js';
 
 /**
- * A veth pair: `hostName` in the node's network namespace (up, with a route to each address), `name` inside. Or, with
- * `parent`, one link inside.
+ * A veth pair: `hostName` is the end in the node's network namespace (up, with a route to each address), and `name` is
+ * the end in the container. With `parent`, it is a single link in the container.
  */
 export interface KernelLink {
   /** Empty with `parent`. */
   hostName: string;
   name: string;
-  /** IPv4 and IPv6. `/length` puts the rest of the subnet on the link, except on a pair that is not switched. */
+  /**
+   * IPv4 and IPv6 addresses. A `/length` makes the rest of the subnet on-link, except on a pair that is not switched.
+   */
   addresses: readonly string[];
-  /** `aa:bb:cc:dd:ee:ff` of the inner end. Absent: the kernel's choice. */
+  /** The MAC address of the container's end, as `aa:bb:cc:dd:ee:ff`. If absent, the kernel chooses one. */
   macAddress?: string;
-  /** 0: as the parent has it. */
+  /** 0 inherits the parent's MTU. */
   mtu: number;
   /** The host end is a port of this device, which has the routes and addresses instead. */
   bridge?: string;
-  /** The port exchanges frames with the bridge's other ports. Absent: it is isolated from them. */
+  /** The port exchanges frames with the bridge's other ports. If absent, it is isolated from them. */
   isSwitched?: true;
   /** Addresses put on the host end. */
   hostAddresses?: readonly string[];
   /** Destinations of routes through this interface, in CIDR; the gateway is on the link. */
   routes: readonly { destination: string; gateway?: string }[];
-  /** Instead of the pair, a child of this device of the node. */
+  /** Creates a child of this device of the node instead of a veth pair. */
   parent?: Pick<ParentDevice, 'device' | 'kind'>;
 }
 
 /**
- * Settings below `net/ipv4/conf/DEVICE/` of devices whose senders the node's rules check: the kernel looks for no way back to them.
- * Where a node has routing rules of its own, it would without `accept_local`, for every packet.
+ * Settings under `net/ipv4/conf/DEVICE/` that turn off the kernel's reverse path lookup, for devices whose source
+ * addresses the node's own rules check. On a node with custom routing rules, the kernel would still do the lookup for
+ * every packet without `accept_local`.
  */
 export const anySourceSysctls = { rp_filter: '0', accept_local: '1' } as const;
 
@@ -45,8 +51,9 @@ export function kernelLinksOf(link: ContainerInterface): KernelLink[] {
 }
 
 /**
- * Locally administered, of the node's end of a pair. udevd replaces an address that the kernel chose (MACAddressPolicy) some
- * milliseconds after the device was made, when the container may have the old one in its neighbour table already.
+ * Returns a locally administered MAC address for the node's end of a veth pair. If the kernel chose one, udevd would
+ * replace it (MACAddressPolicy) a few milliseconds after the device is created, when the container may already have the
+ * old one in its neighbour table.
  */
 export function hostMacAddress(hostName: string): string {
   let hash = 0x811c9dc5;
@@ -65,10 +72,10 @@ function pairOf(link: ContainerInterface): KernelLink {
     ...(macAddress === undefined ? {} : { macAddress }),
     mtu,
     ...(bridge === undefined ? {} : { bridge }),
-    // Unlike ARP, neighbour discovery answers for addresses of the device itself alone.
+    // Unlike ARP, neighbour discovery answers only for the device's own addresses.
     ...(ipv6 === undefined || bridge !== undefined ? {} : { hostAddresses: [`${ipv6.gateway}/64`] }),
     routes: [
-      // The node itself is there for the containers of an internal network, too.
+      // Containers on an internal network can still reach the node itself.
       ...(link.isInternal && !link.defaultRoute && !link.isIpv6Only
         ? [{ destination: `${link.gateway}/32` }]
         : []),
@@ -128,7 +135,7 @@ function childOf(link: ContainerInterface, { device, kind, nameserver }: ParentD
         .filter(({ defaultRoute, gateway }) => defaultRoute && gateway !== '')
         .map((place) => {
           const destination = everywhere(place);
-          // In layer 3 there is nobody to ask for the next hop.
+          // ipvlan's layer 3 modes have no neighbour resolution, so the route has no gateway.
           return kind.startsWith('ipvlan l3') ? { destination } : { destination, gateway: place.gateway };
         })
         .concat(link.routes ?? []),

@@ -37,7 +37,7 @@ export interface FoundLine {
   text: string;
 }
 
-/** A batch without fields shows that the node is still there. */
+/** A batch without fields is a keepalive. */
 export interface LogBatch {
   /** The first batch has this field, and a service is always announced before its lines. */
   services?: LoggedService[];

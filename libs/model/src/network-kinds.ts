@@ -1,12 +1,12 @@
 import { isNodeLocal } from './docker-spec.js';
 import type { Network } from './objects.js';
 
-/** Networks that are found without a look at all others. */
+/** The kinds of networks that the store indexes, so that they are found without a scan. */
 export const networkKinds = {
   ingress: ({ spec }) => spec.Ingress === true,
-  /** Overlays that the allocator has still to give a subnet and an identifier. */
+  /** Overlays that the allocator has not yet given a subnet and a VNI. */
   waiting: ({ spec, subnet, vni }) => !isNodeLocal(spec) && (subnet === undefined || vni === undefined),
-  /** The user has named a subnet. */
+  /** The user has specified a subnet. */
   chosen: ({ spec }) => spec.IPAM?.Config?.some(({ Subnet }) => Subnet) === true,
 } as const satisfies Record<string, (network: Readonly<Network>) => boolean>;
 

@@ -1,49 +1,52 @@
-/** Everything a node's processes are started with: one JSON file, written once by whoever makes the node. */
+/**
+ * The configuration that a node's processes start with: one JSON file, written once by the program that sets up the
+ * node.
+ */
 import type { ErrorCode } from './errors.js';
 import type { TrafficEncryption } from './traffic-encryption.js';
 import type { PublicApiConfig } from './public-api.js';
 
 /** As `proxies` of daemon.json. */
 export interface ProxySettings {
-  /** `http://user:password@proxy:3128`, for what is asked for by http. */
+  /** The proxy for HTTP requests: `http://user:password@proxy:3128`. */
   httpProxy?: string;
   httpsProxy?: string;
   /** `10.0.0.0/8,.corp.example,registry:5000`, or `*`. */
   noProxy?: string;
 }
 
-/** A further way to a node's Docker API. */
+/** An additional listener for a node's Docker API. */
 export type ApiListener =
   | { kind: 'unix'; path: string }
   | { kind: 'tcp'; address: string; port: number; tls?: ApiTls };
 
-/** Files in PEM. */
+/** Paths of PEM files. */
 export interface ApiTls {
   certificate: string;
   key: string;
-  /** Only clients with a certificate of this authority are let in. */
+  /** If set, only clients with a certificate from this CA are accepted. */
   clientAuthority?: string;
 }
 
-/** Of the networks that a node has for itself, where its administrator wants other than usual ones. */
+/** The administrator's overrides of the defaults for a node's local networks. */
 export interface OwnNetworkDefaults {
   /** The node's address in `bridge`, with the length of the subnet: 172.17.0.1/16 */
   bridgeAddress?: string;
-  /** Containers on `bridge` have IPv6 as well, in this subnet or in one of the node's own. */
+  /** Containers on `bridge` also get IPv6, from this subnet or from one that the node chooses. */
   bridgeIpv6?: { subnet?: string };
-  /** The node has no network `bridge`: containers that name no other one get only a loopback interface. */
+  /** The node has no `bridge` network. Containers that name no other network get only a loopback interface. */
   hasNoBridge?: true;
-  /** Of containers on `bridge`. */
+  /** The MTU of containers on `bridge`. */
   bridgeMtu?: number;
   /** Containers on `bridge` may not talk to each other. */
   isBridgeClosed?: boolean;
-  /** Where subnets are taken from, and how long their prefix is. */
+  /** The pools that subnets are allocated from, each with the prefix length of its subnets. */
   addressPools?: { base: string; size: number }[];
-  /** What `network create -o` sets where the request does not, by driver. */
+  /** Defaults for `network create -o`, by driver. */
   driverOptions?: Record<string, Record<string, string>>;
 }
 
-/** Between the node and registries. Absent: the store's own choice. */
+/** Limits on transfers between the node and registries. Absent fields use the image store's defaults. */
 export interface TransferLimits {
   downloadsMax?: number;
   uploadsMax?: number;
@@ -54,13 +57,18 @@ export interface NodeConfig {
   clusterName: string;
   /** Also the hostname the cluster shows: `node-1`. */
   nodeName: string;
-  /** `/var/lib/enxame/<cluster>/<node>`: all that must outlive the processes. */
+  /** `/var/lib/enxame/<cluster>/<node>`: all state that must outlive the processes. */
   stateDir: string;
-  /** `/run/enxame/<cluster>/<node>`: sockets and pid files. Short, since socket paths end at 107 bytes. */
+  /**
+   * `/run/enxame/<cluster>/<node>`: sockets and pid files. Kept short, because socket paths are limited to 107 bytes.
+   */
   runDir: string;
   /** `/run/enxame/<cluster>/<node>.sock`: the node's Docker API. */
   apiSocket: string;
-  /** Name or number of the group that may use the API's unix sockets; absent, or not there: root's. */
+  /**
+   * The name or ID of the group that may use the API's unix sockets. Defaults to root's group, also if the group does
+   * not exist.
+   */
   apiGroup?: string;
   apiListeners?: ApiListener[];
   /** Where a manager accepts API tokens. */
@@ -71,16 +79,16 @@ export interface NodeConfig {
   managerSocket: string;
   /** Underlay IPv4 address the other nodes reach this one at. */
   address: string;
-  /** `address` is what the machine had at the agent's start, and the node goes along when it gets another. */
+  /** `address` is the machine's address at the agent's start, and the node switches when the machine gets a new one. */
   followsMachine?: boolean;
-  /** Where the other nodes send overlay traffic to; absent: `address`. */
+  /** The address that other nodes send overlay traffic to. Defaults to `address`. */
   dataPathAddress?: string;
   /** gRPC port of a manager and engine port of every node, both with mutual TLS. */
   clusterPort: number;
   enginePort: number;
   /**
-   * How the node comes to a cluster on its first start; ignored once its state folder says what it has become.
-   * `none`: it serves containers and images, and waits for `docker swarm init` or `join`.
+   * How the node gets into a cluster on its first start. Ignored once its state directory records its membership. With
+   * `none` it serves containers and images, and waits for `docker swarm init` or `join`.
    */
   membership:
     | { kind: 'none' }
@@ -90,7 +98,7 @@ export interface NodeConfig {
         subnetSize: number;
         dataPathPort: number;
         heartbeatPeriodMs?: number;
-        /** Absent: `auto`. */
+        /** Defaults to `auto`. */
         encryption?: TrafficEncryption;
       }
     | {
@@ -99,71 +107,78 @@ export interface NodeConfig {
         remoteAddresses: string[];
         availability?: 'active' | 'pause' | 'drain';
       };
-  /** For a manager's next start: it goes on as the only one, with all that its log holds. */
+  /** At its next start the manager continues as the only manager, keeping everything in its log. */
   forceNewCluster?: boolean;
   /** Below each cgroup v1 controller, or below the cgroup2 mount: `/enxame/<cluster>/<node>`. */
   cgroupParent: string;
   network: {
-    /** Names kernel objects on this node: at most 8 of `[a-z0-9]`. */
+    /** Used in the names of this node's kernel objects: at most 8 characters of `[a-z0-9]`. */
     tag: string;
     linkLocalGateway: string;
     markBase: number;
     /**
-     * CIDRs that the machine itself reaches through its default route, where its own programs never look for containers.
-     * Absent: the private addresses (RFC 1918, 6598) of its own kind.
+     * CIDRs that the machine itself reaches through its default route. The machine's own traffic to them is never
+     * routed to containers. Defaults to the private range (RFC 1918, 6598) that contains the node's address.
      */
     siteNetworks?: string[];
     own?: OwnNetworkDefaults;
   };
-  /** `disk=ssd`: labels of the engine, which constraints may name. */
+  /** Engine labels such as `disk=ssd`, which constraints can refer to. */
   labels?: string[];
-  /** `gpu=UUID1`, `ssd=3`: what services reserve by `--generic-resource`. */
+  /** Resources such as `gpu=UUID1` or `ssd=3`, which services reserve with `--generic-resource`. */
   genericResources?: string[];
-  /** HostConfig of Docker's create, for what a container does not say itself. */
+  /** Defaults for the `HostConfig` of new containers. */
   containerDefaults?: Record<string, unknown>;
-  /** Where ports are published that name no address of the node. */
+  /** The address that ports are published on if they specify none. */
   publishAddress?: string;
-  /** Registries spoken to over plain HTTP beside loopback: `host`, `host:port` or an IPv4 CIDR. */
+  /**
+   * Registries that are accessed over plain HTTP, in addition to those on loopback: `host`, `host:port` or an IPv4
+   * CIDR.
+   */
   insecureRegistries: string[];
-  /** `https://host`, `http://host:5000/path`: asked before Docker Hub for what is there. */
+  /** Mirrors that are tried before Docker Hub: `https://host`, `http://host:5000/path`. */
   registryMirrors?: string[];
   transfers?: TransferLimits;
-  /** Programs of other OCI runtimes, by name; those without a path are looked for. */
+  /** The programs of external OCI runtimes, by name. A program without a path is searched for. */
   runtimes?: Record<string, string>;
-  /** The longest that a container may take when the node goes down with all that it runs. */
+  /** The longest that a container may take to stop when the node shuts down with all its containers. */
   shutdownTimeoutMs?: number;
-  /** Where Prometheus reads the node's metrics: `host:port`. Absent: nowhere. */
+  /** The `host:port` that serves the node's Prometheus metrics. If absent, they are not served. */
   metricsAddress?: string;
-  /** The way out; what is absent is taken from HTTP_PROXY, HTTPS_PROXY and NO_PROXY. */
+  /** Proxies for outgoing requests. Absent fields are taken from HTTP_PROXY, HTTPS_PROXY and NO_PROXY. */
   proxies?: ProxySettings;
   /**
-   * Users of containers are these users of the node, as dockerd's option of this name: `default`, `user`, `user:group`, or the
-   * ids themselves: `300000-365535`. `auto`: each container has ids of its own. Absent: the node's own.
+   * Maps the containers' users to these users of the node, like dockerd's `userns-remap`: `default`, `user`,
+   * `user:group`, or a range of IDs such as `300000-365535`. With `auto` each container gets its own range. If absent,
+   * IDs are not remapped.
    */
   usernsRemap?: string;
   /**
-   * The ids for containers that have their own, in the same words. Absent: those of the user `containers` in /etc/subuid and
-   * /etc/subgid or, where there is none, high ones that systems give to nobody.
+   * The pool for containers that get their own ID range, in the same syntax. Defaults to the ranges of the user
+   * `containers` in /etc/subuid and /etc/subgid or, without that user, to high IDs that systems do not assign.
    */
   usernsPool?: string;
-  /** Limits of the build cache, one after the other. Absent: `defaultBuildCacheLimits`. */
+  /** Limits of the build cache, applied in order. Defaults to `defaultBuildCacheLimits`. */
   buildCache?: BuildCacheLimit[];
-  /** Of traffic between the nodes of a cluster that this node begins. Absent: `auto`. */
+  /** The encryption of traffic between nodes, for a cluster that this node initializes. Defaults to `auto`. */
   encryption?: TrafficEncryption;
-  /** Percent of the disk above which unused images of tasks are removed. Absent: 85. */
+  /** The disk usage, in percent, above which unused task images are removed. Defaults to 85. */
   imageCleanupThreshold?: number;
-  /** `redis://...`; absent: in process. */
+  /** `redis://...`. If absent, telemetry stays in the process. */
   telemetryUrl?: string;
   logLevel: 'debug' | 'info' | 'warn' | 'error';
 }
 
-/** As `docker builder prune` has its options: what the filters name goes, the longest unused first, down to these sizes. */
+/**
+ * Like the options of `docker builder prune`: entries that match the filters are removed, least recently used first,
+ * until these sizes are met.
+ */
 export interface BuildCacheLimit {
   filters: Record<string, string[]>;
   reservedBytes?: number;
   usedBytesMax?: number;
   freeBytesMin?: number;
-  /** Part of its disk that the cache may have. */
+  /** The fraction of its disk that the cache may use. */
   shareMax?: number;
 }
 
@@ -171,31 +186,40 @@ export interface BuildCacheLimit {
 export const defaultBuildCacheLimits: readonly BuildCacheLimit[] = [{ filters: {}, shareMax: 0.1 }];
 
 /**
- * Number of the routing table that has the node's containers and their networks, and the firewall mark of packets that look
- * into it. The marks after it are those of other nodes, by their index from 1.
+ * Returns the number of the routing table for the node's containers and their networks, which is also the firewall mark
+ * of packets that use the table. The following marks belong to other nodes, by their index, starting at 1.
  */
 export function containerTable(markBase: number): number {
   return markBase;
 }
 
-/** A node's mark of connections that others began with its containers, told as an index. No node has it. */
+/** The pseudo node index that marks incoming connections to a node's containers. No real node has this index. */
 export const translatedIndex = 0xfff;
 
-/** The bits that all marks of one node share. A base that was set by hand may leave room for 4,094 nodes alone. */
+/**
+ * Returns the mask of the bits that all marks of one node share. A manually set base may leave room for only 4,094
+ * nodes.
+ */
 export function markMask(markBase: number): number {
   return markBase % 0x10000 === 0 ? 0xffff0000 : 0xfffff000;
 }
 
-/** On a node's engine port: the way for other managers to the API of the manager there. */
+/** The path on a node's engine port through which other managers reach the API of that node's manager. */
 export const managerOfNode = '/_enxame/manager';
-/** On a node's engine port: where a new leader tells that it leads. */
+/** The path on a node's engine port at which a new leader announces itself. */
 export const leaderOfNode = '/_enxame/leader';
 
-/** On a manager's private socket, for the agent beside it: a certificate, and what the node's key is sealed with. */
+/**
+ * Routes on a manager's private socket for the local agent: one provides a certificate, the other the key that encrypts
+ * the node's private key.
+ */
 export const localCertificate = '/_enxame/local-certificate';
 export const localUnlockKey = '/_enxame/local-unlock-key';
 
-/** File with the reason why a manager process ended. Beside its socket; gone when a manager has started. */
+/**
+ * The content of a file that records why a manager process exited. The file is next to the manager's socket, and is
+ * removed once a manager has started.
+ */
 export interface ManagerFailure {
   code: ErrorCode;
   message: string;
@@ -205,7 +229,7 @@ export function managerFailureFile(config: Pick<NodeConfig, 'managerSocket'>): s
   return `${config.managerSocket}.failure`;
 }
 
-/** There while the manager process waits to be unlocked. */
+/** This file exists while the manager process waits to be unlocked. */
 export function managerLockedFile(config: Pick<NodeConfig, 'managerSocket'>): string {
   return `${config.managerSocket}.locked`;
 }

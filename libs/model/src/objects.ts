@@ -1,6 +1,6 @@
 /**
- * The nouns of a cluster as the replicated store holds them. Every top-level field below `spec` has exactly one
- * writer, named beside it; that is what lets writers send patches of their own fields without locks.
+ * The objects of a cluster, as the replicated store holds them. Every top-level field has exactly one writer, which its
+ * comment names. That lets each writer patch its own fields without locks.
  */
 import type {
   NetworkSpec,
@@ -33,7 +33,7 @@ import type { DesiredState, TaskState } from './task-state.js';
 export interface ObjectMeta {
   /** Raft index of the entry that last changed the object: Docker's `Version.Index`. */
   version: number;
-  /** The same for its `spec` alone; absent until anything else of it was changed. */
+  /** The index of the entry that last changed `spec`. Absent until another field of the object has changed. */
   specVersion?: number;
   createdAtMs: number;
   updatedAtMs: number;
@@ -42,17 +42,20 @@ export interface ObjectMeta {
 /** A root CA, PEM. */
 export interface CaCertificate {
   certificatePem: string;
-  /** Empty where external CAs alone have it. */
+  /** Empty if only external CAs have the key. */
   keyPem: string;
-  /** The same key certified by the previous root: nodes that trust only that one accept certificates of this one. */
+  /**
+   * The same key, certified by the previous root, so that nodes that trust only the previous root accept this root's
+   * certificates.
+   */
   crossSignedPem?: string;
 }
 
-/** Trust and issuer of one end of a connection: Docker's `TLSInfo`. */
+/** The root that one end of a connection trusts, and the issuer of its certificate: Docker's `TLSInfo`. */
 export interface HeldTls {
-  /** PEM of the root that it trusts. */
+  /** The trusted root certificate, as PEM. */
   trustRootPem: string;
-  /** DER in base64, of the issuer of its certificate: subject and public key. */
+  /** The subject and public key of the certificate's issuer, as DER in base64. */
   issuerSubject: string;
   issuerPublicKey: string;
 }
@@ -66,15 +69,15 @@ export interface Cluster extends ObjectMeta {
   /** Writer: membership. Trusted by every node. */
   rootCa: CaCertificate;
   /**
-   * Writer: user, who begins it; membership, which ends it. The next root, which signs already; it takes the place of
-   * `rootCa` when every node and manager holds a certificate of it.
+   * Writer: the user starts a rotation, and membership completes it. The next root, which already signs certificates.
+   * It replaces `rootCa` once every node and manager holds a certificate from it.
    */
   rootRotation?: Required<CaCertificate>;
-  /** Writer: user. `SWMKEY-1-...` while managers lock themselves when they stop; empty or absent otherwise. */
+  /** Writer: user. `SWMKEY-1-...` while autolock is on, and empty or absent otherwise. */
   unlockKey?: string;
-  /** Set at init. CIDR pools that networks are cut from. */
+  /** Set at init. CIDR pools that networks are allocated from. */
   addressPools: string[];
-  /** Set at init. Prefix length of a network cut from the pools. */
+  /** Set at init. The prefix length of the subnets that are allocated from the pools. */
   subnetSize: number;
   /** Set at init. UDP port of the VXLAN overlay. */
   dataPathPort: number;
@@ -84,18 +87,20 @@ export interface Cluster extends ObjectMeta {
   ancestors?: string[];
   /** Set by `enxame restore --rehearse`. The cluster writes nothing to its backup target, and orders no certificates. */
   rehearsal?: { allowsOutside: boolean };
-  /** How often a manager went on without the others (`--force-new-cluster`). Absent: never. */
+  /** The number of times that `--force-new-cluster` was used. Absent if never. */
   timesForced?: number;
-  /** Writer: the leader. When each node last stopped being a manager: its manager certificates from before are revoked. */
+  /**
+   * Writer: the leader. When each node was last demoted. Its manager certificates from before that time are revoked.
+   */
   demotedAtMs?: Record<string, number>;
-  /** Writer: `enxame backup`, and the leader that repeats it. Absent: nobody has made one. */
+  /** Writer: `enxame backup`, and the leader, which repeats the backup. Absent if no backup has been made. */
   backup?: BackupPlan;
   /** Writer: the feature gate. Features that have ever written to this cluster, each with the first version that has it. */
   features?: Record<string, string>;
 }
 
 export interface BackupPlan {
-  /** A folder, or ssh://user@host/path. */
+  /** A directory, or ssh://user@host/path. */
   to: string;
   /** How many to keep there. */
   keep: number;
@@ -108,8 +113,8 @@ export interface BackupPlan {
 }
 
 /**
- * Tells a restored cluster from the one that its backup was made of: both have the same id. Nodes and managers stay with
- * the one they know while that lives.
+ * Distinguishes a restored cluster from the original, which has the same ID. Nodes and managers stay with the cluster
+ * that they know as long as it is running.
  */
 export interface ClusterHistory {
   /** Time of the restore; 0: never restored. */
@@ -134,7 +139,7 @@ export interface NodeDescription {
   hostname: string;
   platform: { os: string; architecture: string };
   resources: { nanoCpus: number; memoryBytes: number; generic?: GenericResources };
-  /** `volumePlugins` absent: the node has not said yet which it has. */
+  /** `volumePlugins` is absent until the node has reported its plugins. */
   engine: { version: string; labels: Record<string, string>; volumePlugins?: string[] };
   /** Names from `features.ts`. Absent: the node supports none, or it reported to a leader too old to record them. */
   features?: string[];
@@ -146,7 +151,10 @@ export interface Node extends ObjectMeta {
   id: NodeId;
   /** Writer: user. */
   spec: NodeSpec;
-  /** Writer: membership, once, at join. Small and unique: names the node in marks and device addresses (1..65534). */
+  /**
+   * Writer: membership, once, at join. A small unique number (1..65534) that identifies the node in packet marks and
+   * device addresses.
+   */
   index: number;
   /** Writer: sessions. */
   description: NodeDescription;
@@ -164,13 +172,16 @@ export interface Node extends ObjectMeta {
     dataPathAddress?: string;
     /** MTU of the device that has that address, as the node reports it. */
     dataPathMtu?: number;
-    /** WireGuard's public key. Absent: it cannot be on encrypted networks. */
+    /** WireGuard's public key. Absent if the node cannot join encrypted networks. */
     linkKey?: string;
-    /** Absent: it encrypts whole networks alone, as earlier versions do. */
+    /** The node supports encrypting all traffic to another node. Earlier versions encrypt only per network. */
     linksNodes?: true;
-    /** Its IPv4 address, if overlay traffic goes by IPv6. */
+    /** The node's IPv4 address, if its overlay traffic uses IPv6. */
     ipv4Address?: string;
-    /** Public address by which it came to a manager, where that is not its own: of the router before it. */
+    /**
+     * The public address of the node's NAT router: the address that a manager saw it connect from, if that is not the
+     * node's own.
+     */
     site?: string;
   };
   /**
@@ -180,7 +191,7 @@ export interface Node extends ObjectMeta {
   manager?: { raftId: string; address: string; reachability?: Reachability };
   /** Writer: sessions. As the agent reports it. */
   tls?: HeldTls;
-  /** Writer: the node's own manager, a process with a certificate of its own. */
+  /** Writer: the node's manager, which is a separate process with its own certificate. */
   managerTls?: HeldTls;
 }
 
@@ -210,7 +221,7 @@ export interface UpdateStatus {
   startedAtMs: number;
   completedAtMs?: number;
   message: string;
-  /** Why a rollback began, where its final message is to repeat that. */
+  /** Why a rollback began. Set if its final message should repeat the reason. */
   reason?: string;
 }
 
@@ -226,17 +237,22 @@ export interface Service extends ObjectMeta {
   id: ServiceId;
   /** Writer: user, and the updater when it rolls back. Both go through `writeSpec`, guarded by the version they read. */
   spec: ServiceSpec;
-  /** Where a rollback goes: the stable version while `spec` is not proven, and otherwise the spec that was replaced. */
+  /**
+   * The target of a rollback: the stable version while `spec` is not proven, and otherwise the spec that was replaced.
+   */
   previousSpec?: ServiceSpec;
   /** The revision that holds `spec.TaskTemplate`; written together with `spec`. */
   revisionId: RevisionId;
   previousRevisionId?: RevisionId;
   /**
-   * Writer: autoscaler, and the user who sets a count (both guarded by the version they read). The last few, oldest first. The newest
-   * holds the replica count: see `wantedReplicas`.
+   * Writer: autoscaler, and the user who sets a count (both guarded by the version they read). The last few decisions,
+   * oldest first. The newest holds the replica count: see `wantedReplicas`.
    */
   scaleDecisions?: ScaleDecision[];
-  /** Writer: user, together with `spec`. When updates added routes, by a digest of each: the earlier claim to a name wins. */
+  /**
+   * Writer: user, together with `spec`. The time at which an update added each route, keyed by the route's digest. The
+   * earlier claim to a name wins.
+   */
   routeClaims?: Record<string, number>;
   /** Writer: allocator. Absent until allocated; its ports follow the spec. */
   endpoint?: ServiceEndpoint;
@@ -270,11 +286,11 @@ export interface Revision extends ObjectMeta {
   serviceName: string;
   serviceLabels: Record<string, string>;
   taskTemplate: TaskSpec;
-  /** Run of a job, from 0 up, which begins with this revision; absent for other services. */
+  /** The number of the job's run that starts with this revision, counted from 0. Absent for other services. */
   jobIteration?: number;
   /**
-   * Writer: user. From `--with-registry-auth`, for the nodes that pull; the API never shows it. New ones may come with a
-   * template that stays the same.
+   * Writer: user. The credentials from `--with-registry-auth`, for the nodes that pull the image. The API never shows
+   * them. They can be replaced without a change to the template.
    */
   registryAuth?: RegistryAuth;
 }
@@ -295,11 +311,14 @@ export interface TaskStatus {
     pid: number;
     exitCode?: number;
     oomKilled?: boolean;
-    /** Its volumes that are not on the node's own disk. Only the node knows that of a volume that was created beforehand. */
+    /**
+     * The volumes that are not on the node's own disk. For a volume that was created beforehand, only the node knows
+     * this.
+     */
     sharedVolumes?: string[];
     /** Includes the `VOLUME` directories of its image. */
     hasAnonymousVolumes?: true;
-    /** The first few TCP ports that its image exposes. The gateway uses the only one. */
+    /** The first few TCP ports that the image exposes. If there is exactly one, the gateway uses it by default. */
     exposedPorts?: number[];
   };
 }
@@ -320,7 +339,10 @@ export interface Task extends ObjectMeta {
   nodeId?: NodeId;
   /** Writer: scheduler, in the transaction that sets the node. Empty until then. */
   networks: TaskNetwork[];
-  /** Writer: scheduler, in the same transaction. What it has of the node's; absent: it asked for none. */
+  /**
+   * Writer: scheduler, in the same transaction. The node's generic resources that are assigned to the task. Absent if
+   * it requested none.
+   */
   genericResources?: GenericResources;
   /** Writer: orchestrator. Forward only. */
   desiredState: DesiredState;
@@ -332,8 +354,8 @@ export interface Task extends ObjectMeta {
   /** Writer: orchestrator. Explains a wait for a dependency, or for an earlier writer that is taking unusually long. */
   waitsFor?: string | undefined;
   /**
-   * Writer: orchestrator, at creation. Why the task exists: restart attempts count only
-   * restarts. `drain` is any move off a node that cannot keep its task: drained, lost or no longer fit.
+   * Writer: orchestrator, at creation. Why the task exists. Only `restart` counts as a restart attempt. `drain` is any
+   * move off a node that cannot keep its task because it is drained, lost or no longer suitable.
    */
   cause: 'create' | 'scale' | 'restart' | 'update' | 'drain' | 'rebalance';
   /** With the cause `rebalance`: the task of its slot that stops once this one runs. */
@@ -358,13 +380,16 @@ export interface Network extends ObjectMeta {
   subnet?: string;
   vni?: number;
   /**
-   * Writer: allocator. Blocks of the subnet (CIDR) that each node hands to its tasks. Networks whose subnet is too
-   * small for blocks leave this empty; their tasks' addresses travel one by one.
+   * Writer: allocator. The blocks of the subnet (CIDR) from which each node's tasks get their addresses. Empty if the
+   * subnet is too small for blocks. The tasks' addresses are then distributed individually.
    */
   blocks: Record<NodeId, string[]>;
 }
 
-/** Data that services give their tasks as a file. The data never changes: new content of a stack's object is a new object. */
+/**
+ * Data that services give their tasks as a file. The data is immutable: new content for a stack's secret or config
+ * creates a new object.
+ */
 export interface Secret extends ObjectMeta {
   id: SecretId;
   /** Writer: user. */
@@ -377,7 +402,7 @@ export interface Config extends ObjectMeta {
   spec: PayloadSpec;
 }
 
-/** A node's request to put one of its running containers outside services on a network of the cluster. */
+/** A node's request to connect one of its running standalone containers to a cluster network. */
 export interface AttachmentClaim {
   /** New for every start of the container. */
   id: AttachmentId;
@@ -385,13 +410,16 @@ export interface AttachmentClaim {
   containerId: ContainerId;
   /** DNS names of the container on the network. */
   names: string[];
-  /** `isRequired`: this address or none. Otherwise the address of the last run, kept while it is free. */
+  /**
+   * With `isRequired`, the container gets this address or none. Otherwise this is the address of its last run, which it
+   * keeps if it is free.
+   */
   wanted?: { address: string; isRequired: boolean };
 }
 
-/** A container outside services on a network of the cluster, for as long as it runs. */
+/** A standalone container's connection to a cluster network. It lasts as long as the container runs. */
 export interface Attachment extends ObjectMeta, AttachmentClaim {
-  /** Writer of this and of the claim: sessions. */
+  /** Writer: sessions, which also writes the fields of the claim. */
   nodeId: NodeId;
   /** Writer: allocator. IPv4 address without prefix. Absent until allocated. */
   address?: string;
@@ -403,7 +431,7 @@ export interface Attachment extends ObjectMeta, AttachmentClaim {
 export interface DerivedFields {
   uniqueKeys?: Record<string, string>;
   indexKeys?: Record<string, string>;
-  /** Absent: changes of the row are no events. */
+  /** If absent, changes to the row produce no events. */
   shownAs?: { type: string; attributes: Record<string, string>; isHistory?: true };
 }
 

@@ -1,4 +1,7 @@
-/** Published ports that are limited to some clients, or to some addresses of the nodes. Whatever is in doubt stays closed. */
+/**
+ * Private ports are published ports that are limited to some clients, or to some addresses of the nodes. In case of
+ * doubt, a port stays closed.
+ */
 import type { BalanceItem, PrivatePort } from './assignment.js';
 import { bindingKey, serviceLabels, settingsOf, type Labelled } from './labels/index.js';
 import type { Service, ServiceEndpoint } from './objects.js';
@@ -12,7 +15,7 @@ export function publishedPortsOf({ endpoint, privatePorts }: BalanceItem): reado
   return privatePorts === undefined ? endpoint.ports : [...endpoint.ports, ...privatePorts];
 }
 
-/** The ports as nodes are told of them. */
+/** Splits a service's ports into public and private ones, in the form that is sent to nodes. */
 export function splitPorts(
   { spec, previousSpec }: Pick<Service, 'spec' | 'previousSpec'>,
   endpoint: ServiceEndpoint,

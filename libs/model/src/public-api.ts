@@ -29,7 +29,7 @@ export interface BuildConfinement {
 export interface StackScope {
   /** The stacks that a token is limited to. */
   own: readonly string[];
-  /** All stacks in the cluster, including those. */
+  /** All stacks in the cluster, including those in `own`. */
   known: readonly string[];
 }
 
@@ -38,7 +38,7 @@ export function stackOfName(name: string, { known }: StackScope): string | undef
   return known.filter((stack) => name.startsWith(`${stack}_`)).sort((a, b) => b.length - a.length)[0];
 }
 
-/** `shop_web` of `registry.example.com:5000/team/shop_web:2@sha256:...` */
+/** Returns `shop_web` for `registry.example.com:5000/team/shop_web:2@sha256:...`. */
 export function imageBaseName(image: string): string {
   const [name = ''] = image.split('@');
   return name.slice(name.lastIndexOf('/') + 1).replace(/:.*/s, '');

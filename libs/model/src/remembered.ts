@@ -1,6 +1,6 @@
 /**
- * `derive`, done once for each object and kept for as long as that lives. For objects that never change: of the thousands of services that a
- * node balances, a change brings one anew.
+ * Memoizes `derive` per object, for as long as the object lives. The objects must be immutable. A node balances
+ * thousands of services, and a change replaces the object of only one.
  */
 export function remembered<From extends object, Result extends object>(
   derive: (from: From) => Result,

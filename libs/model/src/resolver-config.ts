@@ -1,24 +1,24 @@
 /** Settings of `resolv.conf(5)`. Pure. */
 export interface ResolverConfig {
   nameservers: string[];
-  /** Of the last `search` or `domain` line, as resolvers read it. */
+  /** From the last `search` or `domain` line, which is the one that resolvers use. */
   searchDomains: string[];
   options: string[];
   /** Lines with other keywords, such as `sortlist`. */
   otherLines: string[];
 }
 
-/** The container whose DNS queries a shim brings to the node's resolver, as the shim introduces it. */
+/** The container whose DNS queries a shim forwards to the node's resolver, as the shim describes it. */
 export interface ResolverAsker {
   container: string;
   /** The container's first address when it started. */
   address: string | undefined;
-  /** Upstream servers instead of the node's own, asked from the container's network. */
+  /** Upstream servers to use instead of the node's. They are queried from the container's network. */
   servers: string[];
 }
 
 export const resolverFile = '/etc/resolv.conf';
-/** The servers behind systemd-resolved's stub, which is all that `resolverFile` names where that runs. */
+/** Lists the upstream servers of systemd-resolved. Where that runs, `resolverFile` names only its local stub. */
 export const resolvedFile = '/run/systemd/resolve/resolv.conf';
 
 export function parseResolverConfig(text: string): ResolverConfig {

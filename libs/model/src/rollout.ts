@@ -12,13 +12,16 @@ export const rolloutStates = [
 ] as const;
 export type RolloutState = (typeof rolloutStates)[number];
 
-/** `retry` and `check` leave the task template as it is: a `retry` judges a version that is not proven, a `check` one that is. */
+/**
+ * `retry` and `check` leave the task template unchanged. A `retry` evaluates a version that is not proven, and a
+ * `check` evaluates a proven one.
+ */
 export const rolloutKinds = ['create', 'update', 'retry', 'check', 'rollback'] as const;
 
 /** The response header of Docker's create and update routes that holds the ID of the write's rollout. */
 export const rolloutHeader = 'Enxame-Rollout';
 
-/** One end of a rollout. `number` is the spec's entry in the history. */
+/** The source or target version of a rollout. `number` is the spec's entry in the history. */
 export interface RolloutEnd {
   number: number;
   revisionId: RevisionId;
@@ -36,19 +39,22 @@ export interface Rollout {
   state: RolloutState;
   /** Why it did not succeed. */
   reason?: string;
-  /** The task to blame. An automatic rollback starts with that of the update. */
+  /** The task that caused the failure. An automatic rollback starts with the failed task of the update. */
   failedTask?: { id: TaskId; error?: string };
-  /** Of a rollback: the ID of the rollout that it takes back, and why. */
+  /** For a rollback: the ID of the rollout that it undoes, and why. */
   undoes?: string;
   cause?: string;
   startedAtMs: number;
   endedAtMs?: number;
-  /** What it does to old tasks. A rollout that finds none stays `watching`, and Docker's clients see no `UpdateStatus`. */
+  /**
+   * The progress of replacing old tasks. A rollout that finds no old tasks stays `watching`, and Docker's clients see
+   * no `UpdateStatus`.
+   */
   stage: 'watching' | 'replacing' | 'paused' | 'replaced';
   replacingSinceMs?: number;
   /** Docker's message while it replaces tasks. */
   message?: string;
-  /** Docker's last message of this rollback is to name the cause. */
+  /** The final Docker message of this rollback should name the cause. */
   repeatsCause?: true;
 }
 
@@ -93,9 +99,9 @@ export interface RolloutProgress {
   /** Index into `steps`. */
   step: number;
   /**
-   * `starting`: the step's tasks are not all running yet. `testing`: the step's time runs. `waiting`: for a manual promotion, or,
-   * if the step has no result yet, for enough requests to judge the new version's errors.
-   * `replacing`: the new version was accepted and the remaining old tasks are replaced.
+   * `starting`: the step's tasks are not all running yet. `testing`: the step's timer is running. `waiting`: for a
+   * manual promotion or, if the step has no result yet, for enough requests to judge the new version's errors.
+   * `replacing`: the new version was accepted, and the remaining old tasks are being replaced.
    */
   phase: 'starting' | 'testing' | 'waiting' | 'replacing';
   /** When the phase began. */

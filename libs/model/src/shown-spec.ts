@@ -1,7 +1,7 @@
 /**
- * Members that Docker always shows in a service's spec, whatever its writer left out: programs count on them
- * (`ForceUpdate + 1`). Specs are stored as they were written, so two that differ in these members alone are equal.
- * Source: the Engine API's Go types, whose plain fields are written with their zero values.
+ * Fills in the fields that Docker always shows in a service's spec, because clients rely on them (`ForceUpdate + 1`).
+ * Specs are stored as they were written, so two specs that differ only in these fields count as equal. Source: the
+ * Engine API's Go types, whose non-pointer fields are serialized with their zero values.
  */
 import { restartDefaults, updateDefaults } from './defaults.js';
 import type {

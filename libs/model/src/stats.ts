@@ -25,7 +25,7 @@ export interface StatsRequestItem extends FeatureItem {
   kind: 'stats/request';
   id: 'request';
   periodMs: number;
-  /** Services whose single tasks someone is watching. */
+  /** Services whose individual tasks a client is watching. */
   watched: ServiceId[];
 }
 

@@ -1,6 +1,6 @@
 import type { HistogramState } from './histogram.js';
 
-/** Counts of the cluster's objects for the agent's metrics: `GET /_enxame/counts` of the manager beside it. */
+/** Counts of the cluster's objects for the agent's metrics, from `GET /_enxame/counts` on the local manager. */
 export const swarmCountNouns = ['services', 'networks', 'secrets', 'configs'] as const;
 
 export interface SwarmCounts extends Record<(typeof swarmCountNouns)[number], number> {
@@ -8,7 +8,7 @@ export interface SwarmCounts extends Record<(typeof swarmCountNouns)[number], nu
   isLeader: boolean;
   nodes: Record<string, number>;
   tasks: Record<string, number>;
-  /** How long the manager's work took, by Swarm's name of it. Absent: from a manager of an earlier version. */
+  /** The durations of the manager's operations, by Swarm's metric name. A manager of an earlier version omits this. */
   latencies?: Record<string, HistogramState>;
   /** Facts about the whole cluster, which only the leader sends, and only for `?gauges=1`. */
   gauges?: Gauge[];

@@ -29,7 +29,7 @@ export const failedAtStart = 'starting';
 
 export interface TaskFailure {
   kind: FailureKind;
-  /** Absent if the program never ran, or if nobody saw it end. */
+  /** Absent if the program never ran, or if its exit was not observed. */
   exitCode?: number;
 }
 
@@ -69,7 +69,10 @@ export function isBadCommand(exitCode: number | undefined): boolean {
   return exitCode === 126 || exitCode === 127;
 }
 
-/** Agents before 0.5.0 report only a text. So do newer ones for a step of a start that has no kind of its own, such as the launcher's. */
+/**
+ * Derives the failure from the error text. Agents before 0.5.0 report only a text. So do newer ones for a start step
+ * that has no kind of its own, such as the launcher's.
+ */
 function failureInText(state: TaskState, error: string): TaskFailure {
   const code = exitPrefix.exec(error)?.[1];
   const exit = code === undefined ? {} : { exitCode: Number(code) };

@@ -1,6 +1,9 @@
 import type { NodeId, TaskId } from './ids.js';
 
-/** `web.3.<task id>`, or with the node's id for a global service, whose tasks have no slot: SwarmKit's task name. */
+/**
+ * Returns SwarmKit's task name, `web.3.<task id>`. A global service's tasks have no slot, so the node's ID takes its
+ * place.
+ */
 export function taskNameOf(serviceName: string, task: { id: TaskId; slot: number; nodeId?: NodeId }): string {
   return `${serviceName}.${task.slot === 0 ? (task.nodeId ?? '') : task.slot}.${task.id}`;
 }

@@ -1,6 +1,6 @@
 /**
- * SwarmKit's task states. A task's observed state only moves forward through them, and so does its desired
- * state; the numbers give the order and are SwarmKit's own, so that tools that know them stay right.
+ * SwarmKit's task states. A task's observed and desired states only move forward through them. The numbers give the
+ * order, and are the same as SwarmKit's for compatibility with tools that use them.
  */
 export const taskStateOrder = {
   new: 0,

@@ -1,30 +1,32 @@
-/** Which traffic between the nodes is encrypted, beside that of networks that ask for it (`--opt encrypted`). */
+/** Which traffic between nodes is encrypted, in addition to that of networks created with `--opt encrypted`. */
 import { isEncrypted, type NetworkSpec } from './docker-spec.js';
 import type { Cluster } from './objects.js';
 
-/** `on`: all of it. `auto`: that between two nodes of which one has a public address. */
+/** `on`: all traffic. `auto`: traffic between two nodes if one of them has a public address. */
 export const trafficEncryptions = ['on', 'off', 'auto'] as const;
 export type TrafficEncryption = (typeof trafficEncryptions)[number];
 
-/** Clusters that were made before there was a choice stay as they are, since their firewalls may be closed for it. */
+/**
+ * Clusters that were created before this setting existed stay unencrypted, because their firewalls may block the
+ * encrypted traffic.
+ */
 export function trafficEncryptionOf(cluster: Pick<Cluster, 'spec'> | undefined): TrafficEncryption {
   return cluster?.spec.EncryptionConfig?.DataPath ?? 'off';
 }
 
-/** Whether the network's packets never leave a node in plain. */
+/** Whether the network's packets never leave a node unencrypted. */
 export function isWhollyEncrypted(cluster: Pick<Cluster, 'spec'> | undefined, spec: NetworkSpec): boolean {
   const { Driver = 'overlay' } = spec;
   return isEncrypted(spec) || (Driver === 'overlay' && trafficEncryptionOf(cluster) === 'on');
 }
 
-/** RFC 1918, 6598 (providers' own), 3927 (link-local), 1122 (this machine). */
+/** RFC 1918, 6598 (carrier-grade NAT), 3927 (link-local) and 1122 (this host, loopback). */
 const privatePattern =
   /^(0|10|127)\.|^169\.254\.|^192\.168\.|^172\.(1[6-9]|2\d|3[01])\.|^100\.(6[4-9]|[7-9]\d|1[01]\d|12[0-7])\./;
 
-/** RFC 4193 (a site's own), 4291 (link-local, this machine). */
+/** RFC 4193 (unique local) and 4291 (link-local, loopback). */
 const privateIpv6Pattern = /^(f[cd]..:|fe[89ab].:|::1?$)/i;
 
-/** `address`: of a node. */
 export function isPublicAddress(address: string): boolean {
   return address !== '' && !(address.includes(':') ? privateIpv6Pattern : privatePattern).test(address);
 }
@@ -32,13 +34,13 @@ export function isPublicAddress(address: string): boolean {
 export interface Linked {
   address: string;
   linkKey?: string;
-  /** Knows links to single nodes: earlier versions encrypt whole networks alone. */
+  /** The node supports encrypting all traffic to another node. Earlier versions encrypt only per network. */
   linksNodes?: true;
-  /** Address of the router that hides the node's own. */
+  /** The address of the NAT router that the node is behind. */
   site?: string;
 }
 
-/** Whether `auto` encrypts what these two nodes send to each other. Both come to the same answer. */
+/** Whether `auto` encrypts the traffic between these two nodes. The result is symmetric, so both nodes agree. */
 export function isLinkEncrypted(one: Linked, other: Linked): boolean {
   const isPublic = isPublicAddress(one.address) || isPublicAddress(other.address);
   return (isPublic || areApart(one, other)) && canLink(one) && canLink(other);
@@ -48,12 +50,15 @@ export function canLink({ linkKey, linksNodes }: Linked): boolean {
   return linkKey !== undefined && linksNodes === true;
 }
 
-/** Two nodes behind different routers: neither can call the other. */
+/** Whether two nodes are behind different NAT routers, so that neither can connect to the other. */
 export function areApart(one: Linked, other: Linked): boolean {
   return !isPublicAddress(one.address) && !isPublicAddress(other.address) && one.site !== other.site;
 }
 
-/** What hides a node that says it is at `address` and comes from `remote`. Undefined: nothing, as far as that shows. */
+/**
+ * Returns the address of the NAT router of a node that reports `address` but connects from `remote`. Undefined if the
+ * two show no NAT.
+ */
 export function siteOf(address: string, remote: string): string | undefined {
   return remote !== address && !isPublicAddress(address) && isPublicAddress(remote) ? remote : undefined;
 }

@@ -70,7 +70,7 @@ export function formatShortSpan(ms: number): string {
   return `${Math.floor(ms / unitMs)} ${name}`;
 }
 
-/** Whole from 100 up, and with three digits at most below. */
+/** Formats a number without decimals from 100 up, and with at most three digits below 100. */
 export function formatNumber(value: number): string {
   // `toLocaleString` would load ICU's data, which takes longer than the rest of a short command.
   if (Math.abs(value) >= 100) return value.toFixed(0).replace(/\B(?=(\d{3})+$)/g, ',');

@@ -22,11 +22,11 @@ export interface Writer {
   host: string;
   /** The writers that this one was restored from, nearest first. */
   ancestors: string[];
-  /** When the first of them was created. Backups without a writer that are older than this are another cluster's. */
+  /** When the original cluster was created. Older backups without a writer belong to another cluster. */
   sinceMs: number;
 }
 
-/** A complete backup of one volume. The target has all of this, so a cluster without records can use it. */
+/** A complete backup of one volume. All of this is stored in the target, so a cluster without records can use it. */
 export interface VolumeBackup {
   /** restic's ID of the snapshot. */
   id: string;
@@ -45,7 +45,9 @@ export interface VolumeBackup {
   root?: { uid: number; gid: number; mode: number; attributes?: string };
   /** restic refuses an empty directory, so the snapshot has only a placeholder. */
   isEmpty?: boolean;
-  /** Tells copies of a volume apart, also those of a cluster and its restored clone, which have the same ID. */
+  /**
+   * Distinguishes copies of a volume, including those in a cluster and its restored clone, which share a cluster ID.
+   */
   volumeCreatedAtMs?: number;
   /** Paths from the top of the volume that were left out. */
   excluded?: string[];
@@ -56,15 +58,18 @@ export interface VolumeBackup {
   /** Version 0.6.0 recorded none of the next six. See `backup-lines.ts`. */
   writer?: Pick<Writer, 'id' | 'host'>;
   line?: string;
-  /** The order in the repository, whatever the clocks said. */
+  /** The order in the repository, independent of clocks. */
   sequence?: number;
   /** The ID of the backup that this one follows, or that its data was restored from. */
   parent?: string;
   /** The volumes that were backed up at the same instant. */
   set?: { id: string; volumes: string[] };
-  /** Another cluster backed this volume up first, so the snapshot lacks the tag `complete`, by which plain restic finds that one's data. */
+  /**
+   * Another cluster backed this volume up first. The snapshot therefore lacks the tag `complete`, by which plain restic
+   * finds that cluster's data.
+   */
   isBranch?: true;
-  /** The snapshot has the tag `keep`, so retention leaves it. */
+  /** The snapshot has the tag `keep`, so retention never removes it. */
   isKept?: true;
 }
 
@@ -72,7 +77,7 @@ export interface BackupJob<Access> {
   volumes: {
     name: string;
     repository: Access;
-    /** A backup stays if any of these keeps it. Empty: all stay. */
+    /** A backup is kept if any of these policies keeps it. If the list is empty, all are kept. */
     keep: Retention[];
     /** Paths from the top of the volume that are left out. */
     exclude?: string[];
@@ -139,7 +144,7 @@ export interface DrillJob<Access> {
 export const drillOutcomes = ['healthy', 'restored', 'failed'] as const;
 
 export interface DrillResult {
-  /** `restored`: the files are right, but nothing was started on them. */
+  /** `restored`: the files were restored correctly, but no container was started on them. */
   result: (typeof drillOutcomes)[number];
   /** Why the drill failed or started nothing. */
   detail?: string;

@@ -175,7 +175,7 @@ function parseSites(text: string): readonly HttpSite[] {
   return [...unique.values()];
 }
 
-/** Without the `/` or `/*` that people put at the end. */
+/** Returns the path without a trailing `/` or `/*`. */
 function pathOf(written: string): string {
   const segments = routePath(written).replace(/\/\*$/, '').split('/').filter(Boolean);
   if (segments.some((segment) => /^\.\.?$|[*%#]/.test(segment)))

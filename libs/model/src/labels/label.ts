@@ -7,7 +7,7 @@ export interface Labelled {
   readonly Labels?: Readonly<Record<string, string>>;
 }
 
-/** Gets the text without surrounding spaces. Throws `invalidArgument` with what it expected. */
+/** Receives the trimmed text. Throws `invalidArgument` with a description of what it expected. */
 export type Parser<Value> = (text: string) => Value;
 
 interface Declaration<Value> {
@@ -24,8 +24,9 @@ interface Declaration<Value> {
   /** The lowest role that may set, change or remove the label. */
   role: 'deployer' | 'admin';
   /**
-   * What a rollback does with the current value. Absent: it restores the earlier one. `keep`: the value stays, unless only labels are
-   * rolled back. `keep-new`: a value that was set during the update stays. `keep-limit`: the label stays, so that nothing opens up.
+   * What a rollback does with the current value. By default it restores the earlier one. `keep`: the value stays,
+   * unless only labels are rolled back. `keep-new`: a value that was set during the update stays. `keep-limit`: the
+   * label is not removed, so that a rollback never lifts a restriction.
    */
   onRollback?: 'keep' | 'keep-new' | 'keep-limit';
   /** The name of another label, without which this one has no effect. */
@@ -41,7 +42,7 @@ export interface Label<Value = unknown> extends Readonly<Declaration<Value>> {
   /** The value as it was written, valid or not. */
   textIn(spec: Labelled): string | undefined;
   isSetOn(spec: Labelled): boolean;
-  /** A refusal of the value that `spec` has. */
+  /** Returns an error that rejects the label's value in `spec`. */
   invalid(spec: Labelled, reason: string): EnxameError;
 }
 
@@ -52,7 +53,7 @@ export interface LabelGroup {
   page: string;
   /** A service cannot get one of these labels until all managers support the feature, because an older leader would ignore it. */
   feature?: FeatureName;
-  /** By the name of the setting. */
+  /** Keyed by the name of the setting. */
   labels: Readonly<Record<string, Label>>;
 }
 

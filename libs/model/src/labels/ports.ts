@@ -34,7 +34,7 @@ export const ports = {
   },
 } satisfies LabelGroup;
 
-/** What follows `ADDRESS:` in the label, for a port as the spec has it. */
+/** Returns the text that follows `ADDRESS:` in the label for this port of the spec. */
 export function bindingKey({ PublishedPort, TargetPort, Protocol }: PortConfig): string {
   return `${PublishedPort || `:${TargetPort}`}/${Protocol || 'tcp'}`;
 }

@@ -60,14 +60,17 @@ export function settingsOf({ Labels }: Labelled): ServiceSettings {
   return Labels ? settingsOfLabels(Labels) : defaults;
 }
 
-/** An earlier spec without the labels that belong to the service, whose earlier values no longer count. Other programs' labels stay. */
+/**
+ * Returns an earlier spec without its service-scoped labels, whose earlier values no longer apply. Other programs'
+ * labels are kept.
+ */
 export const withRevisionLabels = remembered((spec: ServiceSpec): ServiceSpec => {
   const Labels = { ...spec.Labels };
   for (const { name, scope } of declaredLabels) if (scope === 'service') delete Labels[name];
   return { ...spec, Labels };
 });
 
-/** One refusal for each label whose value is invalid. */
+/** Returns one error for each label whose value is invalid. */
 export function labelErrors(spec: Labelled): EnxameError[] {
   return declaredLabels.flatMap((label) => readLabel(label, spec).error ?? []);
 }

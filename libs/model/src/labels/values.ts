@@ -7,12 +7,12 @@ export function expected(what: string): never {
   throw invalidArgument(`expected ${what}`);
 }
 
-/** For messages: short, and without characters that a terminal would act on. */
+/** Quotes text for a message. Truncates it and replaces the control characters that a terminal would act on. */
 export function quoted(text: string): string {
   return JSON.stringify(text.length > 80 ? `${text.slice(0, 80)}...` : text).replace(/\p{Cc}/gu, '?');
 }
 
-/** As Go reads it. */
+/** Parses a boolean, with the spellings that Go accepts. */
 export function flag(text: string): boolean {
   if (/^(?:true|t|1)$/i.test(text)) return true;
   if (/^(?:false|f|0)$/i.test(text)) return false;
@@ -60,7 +60,7 @@ export const pathBytesMax = 1_024;
 const textBytesMax = 8_000;
 const utf8 = new TextEncoder();
 
-/** No escaping makes a line break safe in a header. */
+/** Rejects control characters, because no escaping makes a line break safe in a header. */
 export function plainText(text: string): string {
   if (/[\p{Cc}\p{Cs}]/u.test(text)) throw invalidArgument(`${quoted(text)} contains a control character`);
   if (utf8.encode(text).length > textBytesMax)
@@ -98,7 +98,7 @@ export function routePath(text: string): string {
   return plainText(text);
 }
 
-/** Empty if the text is no international domain name. */
+/** Returns an empty string if the text is not a valid international domain name. */
 function punycode(name: string): string {
   const url = `http://${name}`;
   return !/[\s/\\:@?#]/.test(name) && URL.canParse(url) ? new URL(url).hostname : '';

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The payload is built first, so that a frame is whole or not there. */
+/* The payload is built first, so that a frame is appended completely or not at all. */
 static bool append_answer(struct buffer *out, enum frame_type type, struct buffer *payload, bool complete) {
   complete = complete && append_frame(out, type, payload->data, payload->end);
   buffer_free(payload);

@@ -4,9 +4,12 @@
 
 #include "plan.h"
 
-/* The kernel changes to the profile with the next exec; whatever is left to do until then is not bound by it. */
+/* The kernel switches to the profile at the next exec, so the steps before the exec are not confined. */
 int confine_program(const struct plan *plan, int procfs, struct error *err);
-/* For a process that executes nothing: open this first, and change when all is done. -1 when there is no profile. */
+/*
+ * For a process that does not exec: call open_own_profile first, and confine_self when the setup is done. Returns -1 if
+ * there is no profile.
+ */
 int open_own_profile(const struct plan *plan, int procfs);
 int confine_self(const struct plan *plan, int own_profile);
 

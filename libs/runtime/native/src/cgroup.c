@@ -97,10 +97,10 @@ int join_cgroups(const struct plan *plan, pid_t pid, struct error *err) {
 }
 
 /*
- * A process that moves to another cgroup waits for an RCU grace period of the whole machine, about 10 ms, unless a
- * hierarchy was mounted with `favordynmods` (Linux 6.0): then every fork and exit of the machine takes a few nanoseconds
- * more, and the move takes none of that. Any hierarchy will do, so this is one without controllers that is mounted
- * nowhere. A v2 cgroup needs it not: its processes are born in it.
+ * Moving a process to another cgroup waits for a machine-wide RCU grace period, about 10 ms, unless a hierarchy is
+ * mounted with `favordynmods` (Linux 6.0). That option removes the wait, and adds a few nanoseconds to every fork and
+ * exit on the machine. Any hierarchy will do, so this one has no controllers and no mount point. cgroup v2 does not
+ * need it, because processes are created directly in their cgroup.
  */
 int mount_favordynmods(void) {
   static char *settings[] = {"none", "name=enxame", "favordynmods", NULL};
@@ -108,8 +108,9 @@ int mount_favordynmods(void) {
   struct statfs status;
   if (statfs("/sys/fs/cgroup", &status) < 0 || status.f_type == CGROUP2_SUPER_MAGIC) return -1;
   /*
-   * While the hierarchy of the last launcher is going away, the kernel sleeps for 10 ms and restarts the call
-   * (cgroup1_get_tree). A restarted fsconfig finds its context used up and says EBUSY: each try needs a new one.
+   * While the previous launcher's hierarchy is being destroyed, the kernel sleeps for 10 ms and restarts the call
+   * (cgroup1_get_tree). A restarted fsconfig fails with EBUSY because its context is used up, so each attempt needs a
+   * new context.
    */
   for (int tries = 0; tries < HIERARCHY_TRIES_MAX; tries++) {
     struct error err = {0};

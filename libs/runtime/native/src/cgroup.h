@@ -1,4 +1,4 @@
-/* Control groups: which files and values, TypeScript has decided. */
+/* Applies cgroup settings. The TypeScript side has already chosen the files and values. */
 #ifndef ENXAME_CGROUP_H
 #define ENXAME_CGROUP_H
 
@@ -6,21 +6,21 @@
 
 #include <sys/types.h>
 
-/* Makes the directories, writes the limits and attaches device programs, in plan order. */
+/* Creates the directories, writes the limits and attaches device programs, in plan order. */
 int prepare_cgroups(const struct plan *plan, struct error *err);
-/* The v2 cgroup that clone3 puts the process into; -1 when the plan has none. */
+/* open_unified_cgroup opens the v2 cgroup that clone3 puts the process into. `*fd` is -1 if the plan has none. */
 bool joins_unified_cgroup(const struct plan *plan);
 int open_unified_cgroup(const struct plan *plan, int *fd, struct error *err);
-/* The v2 cgroup of this process, if that lies below the plan's; else -1. */
+/* Opens the v2 cgroup of the process `pidfd`, if that lies below the plan's cgroup. Otherwise returns -1. */
 int open_nested_cgroup(const struct plan *plan, int pidfd);
 /* Puts the process into its v1 cgroups. */
 int join_cgroups(const struct plan *plan, pid_t pid, struct error *err);
 /*
- * Makes joins of v1 cgroups quick on this machine for as long as the descriptor is open; -1 where that is not possible
- * or not needed.
+ * Makes joining v1 cgroups fast on this machine for as long as the returned descriptor is open. Returns -1 if that is
+ * not possible or not needed.
  */
 int mount_favordynmods(void);
-/* N of the `oom_kill N` line of the plan's oom-file, 0 when there is none. */
+/* Returns N from the `oom_kill N` line of the plan's oom-file, or 0 if there is none. */
 uint64_t read_oom_kills(const char *path);
 
 #endif

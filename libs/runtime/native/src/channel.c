@@ -9,7 +9,7 @@
 
 struct packet {
   int message;
-  /* With HOOKED. */
+  /* Only set for HOOKED. */
   pid_t pid;
   struct error error;
 };
@@ -60,8 +60,8 @@ static int receive(int channel, struct packet *packet, int *fd, struct error *er
       .msg_iov = &data, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
   ssize_t length;
   /*
-   * A peer that ended with messages unread leaves a reset behind, which the kernel tells before the last words that are
-   * still in the queue: those come with the next call.
+   * If the peer exits with unread messages, the kernel reports ECONNRESET before the peer's last queued messages. Those
+   * arrive with the next call.
    */
   bool reset = false;
   do {

@@ -27,8 +27,9 @@
 #include <sys/types.h>
 
 /*
- * Joining a v1 cgroup may wait for an RCU grace period of the whole machine (see hurry_joins), so the process goes on
- * with its mounts meanwhile; it waits for JOINED before anything shows or depends on the cgroup, above all before the exec.
+ * Joining a v1 cgroup may wait for a machine-wide RCU grace period (see mount_favordynmods), so the process sets up its
+ * mounts meanwhile. It waits for JOINED before any step that exposes or depends on the cgroup, and always before the
+ * exec.
  */
 enum channel_message {
   CHANNEL_MAPPED = 1,
@@ -46,13 +47,16 @@ enum channel_message {
   CHANNEL_END,
 };
 
-/* `fd` -1: none. 0, or -1 with errno. */
+/* Pass -1 as `fd` to send no descriptor. Returns 0, or -1 with errno. */
 int channel_send(int channel, enum channel_message message, int fd);
 int channel_send_error(int channel, const struct error *error);
-/* HOOKED, with the pid of the process as the node sees it. */
+/* Sends HOOKED, with the pid of the process as the node sees it. */
 int channel_send_hooked(int channel, pid_t pid);
 pid_t channel_await_hooked(int channel, struct error *error);
-/* CHANNEL_END at the end of the stream. `fd` and `error` are set where the message carries them. -1 with errno. */
+/*
+ * Returns the message, CHANNEL_END at the end of the stream, or -1 with errno. Sets `fd` and `error` if the message
+ * carries them.
+ */
 int channel_receive(int channel, int *fd, struct error *error);
 
 #endif

@@ -13,11 +13,11 @@ static inline void free_pointer(void *pointer) {
   free(*(void **)pointer);
 }
 
-/* Freed or closed when the name goes out of scope, whichever way the function is left. */
+/* The variable is closed or freed when it goes out of scope, on every path out of the function. */
 #define autoclose __attribute__((cleanup(close_descriptor)))
 #define autofree __attribute__((cleanup(free_pointer)))
 
-/* Hands an `autoclose` descriptor to somebody who outlives this scope. */
+/* Takes a descriptor out of an `autoclose` variable, so that it stays open after the scope ends. */
 static inline int keep_descriptor(int *fd) {
   int kept = *fd;
   *fd = -1;

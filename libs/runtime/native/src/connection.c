@@ -71,7 +71,7 @@ static void answer_start(struct shim *shim, struct connection *connection) {
     check_answer(connection,
                  answer_started(&connection->out, NULL, shim->main.process.pid, shim->main.process.started_ms));
   } else {
-    /* The process has ended; what it ends with is what a shell would say about the failed step. */
+    /* The process has exited. Record the exit code that a shell would use for the failed step. */
     shim->main.record.exit_code = error.exit_code;
     describe_error(&error, shim->main.record.error, sizeof shim->main.record.error);
     check_answer(connection, answer_failed(&connection->out, NULL, &error));
@@ -166,13 +166,13 @@ static void answer_resolver(struct shim *shim, struct connection *connection, st
   check_answer(connection, answer_failed(&connection->out, NULL, &error));
 }
 
-/* A terminal has no end of input; a pipe of the container's own closes only when it was asked to (stdin once). */
+/* A terminal has no end of input. The main process's stdin pipe is closed only with `stdin_once`. */
 static void end_stdin(struct shim *shim, struct job *job) {
   if (!job || job->process.tty || (job == &shim->main && !shim->stdin_once)) return;
   close_descriptor(&job->process.in);
 }
 
-/* Whether the frame is done. If not, the stdin is full and the frame stays where it is. */
+/* Returns whether the frame was consumed. If not, the stdin is full and the frame stays in the buffer. */
 static bool feed_stdin(struct shim *shim, struct connection *connection, struct reader *payload) {
   struct job *job = stdin_job(shim, connection);
   size_t length = (size_t)(payload->end - payload->at);
@@ -269,8 +269,8 @@ void write_connection(struct connection *connection) {
     buffer_consume(&connection->out, (size_t)written);
   }
   /*
-   * The client closes. Were this end to close first, with input on its way, the client's next write would fail and
-   * take the exit that it has not read yet with it.
+   * Let the client close the connection. If this end closed first with input in flight, the client's next write would
+   * fail, and the client would lose the exit frame that it has not read yet.
    */
   if (connection->closing) shutdown(connection->fd, SHUT_WR);
 }

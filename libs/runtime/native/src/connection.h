@@ -5,17 +5,17 @@
 #include "shim.h"
 
 void accept_connection(struct shim *shim);
-/* Reads what is there and answers what is complete. */
+/* Reads the available input and handles the complete frames. */
 void read_connection(struct shim *shim, struct connection *connection);
-/* Sends what it takes without waiting. */
+/* Sends as much as the socket accepts without blocking. */
 void write_connection(struct connection *connection);
-/* Goes on with frames that waited for room in a stdin. */
+/* Resumes with the frames that were waiting for room in a stdin. */
 void continue_connection(struct shim *shim, struct connection *connection);
-/* Output of a process, as a frame. A client that is far too slow is cut off. */
+/* Sends output of a process as a frame. A client that falls too far behind is disconnected. */
 void send_output(struct connection *connection, enum frame_type type, const void *data, size_t length);
 /* The process whose stdin this connection feeds, or NULL. */
 struct job *stdin_job(struct shim *shim, struct connection *connection);
-/* Frees the dead ones. */
+/* Frees the dead connections. */
 void sweep_connections(struct shim *shim);
 
 #endif

@@ -15,7 +15,7 @@ enum { DEPTH_MAX = 128, CHUNK_BYTES = 1 << 20 };
 
 static int copy_entries(int from, int to, int depth, struct error *err);
 
-/* Owner first: changing it takes set-user-id bits away. */
+/* Set the owner first, because changing it clears the set-user-ID bits. */
 static int copy_attributes(int to, const char *name, const struct stat *status) {
   struct timespec times[] = {status->st_atim, status->st_mtim};
   if (fchownat(to, name, status->st_uid, status->st_gid, AT_SYMLINK_NOFOLLOW) < 0) return -1;

@@ -12,7 +12,7 @@ static int bpf(enum bpf_cmd command, union bpf_attr *attributes) {
 }
 
 static int load(const struct bytes *program, struct error *err) {
-  /* The kernel asks for a licence only where GPL helpers are called; this program calls none. */
+  /* The licence matters only for programs that call GPL helpers, and this one calls none. */
   union bpf_attr attributes = {
       .prog_type = BPF_PROG_TYPE_CGROUP_DEVICE,
       .insns = (uint64_t)(uintptr_t)program->data,
@@ -30,7 +30,7 @@ int attach_device_program(const struct operation *operation, struct error *err) 
   if (cgroup < 0) return fail(err, errno, "open cgroup %s", path);
   autoclose int program = load(&operation->device_program.program, err);
   if (program < 0) return -1;
-  /* Beside what a parent has attached: both must allow. */
+  /* Keep the programs attached to parent cgroups in force: all of them must allow an access. */
   union bpf_attr attributes = {
       .target_fd = (uint32_t)cgroup,
       .attach_bpf_fd = (uint32_t)program,

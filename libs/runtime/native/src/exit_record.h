@@ -7,7 +7,7 @@
 
 struct exit_record {
   int32_t exit_code;
-  /* 0: it ended by itself. */
+  /* 0 if no signal killed the process. */
   int32_t signal;
   bool oom_killed;
   int64_t finished_ms;
@@ -15,7 +15,7 @@ struct exit_record {
   char error[512];
 };
 
-/* As JSON of the port's ContainerExit, complete or not at all. -1 with errno. */
+/* Atomically writes the record as the JSON form of `ContainerExit`. Returns -1 with errno on failure. */
 int write_exit_record(const char *path, const struct exit_record *record);
 
 #endif

@@ -44,7 +44,7 @@ static struct external_runtime *make_external(const struct plan *plan) {
   return external;
 }
 
-/* The last message of the runtime's log in JSON: `"msg":"..."`. */
+/* Fails with the last message (`"msg":"..."`) in the runtime's JSON log. */
 static int fail_with_log(const struct external_runtime *external, const char *command, struct error *err) {
   char path[PATH_MAX], text[LOG_BYTES_MAX + 1], words[300];
   snprintf(path, sizeof path, "%s/log.json", external->bundle);
@@ -62,7 +62,7 @@ static int fail_with_log(const struct external_runtime *external, const char *co
   words[count] = 0;
   bool refused = strcasestr(words, "permission denied") != NULL;
   bool missing = strcasestr(words, "executable file") || strcasestr(words, "no such file or directory");
-  /* The docker CLI finds its exit code by these words, as runc writes them. */
+  /* The docker CLI derives its exit code from these words, as runc writes them. */
   const char *usual = refused ? "permission denied" : missing ? "no such file or directory" : "";
   fail(err, 0, "%s %s: %s%s%s", external->program, command, count ? words : "it failed without an error message",
        strstr(words, usual) ? "" : ": ", strstr(words, usual) ? "" : usual);
@@ -90,7 +90,7 @@ __attribute__((noreturn)) static void become_runtime(char **argv, const int stdi
   _exit(EXIT_NOT_FOUND);
 }
 
-/* `--root R --log L --log-format json COMMAND ARGUMENTS...`, and waits for its end. */
+/* Runs the runtime with `--root R --log L --log-format json COMMAND ARGUMENTS...`, and waits for it to exit. */
 static int call(const struct external_runtime *external, const int stdio[3], const char *const arguments[],
                 struct error *err) {
   char log[PATH_MAX];
@@ -183,7 +183,7 @@ static int make_process(const struct external_runtime *external, const struct op
   return 0;
 }
 
-/* A folder or file of the node's for the runtime to bind. */
+/* Mounts a directory or file of the node where the runtime can bind it. */
 static int mount_place(int slash, const struct operation *operation, int ids, struct error *err) {
   int source = clone_bind_source(operation, err);
   if (source < 0) return -1;
@@ -191,7 +191,7 @@ static int mount_place(int slash, const struct operation *operation, int ids, st
   return mount_bind(slash, operation, source, err);
 }
 
-/* On the way it covers the folder that the file is in. */
+/* This temporarily covers the directory that contains the file. */
 static int mount_secret(int slash, const struct operation *operation, struct error *err) {
   char name[256];
   struct operation inner = *operation;
@@ -206,8 +206,9 @@ static int mount_layers(int slash, const struct operation *operation, int ids, s
 }
 
 /*
- * The root is mounted where only this shim and what it starts can see it, so it goes with them. Some runtimes refuse a
- * machine with controllers of cgroup v1 and a mount of v2 beside them: they see none of the latter.
+ * The root is mounted in a namespace that only this shim and its children share, so the mount disappears with them.
+ * Some runtimes refuse a machine that has both cgroup v1 controllers and a v2 mount, so the v2 mount is hidden from
+ * them.
  */
 static int mount_root(const struct plan *plan, struct error *err) {
   autoclose int ids = -1;
@@ -231,7 +232,7 @@ static int mount_root(const struct plan *plan, struct error *err) {
   return root >= 0 ? 0 : fail(err, EINVAL, "plan: no root");
 }
 
-/* The container's ends of its veths, from a process that goes there for it. */
+/* Configures the container's ends of its veths, from a child process that enters its network namespace. */
 static int configure_interfaces(const struct plan *plan, struct process *process, struct error *err) {
   if (!find_operation(plan, OP_INTERFACE)) return 0;
   if (make_interfaces(plan, process->pid, err) < 0) return -1;
@@ -273,7 +274,7 @@ int start_external(const struct plan *plan, struct process *process, struct erro
   *process =
       (struct process){.pidfd = -1, .in = -1, .out = -1, .err = -1, .channel = -1, .devpts = -1, .external = external};
   if (prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) < 0) return fail(err, errno, "become a subreaper");
-  /* A shim that was killed has left its container to the runtime. */
+  /* If an earlier shim was killed, the runtime still has its container. */
   delete_external(external);
   if (prepare_cgroups(plan, err) < 0 || mount_root(plan, err) < 0) return -1;
   arguments[count++] = "create";
@@ -282,7 +283,7 @@ int start_external(const struct plan *plan, struct process *process, struct erro
   bool ready = make_process(external, stdio, arguments, count, "pid", process, &ends, err) == 0 &&
                configure_interfaces(plan, process, err) == 0;
   if (ready) {
-    /* By this the others know that it is held. */
+    /* Other code recognizes a held process by its open channel. */
     process->channel = open("/dev/null", O_RDONLY | O_CLOEXEC);
     ready = plan->held || start_external_held(process, err) == 0;
   }

@@ -1,13 +1,13 @@
 /*
- * Containers that another OCI runtime makes, runs programs in and deletes. The shim keeps them all the same: it is the
- * subreaper that their processes come to once the runtime's command has ended, and holds their stdio as ever.
+ * Containers that an external OCI runtime creates, runs programs in and deletes. The shim still supervises them: it is
+ * the subreaper that adopts their processes once the runtime's command has exited, and it holds their stdio as usual.
  */
 #ifndef ENXAME_EXTERNAL_RUNTIME_H
 #define ENXAME_EXTERNAL_RUNTIME_H
 
 #include "process.h"
 
-/* How the runtime is called about its container. Outlives the plan it came with. */
+/* The arguments for calling the runtime about its container. They outlive the plan that they came from. */
 struct external_runtime {
   char *program, *root, *bundle, *id, *console_path;
   /* Ids of the container's root on the node. */
@@ -15,12 +15,12 @@ struct external_runtime {
   gid_t gid;
 };
 
-/* Create, and start unless the plan is held. */
+/* Creates the container, and starts it unless the plan is held. */
 int start_external(const struct plan *plan, struct process *process, struct error *err);
 int start_external_held(struct process *process, struct error *err);
 int exec_external(const struct plan *plan, const struct container *container, struct process *process,
                   struct error *err);
-/* When its first process has ended. What is left of it then is the runtime's affair. */
+/* Called when the container's first process has exited. The runtime cleans up the rest. */
 void delete_external(const struct external_runtime *external);
 
 #endif
