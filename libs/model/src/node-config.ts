@@ -117,8 +117,9 @@ export interface NodeConfig {
     linkLocalGateway: string;
     markBase: number;
     /**
-     * CIDRs that the machine itself reaches through its default route. The machine's own traffic to them is never
-     * routed to containers. Defaults to the private range (RFC 1918, 6598) that contains the node's address.
+     * CIDRs that the machine reaches through its default route. The machine's own programs are never routed to an
+     * overlay subnet that overlaps them. Defaults to the private ranges (RFC 1918, 6598) that contain the machine's own
+     * addresses.
      */
     siteNetworks?: string[];
     own?: OwnNetworkDefaults;
@@ -193,7 +194,10 @@ export function containerTable(markBase: number): number {
   return markBase;
 }
 
-/** The pseudo node index that marks incoming connections to a node's containers. No real node has this index. */
+/**
+ * A reserved index that no node gets. Its mark is used for unencrypted connections between the nodes' own programs, and
+ * for some connections from outside clients (see `linkMarks`).
+ */
 export const translatedIndex = 0xfff;
 
 /**

@@ -1,4 +1,4 @@
-/** The container runtime of a node: our own launcher and shims behind the contract. */
+/** Implements `ContainerRuntime` with Enxame's own launcher and shims. */
 import { EnxameError, sharedBy, undivided, type ContainerId } from '#libs/model';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -137,7 +137,7 @@ class ShimRuntime implements ContainerRuntime {
   async #loadRecord(id: ContainerId): Promise<ContainerRecord | undefined> {
     try {
       const record = await this.#disk.load(id);
-      // A folder without a record is of a creation that was never acknowledged.
+      // A directory without a record is left over from a creation that was never acknowledged.
       if (record === undefined) await this.#disk.remove(id);
       return record;
     } catch (error) {

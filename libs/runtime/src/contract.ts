@@ -1,6 +1,6 @@
 /**
- * The contract between an agent and whatever runs containers. Our own launcher and shim implement it; any OCI runtime
- * binary can, too. Everything here is plain data with no choices left: names are resolved, defaults are filled in.
+ * The contract between an agent and the container runtime. Enxame's own launcher and shim implement it, and any OCI
+ * runtime binary can too. Everything here is fully resolved plain data: names are looked up and defaults are filled in.
  */
 import type { ContainerId, ContainerInterface, EnxameError } from '#libs/model';
 import type { Readable, Writable } from 'node:stream';
@@ -39,17 +39,17 @@ export interface ContainerConfig {
   resources: ContainerResources;
   security: ContainerSecurity;
   network: ContainerNetwork;
-  /** Absent: each is the container's own. */
+  /** By default the container has its own namespace of each kind. */
   namespaces?: ContainerNamespaces;
-  /** Chosen by the runtime when the container is made. Absent: its users are those of the node. */
+  /** Chosen by the runtime when the container is created. If absent, IDs are not remapped. */
   userNamespace?: UserNamespace;
-  /** Device nodes of the node that the container may use, beside the default ones. */
+  /** The node's devices that the container may use in addition to the default ones. */
   devices?: ContainerDevice[];
   /** `c 1:3 rwm` lines of Docker's DeviceCgroupRules. */
   deviceRules?: string[];
-  /** Parent cgroup, `/a/b` from the hierarchy's root. Absent: that of all containers. */
+  /** The parent cgroup, as `/a/b` from the hierarchy's root. Defaults to the parent of all containers. */
   cgroupParent?: string;
-  /** Name of an external OCI runtime of the node. Absent: our own. */
+  /** The name of an external OCI runtime on the node. Defaults to Enxame's own runtime. */
   runtime?: string;
   /** Absent: no restarts. */
   restart?: RestartPolicy;
@@ -63,11 +63,11 @@ export interface ContainerConfig {
   /** 0: no /dev/shm. */
   shmBytes: number;
   /**
-   * A plugin that the node itself runs: no list, lookup or event of containers has it, and it changes its only layer instead
-   * of a folder over it.
+   * The container runs one of the node's plugins. It appears in no container list, lookup or event, and writes directly
+   * to its only layer instead of to an upper directory.
    */
   isPlugin?: true;
-  /** The body Docker's API shows in inspect, kept word for word for round trips. */
+  /** The body that Docker's API shows in inspect, kept verbatim for round trips. */
   inspect?: { config?: unknown; hostConfig?: unknown };
 }
 
@@ -77,7 +77,7 @@ export interface RestartPolicy {
   retriesMax: number;
 }
 
-/** `host`: the node's own. A container id: that of another container, which must run. */
+/** `host` is the node's namespace. A container ID is the namespace of that container, which must be running. */
 export type NamespaceMode = 'private' | 'host' | { container: ContainerId };
 
 export interface ContainerNamespaces {
@@ -85,9 +85,15 @@ export interface ContainerNamespaces {
   ipc?: NamespaceMode;
   uts?: 'private' | 'host';
   cgroup?: 'private' | 'host';
-  /** `host`: the node's own users, also where containers have others. Else users that no other container has. */
+  /**
+   * `host` turns off remapping, even if the node remaps by default. Otherwise the container gets IDs that no other
+   * container has.
+   */
   user?: 'host' | OwnUsers;
-  /** Overrules `network.mode`: the network of another container. A name until the first start, if it came later. */
+  /**
+   * Uses another container's network, and overrides `network.mode`. If that container was created later, this holds its
+   * name until the first start.
+   */
   network?: { container: ContainerId };
 }
 
@@ -114,15 +120,15 @@ export type ContainerMount =
       recursive: boolean;
       /** Submounts stay writable. */
       readOnlyAlone?: boolean;
-      /** Made when missing, as `-v` does. */
+      /** Creates the source if it is missing, as `-v` does. */
       createSource?: boolean;
-      /** In a user namespace: files belong to the container's users of the same ids, as in volumes. */
+      /** In a user namespace, files belong to the container's users with the same IDs as on disk, as in volumes. */
       diskIds?: boolean;
-      /** As `-v` had it, for inspect. */
+      /** The mode as given to `-v`, for inspect. */
       mode?: string;
-      /** The source as it was asked for, for inspect, where the node has it elsewhere. */
+      /** The source as it was requested, for inspect. Set if the node uses another path. */
       shown?: string;
-      /** A socket in a folder of its own, whose server makes it anew at each start. */
+      /** The source is a socket in its own directory, and its server recreates it at each start. */
       isRemade?: boolean;
     }
   | {
@@ -137,13 +143,13 @@ export type ContainerMount =
       copyUp: boolean;
       propagation?: string;
       mode?: string;
-      /** Plugin that has the volume. Absent: the node itself. */
+      /** The volume's plugin. Absent if the node manages the volume itself. */
       driver?: string;
       /** Mounted over the folder on the node while a container uses it. */
       filesystem?: { type: string; device: string; flags: MountFlag[]; options: string[] };
     }
   | {
-      /** The files of an image. The container may change them for itself. */
+      /** The files of an image. The container's changes to them are private. */
       type: 'image';
       /** As the client named it. */
       reference: string;
@@ -160,9 +166,9 @@ export type ContainerMount =
       bytesMax?: number;
       mode?: number;
       readOnly: boolean;
-      /** Propagation of submounts to namespaces that the container makes. Absent: private. */
+      /** The propagation of submounts to namespaces that the container creates. Defaults to private. */
       propagation?: PropagationWord;
-      /** `exec`, `dev`, `suid`, `uid=N`, `gid=N`, `nr_inodes=N`: taken over the defaults. */
+      /** `exec`, `dev`, `suid`, `uid=N`, `gid=N`, `nr_inodes=N`. They override the defaults. */
       options?: string[];
     };
 
@@ -182,7 +188,7 @@ export interface ContainerResources {
   cpuRealtimeRuntimeUs?: number;
   cpusetMems?: string;
   memoryReservationBytes?: number;
-  /** 0 to 100. Absent: the node's. */
+  /** 0 to 100. Defaults to the node's setting. */
   memorySwappiness?: number;
   oomKillDisable?: boolean;
   /** 10 to 1000. */
@@ -206,11 +212,11 @@ export interface ContainerSecurity {
   seccomp: { mode: 'default' } | { mode: 'unconfined' } | { mode: 'custom'; profile: string };
   noNewPrivileges: boolean;
   privileged: boolean;
-  /** The container may change its own cgroups. Absent: only when it is privileged. */
+  /** The container may change its own cgroups. By default only a privileged container may. */
   writableCgroups?: boolean;
-  /** Absent: the default one. Dropped where the kernel has no AppArmor. */
+  /** If absent, the default profile is used. Ignored if the kernel has no AppArmor. */
   appArmorProfile?: string;
-  /** Absent: the default ones. */
+  /** If absent, the default paths are used. */
   maskedPaths?: string[];
   readOnlyPaths?: string[];
 }
@@ -220,26 +226,26 @@ export interface ContainerNetwork {
   mode: 'routed' | 'none' | 'host';
   interfaces: ContainerInterface[];
   /**
-   * `networks`: names of its networks are answered. `node`: as the node itself, until it is on a network that has names.
-   * Absent: `nameservers` alone are asked, by the container itself.
+   * `networks`: the node's resolver answers the names of the container's networks. `node`: the container resolves names
+   * as the node does, until it joins a network that has names. Absent: the container queries `nameservers` directly.
    */
   names?: 'networks' | 'node';
   /** DNS servers of the user's choice (`--dns`), instead of the node's own. */
   nameservers: string[];
   searchDomains: string[];
   resolverOptions: string[];
-  /** `ip name [alias...]` lines for /etc/hosts, beside localhost and the container's own name. */
+  /** `ip name [alias...]` lines for /etc/hosts, in addition to localhost and the container's own name. */
   hosts: string[];
-  /** Ports of the node that lead to the container. */
+  /** The node's ports that are forwarded to the container. */
   ports?: ContainerPort[];
-  /** `--link`: containers with names in /etc/hosts. A user may start this one only while they run. */
+  /** `--link`: containers that get names in /etc/hosts. A user can start this container only while they are running. */
   links?: { container: ContainerId; alias: string }[];
 }
 
 export interface ContainerPort {
   protocol: 'tcp' | 'udp' | 'sctp';
   containerPort: number;
-  /** Absent: every address of the node. */
+  /** If absent, the port is published on all addresses of the node. */
   hostAddress?: string;
   hostPort: number;
 }
@@ -268,7 +274,7 @@ export interface ContainerExit {
   signal?: number;
   oomKilled: boolean;
   finishedAtMs: number;
-  /** Set if nobody saw the process end. */
+  /** Set if the process's exit was not observed. */
   lostBy?: 'shim killed' | 'machine restarted';
   /** The process never ran: exec failed, mount refused, ... */
   error?: string;
@@ -281,7 +287,7 @@ export interface ContainerState {
   pid: number;
   startedAtMs?: number;
   exit?: ContainerExit;
-  /** The end of the run before the present one. */
+  /** When the previous run ended. */
   lastFinishedAtMs?: number;
   health: HealthState;
   paused?: boolean;
@@ -302,22 +308,22 @@ export interface ContainerFiles {
   mountPoint: string;
 }
 
-/** Changes of `docker update` and of networks. Absent fields stay. */
+/** Changes made by `docker update` and by connecting or disconnecting networks. Absent fields are unchanged. */
 export interface ContainerChange {
   resources?: ContainerResources;
   restart?: RestartPolicy;
-  /** Of a running container the caller has changed the interfaces in the kernel already. */
+  /** For a running container, the caller has already changed the interfaces in the kernel. */
   network?: ContainerNetwork;
-  /** From the next start on. Joining another container's namespaces also means its users. */
+  /** Takes effect at the next start. Joining another container's namespaces also means sharing its user namespace. */
   namespaces?: ContainerNamespaces;
   userNamespace?: UserNamespace;
-  /** For its next start. */
+  /** Takes effect at the next start. */
   hostname?: string;
   inspect?: ContainerConfig['inspect'];
 }
 
 export interface ExecConfig {
-  /** For events and the session; absent: a new one. */
+  /** The ID in events and in the session. If absent, a new one is generated. */
   id?: string;
   argv: string[];
   env: string[];
@@ -334,12 +340,12 @@ export interface ContainerAttachment {
   stdin: Writable;
   stdout: Readable;
   stderr: Readable;
-  /** Resolves when the container ended, or this connection to it. */
+  /** Resolves when the container has exited or this connection has closed. */
   ended: Promise<void>;
   close(): void;
 }
 
-/** A process in a running container, and its ends. With a TTY everything comes on `stdout`. */
+/** A process in a running container, and its stdio. With a TTY everything comes on `stdout`. */
 export interface ExecSession {
   id: string;
   pid: number;
@@ -354,15 +360,17 @@ export interface ExecSession {
 
 export interface LogLine {
   stream: 'stdout' | 'stderr';
-  /** RFC 3339 in UTC, always with nine decimals: such texts compare as their times do. */
+  /** RFC 3339 in UTC, always with nine decimals, so that times can be compared as text. */
   time: string;
-  /** With its newline; a part of an over-long line comes without. */
+  /** Includes the newline, except in the leading parts of an overlong line. */
   data: Buffer;
 }
 
 export interface LogQuery {
   follow: boolean;
-  /** Follows a container that was not started yet from its first line on; else its log ends at once. */
+  /**
+   * Waits for a container that has not started yet, and follows it from its first line. Otherwise its log ends at once.
+   */
   awaitStart?: boolean;
   stdout: boolean;
   stderr: boolean;
@@ -429,7 +437,7 @@ export interface StopOptions {
   nodeGoesDown?: boolean;
 }
 
-/** A file in memory alone, for secrets and configs: passed with the start, and gone with the container. */
+/** An in-memory file, for secrets and configs. It is passed at the start, and disappears when the container exits. */
 export interface ContainerFile {
   /** Absolute inside the container. */
   path: string;
@@ -440,10 +448,12 @@ export interface ContainerFile {
 }
 
 export interface RunOptions {
-  /** The program starts once this has resolved (it must not reject); the container is made ready meanwhile. */
+  /** The program starts once this has resolved (it must not reject). The container is set up meanwhile. */
   until?: Promise<unknown>;
   files?: readonly ContainerFile[];
-  /** `NAME=value` over the container's own, for this run alone and never on disk. */
+  /**
+   * `NAME=value` entries that override the container's own. They apply only to this run, and are never written to disk.
+   */
   env?: readonly string[];
 }
 
@@ -459,7 +469,7 @@ export interface ContainerRuntime {
   start(): Promise<void>;
   /** Disconnects from everything; containers and shims keep running. */
   close(): Promise<void>;
-  /** As `close`, and ends the launcher, for a node that is taken down. Containers that run go on. */
+  /** Like `close`, but also stops the launcher, for a node that is being shut down. Running containers keep running. */
   shutDown(): Promise<void>;
   /** Writes the container to disk; nothing runs yet. `conflict` when the name is taken. */
   create(config: ContainerConfig): Promise<ContainerState>;
@@ -469,14 +479,14 @@ export interface ContainerRuntime {
   run(id: ContainerId, options?: RunOptions): Promise<ContainerState>;
   /** Records a start that failed for a reason outside of the runtime, such as a missing network. */
   refuseStart(id: ContainerId, error: EnxameError): Promise<void>;
-  /** Runs what restart policies want running; called once the node can serve it. */
+  /** Starts the containers that their restart policies want running. Called once the node is ready for them. */
   resume(): Promise<void>;
   /**
-   * Stop signal, then after the grace SIGKILL (a negative grace: never). Resolves when it is gone. It stays down
-   * whatever its restart policy says, unless the node itself goes down (`nodeGoesDown`).
+   * Sends the stop signal, then SIGKILL after the grace period (never if that is negative). Resolves when the container
+   * has exited. Its restart policy does not restart it, unless the stop is for a node shutdown (`nodeGoesDown`).
    */
   stop(id: ContainerId, options?: StopOptions): Promise<ContainerExit>;
-  /** Stops it if it runs, and runs it. */
+  /** Stops the container if it is running, and starts it. */
   restart(id: ContainerId, options?: StopOptions): Promise<void>;
   kill(id: ContainerId, signal: string): Promise<void>;
   pause(id: ContainerId): Promise<void>;
@@ -503,14 +513,19 @@ export interface ContainerRuntime {
   exec(id: ContainerId, config: ExecConfig): Promise<ExecSession>;
   /** Throws `invalid-argument` unless the container knows `user[:group]`. */
   requireUser(id: ContainerId, user: string): void;
-  /** Resolves at once for a running container; for a created one once it starts, before its program's first output. */
+  /**
+   * Resolves at once for a running container. For a created one it resolves at the start, before the program's first
+   * output.
+   */
   attach(id: ContainerId, options: { stdin: boolean; signal?: AbortSignal }): Promise<ContainerAttachment>;
   /** Size of the container's terminal. */
   resize(id: ContainerId, size: { rows: number; columns: number }): Promise<void>;
   /** In batches, none of them empty. */
   logs(id: ContainerId, query: LogQuery): AsyncIterable<readonly LogLine[]>;
   stats(id: ContainerId): Promise<ContainerStats>;
-  /** For metrics: without a turn of the event loop, which would cost a thousand containers more than the rest. */
+  /**
+   * For metrics. Synchronous, because with a thousand containers the event loop turns would cost more than the reads.
+   */
   counters(id: ContainerId): ContainerCounters;
   /** The part of its stats that is kept as history; cheap enough for all containers every few seconds. */
   sample(
@@ -519,9 +534,10 @@ export interface ContainerRuntime {
   /** The overlay's upper folder: files that the container has changed over its image. */
   upperDir(id: ContainerId): string;
   /**
-   * Calls `use` with a folder of the node that is the container's root while it runs: `whole` with volumes and binds,
-   * `own` without, `image` as the image had it. Paths in it are the container's to choose: never follow them as texts.
-   * `users`: there when files are seen with the ids that the container's users have on the node.
+   * Calls `use` with a directory on the node that is the container's root for the duration of the call. `whole`
+   * includes volumes and binds, `own` does not, and `image` has only the image's files. The container controls the
+   * paths in it, so never resolve them as plain strings. `users` is set if the files show the IDs that the container's
+   * users have on the node.
    */
   withRoot<T>(
     id: ContainerId,

@@ -13,7 +13,10 @@ export function nameRuntimes(programs: Readonly<Record<string, string>> = {}): v
   found = undefined;
 }
 
-/** Programs of the node's external OCI runtimes, by name. Looked for once, in the PATH and where Debian puts them. */
+/**
+ * Returns the programs of the node's external OCI runtimes, by name. They are searched for once, in the PATH and in
+ * Debian's locations.
+ */
 export function externalRuntimes(): ReadonlyMap<string, string> {
   found ??= new Map([
     ...names.flatMap((name): [string, string][] => {

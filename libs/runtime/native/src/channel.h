@@ -4,15 +4,15 @@
  *   parent                                 process
  *     clone3 ------------------------------>
  *     MAPPED ------------------------------> (with a user namespace) becomes its root
- *     makes its veths
+ *     creates the veths
  *     INTERFACES --------------------------> addresses and routes
  *     joins it to cgroups
  *     JOINED ------------------------------> cgroup namespace
- *     <------------------------------ ASSIST  (with a user namespace) what it has no right to, run by run
+ *     <------------------------------ ASSIST  (with a user namespace) asks for its next privileged operations
  *     ASSISTED + fd -----------------------> the container's root, once there is one
  *     <----------------------------- MOUNTED  (with hooks) all its mounts are there
  *     HOOKED + pid ------------------------> hooks of its own, pivot_root, limits
- *     <------------------------ DEVPTS + fd   so that later terminals need no path in the container
+ *     <------------------------ DEVPTS + fd   so that later terminals are opened without a path in the container
  *     <---------------------- TERMINAL + fd   the master of its own terminal
  *     <-------------------------------- HELD
  *     START -------------------------------->

@@ -37,7 +37,7 @@ static bool write_word(const char *path, const char *word) {
   return is_written;
 }
 
-/* The cgroup of a container that has ended meanwhile is gone. */
+/* The cgroup is gone if its container has exited meanwhile. */
 static bool is_gone(void) {
   return errno == ENOENT || errno == ENODEV;
 }
@@ -66,7 +66,7 @@ static bool are_frozen(const struct freeze *freeze) {
 static enum outcome hold(const struct freeze *freeze) {
   bool is_frozen = false;
   for (;;) {
-    /* A process that forks meanwhile may keep v1's freezer from finishing, so it is asked again. */
+    /* A process that forks meanwhile can keep v1's freezer from finishing, so the request is repeated. */
     if (!is_frozen && !write_all(freeze, freeze->freeze_word)) return failed;
     if (!is_frozen && (is_frozen = are_frozen(freeze))) dprintf(STDOUT_FILENO, "frozen\n");
     int64_t wait_us = freeze->deadline_us - now_us();
@@ -79,7 +79,7 @@ static enum outcome hold(const struct freeze *freeze) {
 }
 
 int freeze_cgroups(int argc, char **argv) {
-  /* Whatever ends or starves the agent must not do the same to this process. */
+  /* A signal, the OOM killer or CPU starvation that hits the agent must not also hit this process. */
   sigset_t all;
   sigfillset(&all);
   sigprocmask(SIG_BLOCK, &all, NULL);

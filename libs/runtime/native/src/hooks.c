@@ -32,7 +32,7 @@ bool has_hooks(const struct plan *plan, enum hook_stage stage) {
   return false;
 }
 
-/* In memory, not in a pipe: a hook that never reads it holds nobody up. */
+/* A memfd instead of a pipe, so that a hook that never reads its stdin cannot block this process. */
 static int make_input(const struct buffer *state, struct error *err) {
   autoclose int fd = memfd_create("state", MFD_CLOEXEC);
   size_t length = buffer_length(state);
@@ -57,7 +57,7 @@ __attribute__((noreturn)) static void become_hook(const struct operation *hook, 
   _exit(EXIT_NO_HOOK);
 }
 
-/* errno of a hook that could not be executed, else 0. */
+/* Returns the errno if the hook could not be executed, and otherwise 0. */
 static int await_exec(int report) {
   int code = 0;
   ssize_t length;

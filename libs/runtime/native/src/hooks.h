@@ -1,4 +1,4 @@
-/* Programs that OCI lets a user run at certain steps of a container's life. */
+/* OCI hooks: user programs that run at certain steps of a container's lifecycle. */
 #ifndef ENXAME_HOOKS_H
 #define ENXAME_HOOKS_H
 
@@ -7,9 +7,12 @@
 #include <sys/types.h>
 
 bool has_hooks(const struct plan *plan, enum hook_stage stage);
-/* Runs hooks in the caller's namespaces, up to the first that fails. `status`, `pid`: the container's state on their stdin. */
+/*
+ * Runs a stage's hooks in the caller's namespaces, and stops at the first failure. `status` and `pid` go into the
+ * container state that the hooks get on stdin.
+ */
 int run_hooks(const struct plan *plan, enum hook_stage stage, const char *status, pid_t pid, struct error *err);
-/* Runs all hooks, even after a failure; -1 with the first error. */
+/* Runs all hooks, even after a failure. Returns -1 with the first error. */
 int run_all_hooks(const struct plan *plan, enum hook_stage stage, const char *status, pid_t pid, struct error *err);
 
 #endif

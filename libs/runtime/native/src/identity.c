@@ -74,9 +74,9 @@ static int set_ids(const struct operation *user, struct error *err) {
 }
 
 /*
- * Linux lets a process without no_new_privs load a filter only with CAP_SYS_ADMIN, which the program must not have.
- * So that one right stays permitted (not effective) until the filter is loaded: path look-ups in between already
- * happen with the program's own rights.
+ * Without no_new_privs, loading a seccomp filter requires CAP_SYS_ADMIN, which the program must not have. So that
+ * capability stays permitted, but not effective, until the filter is loaded. Path lookups in between already use the
+ * program's own privileges.
  */
 int become_user(const struct plan *plan, struct error *err) {
   const struct operation *capabilities = find_operation(plan, OP_CAPABILITIES);
@@ -120,7 +120,7 @@ int drop_last_rights(const struct plan *plan, struct error *err) {
     size_t instructions = program.length / sizeof(struct sock_filter);
     if (instructions == 0 || instructions > BPF_MAXINSNS)
       return fail(err, EINVAL, "load seccomp: %zu instructions", instructions);
-    /* The frame gives no alignment. */
+    /* Copied because the data in the frame may be unaligned. */
     struct sock_filter *filter = malloc(program.length);
     if (!filter) return fail(err, ENOMEM, "load seccomp");
     memcpy(filter, program.data, program.length);
@@ -155,7 +155,7 @@ static const char *search_path(const struct plan *plan) {
   return default_path;
 }
 
-/* The reason is in Docker's words, which scripts look for, so there is no errno beside it. */
+/* The reason uses Docker's wording, which scripts match, so no errno text is appended. */
 static int refuse(struct error *err, int exit_code, const char *name, const char *reason) {
   fail(err, 0, "exec: \"%s\": %s", name, reason);
   err->exit_code = exit_code;

@@ -12,11 +12,11 @@
 __attribute__((noreturn)) static void supervise(const struct plan *plan, int procfs, pid_t program,
                                                 const sigset_t *all) {
   struct error ignored;
-  /* By its name in every list of processes; the container has no file of it. */
+  /* Appear as docker-init in process lists, although the container has no such file. */
   set_title("docker-init", "--");
   /*
-   * Closes the channel and stdio: copies here would hide that the program closed its own. The descriptor that changes the
-   * AppArmor profile stays until the end.
+   * Close the channel and stdio: copies held here would hide that the program has closed its own. The descriptor that
+   * changes the AppArmor profile stays open until the end.
    */
   int profile = open_own_profile(plan, procfs);
   if (profile > 0) sys_close_range(0, (unsigned)profile - 1, 0);

@@ -37,14 +37,17 @@ struct setup {
   const struct operation *stdio;
   int root;
   int null_device;
-  /* A procfs of our own that is mounted nowhere: nothing of the container can stand in its way. */
+  /* A private procfs without a mount point, so that nothing in the container can cover or replace it. */
   int procfs;
   int terminal;
   bool has_interfaces;
   bool has_cgroups;
-  /* As the node sees it; 0 until its hooks are told. */
+  /* The pid as the node sees it. 0 until the parent sends it for the hooks. */
   pid_t pid;
-  /* Binds that share mounts with the node or come from another container, by operation; NULL when there are none. */
+  /*
+   * The cloned sources of binds that share mounts with the node or come from another container, indexed by operation.
+   * NULL if there are none.
+   */
   int *shared;
 };
 
@@ -60,7 +63,10 @@ static int need_interfaces(struct setup *setup, struct error *err) {
   return await_parent(setup, CHANNEL_INTERFACES, err);
 }
 
-/* The cgroup namespace shows the cgroup of the moment as its root, so it is made after the parent's joins. */
+/*
+ * A cgroup namespace is rooted at the current cgroup, so it is created after the parent has moved this process into its
+ * cgroups.
+ */
 static int need_cgroups(struct setup *setup, struct error *err) {
   if (setup->has_cgroups) return 0;
   setup->has_cgroups = true;
@@ -143,7 +149,10 @@ static int hand_over_devpts(struct setup *setup, struct error *err) {
              : fail(err, errno, "send devpts to the shim");
 }
 
-/* The namespaces and mounts are all there, and the node's root is still `/`: so the parent's hooks run, then those of here. */
+/*
+ * Called when all namespaces and mounts exist, but before pivot_root. The parent runs its hooks first, then this
+ * process runs the createContainer hooks.
+ */
 static int run_create_hooks(struct setup *setup, struct error *err) {
   const struct plan *plan = setup->plan;
   bool wanted = has_hooks(plan, HOOK_PRESTART) || has_hooks(plan, HOOK_CREATE_RUNTIME) ||
@@ -162,8 +171,9 @@ static int pivot(struct setup *setup, const struct operation *operation, struct 
 }
 
 /*
- * A mount is a peer of the node's only as long as nothing has cut the new namespace off, and another namespace is left
- * for the root of this one, so these are taken first.
+ * Clones these binds' sources before anything else is mounted. A clone is a peer of the node's mount only if the new
+ * namespace's propagation has not been changed yet, and returning from another mount namespace resets this process's
+ * root.
  */
 static int take_shared_binds(struct setup *setup, struct error *err) {
   const struct plan *plan = setup->plan;
@@ -197,8 +207,9 @@ static int take_root(struct setup *setup, int root) {
 }
 
 /*
- * A hierarchy of v1 shows from a container its own place in it, also where the container is in the node's cgroup namespace:
- * programs read their limits at the top. What a mount shows is decided by the namespace it is made in.
+ * Mounts a v1 hierarchy with the container's own cgroup at the top, where programs read their limits, although the
+ * container is in the node's cgroup namespace. A mount's root depends on the cgroup namespace that it is created in, so
+ * a temporary one is used.
  */
 static int mount_own_cgroup(struct setup *setup, const struct operation *operation, struct error *err) {
   autoclose int node = open("/proc/self/ns/cgroup", O_RDONLY | O_CLOEXEC);
@@ -215,7 +226,7 @@ static int mount_cgroup(struct setup *setup, const struct operation *operation, 
   return mount_filesystem(setup->root, operation, err);
 }
 
-/* Operations of new containers alone, before pivot_root. */
+/* Executes the operations that only new containers have, before pivot_root. */
 static int build_root(struct setup *setup, const struct operation *operation, struct error *err) {
   int root = setup->root;
   if (operation->kind == OP_ROOT_PROPAGATION) {
@@ -274,7 +285,7 @@ static int execute(struct setup *setup, const struct operation *operation, struc
     case OP_HOOK:
     case OP_OCI_STATE:
     case OP_TIME_NAMESPACE:
-    /* The last steps, in an order of their own. */
+    /* The last steps, which run later in a fixed order. */
     case OP_NO_NEW_PRIVILEGES:
     case OP_CAPABILITIES:
     case OP_USER:
@@ -306,7 +317,10 @@ static int execute(struct setup *setup, const struct operation *operation, struc
   }
 }
 
-/* Asks the parent for its next operations, after the messages that every new process gets. */
+/*
+ * Asks the parent to execute the next operations for this process, after receiving the messages that every new process
+ * gets.
+ */
 static int be_assisted(struct setup *setup, struct error *err) {
   int root = -1;
   if (need_cgroups(setup, err) < 0) return -1;
@@ -340,7 +354,7 @@ static int enter_container(const struct plan *plan, int container, struct error 
   return setns(container, flags) == 0 ? 0 : fail(err, errno, "enter the container");
 }
 
-/* Until here it has ids that the new user namespace does not know. */
+/* Until this call, the process has IDs that are not mapped in the new user namespace. */
 static int become_mapped_root(struct setup *setup, struct error *err) {
   if (!has_user_namespace(setup->plan)) return 0;
   if (setup->inside->container < 0 && await_parent(setup, CHANNEL_MAPPED, err) < 0) return -1;
@@ -363,7 +377,10 @@ static int enter_workdir(const struct plan *plan, struct error *err) {
   const struct operation *workdir = find_operation(plan, OP_WORKDIR);
   const char *path = workdir ? workdir->workdir.path : "/";
   if (chdir(path) < 0) return fail(err, errno, "enter working directory %s", path);
-  /* A folder outside the root (a leaked descriptor's) has a name that does not begin with '/': CVE-2024-21626. */
+  /*
+   * A directory outside the root, reached through a leaked descriptor, has a name that does not begin with '/'
+   * (CVE-2024-21626).
+   */
   char name[PATH_MAX];
   if (syscall(SYS_getcwd, name, sizeof name) < 0 || name[0] != '/') {
     return fail(err, EXDEV, "working directory %s is not in the container", path);
@@ -371,7 +388,9 @@ static int enter_workdir(const struct plan *plan, struct error *err) {
   return 0;
 }
 
-/* The container's own /dev/null, if it is one (a process of the container may have put anything there). */
+/*
+ * Uses the container's own /dev/null if it really is the null device. A process in the container may have replaced it.
+ */
 static void prefer_own_null_device(struct setup *setup) {
   struct error ignored = {0};
   int own = open_null_device(O_RDWR, &ignored);
@@ -400,7 +419,7 @@ static int start_session(struct setup *setup, struct error *err) {
   return 0;
 }
 
-/* A container without its shim has no log and no record of its end, so it ends too. */
+/* Without its shim, a container has no log and no exit record, so it is killed when the shim exits. */
 static int die_with_parent(struct setup *setup, struct error *err) {
   if (setup->inside->detachment) return 0;
   struct pollfd channel = {.fd = setup->inside->channel};
@@ -417,7 +436,7 @@ static int wait_for_start(const struct plan *plan, int channel, struct error *er
   return 0;
 }
 
-/* Reports a missing program at create already. The start looks again, with the user's own rights. */
+/* Reports a missing program as early as `create`. `start` checks again with the user's own privileges. */
 static int check_program(const struct plan *plan, struct error *err) {
   char path[PATH_MAX];
   struct error ignored;
@@ -426,7 +445,10 @@ static int check_program(const struct plan *plan, struct error *err) {
   return found == 0 && chdir("/") < 0 ? fail(err, errno, "enter /") : found;
 }
 
-/* The parent exits meanwhile: the first client that connects starts the program, and hears if it cannot run. */
+/*
+ * Waits for the start while the parent exits. The first client that connects starts the program, and receives the error
+ * if it cannot run.
+ */
 static int wait_at_socket(struct setup *setup, int listener, struct error *err) {
   int fd = -1;
   if (check_program(setup->plan, err) < 0) return -1;
@@ -472,14 +494,17 @@ static int execute_program(struct setup *setup, struct error *err) {
 }
 
 static int set_up(struct setup *setup, struct error *err) {
-  /* The container must not trace or read this process while it still has rights; exec resets this. */
+  /* The container must not trace or read this process while it is still privileged. The exec resets this flag. */
   if (prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) < 0) return fail(err, errno, "hide the process");
   reset_signals();
   umask(0);
   setup->null_device = open_null_device(O_RDONLY, err);
   if (setup->null_device < 0) return -1;
   int container = setup->inside->container;
-  /* setns into the cgroup namespace needs no join: what it shows is the container's root either way. */
+  /*
+   * Entering the cgroup namespace does not require joining the cgroup first: its root is the container's cgroup either
+   * way.
+   */
   if (container >= 0 && enter_container(setup->plan, container, err) < 0) return -1;
   if (become_mapped_root(setup, err) < 0) return -1;
   if (container < 0 && join_namespaces(setup->plan, err) < 0) return -1;

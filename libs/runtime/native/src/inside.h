@@ -6,17 +6,20 @@
 
 struct inside {
   int channel;
-  /* The process's ends of the pipes, or of the terminal three times; -1: made inside, or /dev/null. */
+  /*
+   * The process's ends of the pipes, or the terminal three times. -1 means a terminal that is created inside, or
+   * /dev/null.
+   */
   int stdio[3];
-  /* The container to enter; -1: this process is a new one. */
+  /* The pidfd of the container to enter, or -1 if this process starts a new container. */
   int container;
-  /* NULL: the parent stays. */
+  /* NULL if the parent keeps running. */
   const struct detachment *detachment;
-  /* NULL: none. */
+  /* NULL if there are none. */
   const struct mapped_binds *mapped_binds;
 };
 
-/* Never returns: execs, or says why not on the channel and exits. */
+/* Never returns. Either execs, or sends the error on the channel and exits. */
 void run_inside(const struct plan *plan, struct inside *inside) __attribute__((noreturn));
 
 #endif

@@ -1,4 +1,4 @@
-/* Namespaces of another container, taken instead of new ones. */
+/* Joins existing namespaces, such as another container's, instead of creating new ones. */
 #ifndef ENXAME_JOIN_H
 #define ENXAME_JOIN_H
 
@@ -7,9 +7,9 @@
 #include <stdbool.h>
 
 bool joins_namespace(const struct plan *plan, int flag);
-/* The namespace of this kind (one CLONE_NEW flag) that the plan joins; -1 in `fd` when it joins none. */
+/* Opens the namespace of this kind (one CLONE_NEW flag) that the plan joins. `*fd` is -1 if it joins none. */
 int open_joined_namespace(const struct plan *plan, int flag, int *fd, struct error *err);
-/* Enters every one of them but the pid namespace, which a process can only be born in. */
+/* Enters all namespaces that the plan joins except the pid namespace, which a process can only be created in. */
 int join_namespaces(const struct plan *plan, struct error *err);
 
 #endif

@@ -3,9 +3,9 @@
 
 #include "wire.h"
 
-/* How many of the `length` bytes do not end inside a UTF-8 character. */
+/* Returns `length` without the bytes of an incomplete UTF-8 character at the end. */
 size_t whole_characters(const uint8_t *text, size_t length);
-/* Appends the inside of a JSON string; bytes that are no UTF-8 become U+FFFD, as Docker's log does it. */
+/* Appends text escaped for a JSON string, without quotes. Invalid UTF-8 becomes U+FFFD, as in Docker's log. */
 bool append_json(struct buffer *buffer, const uint8_t *text, size_t length);
 
 #endif

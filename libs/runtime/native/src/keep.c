@@ -15,7 +15,7 @@
 
 enum {
   OUTPUT_BYTES = 32768,
-  /* Output waits in its pipe while this much has not reached a client. */
+  /* Output is left in its pipe while more than this is queued for a client. */
   BACKLOG_BYTES_MAX = 65536,
   TERMINAL_RETRY_MS = 100,
   RECORD_RETRY_MS = 1000,
@@ -80,7 +80,7 @@ static bool is_behind(const struct connection *connection) {
   return connection && !connection->dead && buffer_length(&connection->out) > BACKLOG_BYTES_MAX;
 }
 
-/* A client that is slow slows its process down, as a pipe would: `docker run ... | gzip` must not lose a byte. */
+/* A slow client slows its process down, as a pipe would, because `docker run ... | gzip` must not lose a byte. */
 static bool has_backlog(const struct shim *shim, const struct job *job) {
   if (job != &shim->main) return is_behind(job->connection);
   for (int i = 0; i < CONNECTIONS_MAX; i++) {
@@ -89,7 +89,7 @@ static bool has_backlog(const struct shim *shim, const struct job *job) {
   return false;
 }
 
-/* Reads output once. True when there may be more. */
+/* Reads output once. Returns true if there may be more. */
 static bool pump(struct shim *shim, struct job *job, int *fd, bool is_error) {
   uint8_t data[OUTPUT_BYTES];
   ssize_t length = read(*fd, data, sizeof data);
@@ -108,8 +108,8 @@ static bool pump(struct shim *shim, struct job *job, int *fd, bool is_error) {
 }
 
 /*
- * After the end of a process its pipes hold all it ever wrote: read to the bottom. An exec's client is waited for; the
- * end of a container is told at once, and what little its pipes hold waits here.
+ * Reads the output that is left in the pipes of an exited process. For an exec, this waits for a slow client. A
+ * container's exit is reported at once, so its little remaining output is buffered here.
  */
 static void drain(struct shim *shim, struct job *job) {
   bool waits = job != &shim->main;
@@ -125,7 +125,7 @@ static void reap(struct job *job) {
     return;
   job->exited = true;
   job->record.finished_ms = now_ms();
-  /* A start that failed has said already what it ends with. */
+  /* A failed start has already recorded its exit code. */
   if (*job->record.error) return;
   bool by_signal = info.si_code != CLD_EXITED;
   job->record.signal = by_signal ? info.si_status : 0;
@@ -155,7 +155,10 @@ static void finish_jobs(struct shim *shim) {
   }
 }
 
-/* Writes the exit record before clients hear of the end: an agent that dies while it handles the news finds it there. */
+/*
+ * Writes the exit record before notifying clients, so that an agent that dies while handling the exit finds the record
+ * later.
+ */
 static void finish_container(struct shim *shim) {
   if (!shim->main.exited || shim->recorded) return;
   drain(shim, &shim->main);
@@ -274,7 +277,7 @@ void keep_container(struct shim *shim) {
   while (watch && !has_left(shim)) {
     watch_all(shim, watch);
     if (poll(watch->fds, watch->count, watch->timeout_ms) < 0 && errno != EINTR) abort();
-    /* Jobs and connections are freed after the round: its sources must stay valid. */
+    /* Jobs and connections are freed only after this loop, because the sources point to them. */
     for (nfds_t i = 0; i < watch->count; i++) {
       if (watch->fds[i].revents) handle(shim, &watch->sources[i], watch->fds[i].revents);
     }

@@ -65,7 +65,7 @@ static inline int mount_setattr(int directory, const char *path, unsigned flags,
 #define MOUNT_ATTR_NOSYMFOLLOW 0x00200000
 #endif
 
-/* A fork with more choices: the child runs on, on a copy of this stack. */
+/* Like fork with more options: the child continues on a copy of this stack. */
 static inline pid_t sys_clone3(struct clone_args *arguments) {
   return (pid_t)syscall(SYS_clone3, arguments, sizeof *arguments);
 }

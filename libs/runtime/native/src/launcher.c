@@ -1,6 +1,6 @@
 /*
- * The launcher: one per node, started once and early while it is small, so that a fork costs little. It reads requests
- * and forks a shim for each launch; the shim does everything, so that no plan can hurt the launcher.
+ * The launcher, one per node. It is started early and stays small, so that forking is cheap. It reads requests and
+ * forks a shim for each launch. The shim does all the work, so that no plan can harm the launcher.
  */
 #include "launcher.h"
 
@@ -33,11 +33,11 @@ struct client {
 struct launch {
   int result;
   uint32_t request;
-  /* NULL when its client has gone. */
+  /* NULL if the client has disconnected. */
   struct client *client;
 };
 
-/* Shim that was preforked for the next container. `control` -1: there is none. */
+/* The shim that was preforked for the next container. `control` is -1 if there is none. */
 struct waiting_shim {
   int control;
   struct shared_plan *shared_plan;
@@ -87,7 +87,10 @@ static void forget_waiting_shim(struct waiting_shim *waiting_shim) {
   *waiting_shim = (struct waiting_shim){.control = -1};
 }
 
-/* Between two starts, so that the next finds half of its work done; many at once find nothing, and lose nothing by it. */
+/*
+ * Called between launches, so that the next one finds half of its work done. Concurrent launches find no preforked
+ * shim, and are no slower than without preforking.
+ */
 static void prefork_shim(struct waiting_shim *waiting_shim) {
   int pair[2];
   waiting_shim->shared_plan = map_shared_plan();
@@ -102,7 +105,7 @@ static void prefork_shim(struct waiting_shim *waiting_shim) {
   forget_waiting_shim(waiting_shim);
 }
 
-/* Returns when it is gone. */
+/* Returns once the preforked shim has exited. */
 static void end_waiting_shim(struct waiting_shim *waiting_shim) {
   char word;
   if (waiting_shim->control < 0) return;
@@ -112,7 +115,7 @@ static void end_waiting_shim(struct waiting_shim *waiting_shim) {
   forget_waiting_shim(waiting_shim);
 }
 
-/* False: this launch goes the ordinary way. */
+/* Passes the launch to the preforked shim. Returns false if the launch has to fork a new shim instead. */
 static bool use_waiting_shim(struct launcher *launcher, struct client *client, uint32_t request,
                              const struct reader *payload) {
   struct waiting_shim *waiting_shim = &launcher->waiting_shim;
@@ -133,7 +136,7 @@ static bool use_waiting_shim(struct launcher *launcher, struct client *client, u
   return false;
 }
 
-/* Agents of the first releases name no build. This launcher leaves, so that they start their own. */
+/* Agents of the first releases send no build. This launcher then exits, so that they start their own. */
 static bool greet(struct launcher *launcher, struct client *client, uint32_t request, struct reader *payload) {
   read_string(payload);
   if (payload->bad) {
@@ -216,7 +219,10 @@ static void accept_client(struct launcher *launcher) {
   if (fd >= 0) close(fd);
 }
 
-/* The shim's answer is a frame already. No answer: the shim died, which only memory or somebody's kill can do. */
+/*
+ * Forwards the shim's reply, which is already a frame. No reply means that the shim died, from lack of memory or a
+ * kill.
+ */
 static void finish_launch(struct launcher *launcher, size_t index) {
   struct launch *launch = &launcher->launches[index];
   uint8_t answer[ANSWER_BYTES_MAX];
@@ -243,7 +249,10 @@ static void sweep_clients(struct launcher *launcher) {
   }
 }
 
-/* Launches of an agent that has died keep nobody: their shims go on without a launcher. */
+/*
+ * Returns whether a connected client is still waiting for a reply. A dead agent's launches do not count, because their
+ * shims continue without a launcher.
+ */
 static bool has_answers(const struct launcher *launcher) {
   for (int i = 0; i < CLIENTS_MAX; i++) {
     if (launcher->clients[i] && buffer_length(&launcher->clients[i]->out) > 0) return true;
@@ -266,7 +275,7 @@ static void serve_once(struct launcher *launcher) {
   for (size_t i = 0; i < launches; i++)
     fds[1 + CLIENTS_MAX + i] = (struct pollfd){.fd = launcher->launches[i].result, .events = POLLIN};
   if (poll(fds, 1 + CLIENTS_MAX + launches, -1) < 0) return;
-  /* From the end: a finished launch is replaced by the last one, which has been looked at. */
+  /* Iterate backwards: a finished launch is replaced by the last one, which has already been checked. */
   for (size_t i = launches; i > 0; i--) {
     if (fds[CLIENTS_MAX + i].revents) finish_launch(launcher, i - 1);
   }
@@ -279,7 +288,9 @@ static void serve_once(struct launcher *launcher) {
   sweep_clients(launcher);
 }
 
-/* The lock, not the socket file, says whether a launcher lives: it goes with the process, however that ends. */
+/*
+ * The lock, not the socket file, shows whether a launcher is running, because it is released however the process exits.
+ */
 static int lock_socket(const char *path, struct error *err) {
   char lock_path[sizeof((struct sockaddr_un *)0)->sun_path + 8];
   snprintf(lock_path, sizeof lock_path, "%s.lock", path);
@@ -308,7 +319,7 @@ int run_launcher(const char *socket_path, const char *build, struct error *err) 
   static struct launcher launcher;
   launcher.build = build;
   signal(SIGPIPE, SIG_IGN);
-  /* Shims are never waited for: they report by themselves. */
+  /* Shims are never waited for, because they report their results themselves. */
   signal(SIGCHLD, SIG_IGN);
   launcher.listener = listen_on(socket_path, err);
   if (launcher.listener < 0) return -1;

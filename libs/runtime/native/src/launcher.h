@@ -3,7 +3,7 @@
 
 #include "error.h"
 
-/* Serves until it is told to end. `build` is what agents know this program by. */
+/* Serves requests until it is told to exit. Agents identify this program's version by `build`. */
 int run_launcher(const char *socket_path, const char *build, struct error *err);
 
 #endif

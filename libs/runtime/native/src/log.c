@@ -21,7 +21,10 @@ static int open_file(struct log *log) {
   return 0;
 }
 
-/* A shim that was killed while it wrote may have left half a record: it gets a line of its own. */
+/*
+ * A shim that was killed during a write may have left a partial record. End its line, so that the next record is
+ * intact.
+ */
 static void end_torn_record(struct log *log) {
   char last = '\n';
   if (log->size == 0 || pread(log->fd, &last, 1, (off_t)log->size - 1) != 1 || last == '\n') return;
@@ -72,7 +75,7 @@ static void write_pending(struct log *log, size_t length) {
     done += (size_t)written;
   }
   if (done < length) {
-    /* The disk is full: whole records stay, of the last one nothing does. */
+    /* The disk is full. Keep the complete records and truncate the partial one. */
     const uint8_t *newline = done > 0 ? memrchr(data, '\n', done) : NULL;
     done = newline ? (size_t)(newline - data) + 1 : 0;
     if (log->fd >= 0 && ftruncate(log->fd, (off_t)(log->size + done)) < 0) close_descriptor(&log->fd);

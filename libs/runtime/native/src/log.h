@@ -18,17 +18,20 @@ struct log {
   uint64_t size;
   uint64_t file_bytes_max;
   unsigned files_max;
-  /* The line each stream is in. */
+  /* The unfinished line of each stream. */
   struct buffer lines[2];
   /* Encoded, not yet written. */
   struct buffer pending;
 };
 
-/* Without a log operation nothing is kept, and every call below does nothing. */
+/* If the plan has no log operation, nothing is logged and the functions below do nothing. */
 int open_log(struct log *log, const struct plan *plan, struct error *err);
-/* Never fails: what a full disk cannot take is lost, the container goes on, and no half record is left. */
+/*
+ * Never fails. Output that does not fit on a full disk is lost, the container keeps running, and no partial record is
+ * left.
+ */
 void log_output(struct log *log, enum log_stream stream, const uint8_t *data, size_t length);
-/* The unfinished lines too. */
+/* Writes the remaining output, including unfinished lines. */
 void finish_log(struct log *log);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * Binds whose files have other owners in the container than on disk. The maps for that can be made only by who has the
- * node's rights and is in its pid namespace, so these are taken for a process before it is there.
+ * ID-mapped binds, whose files have different owners in the container than on disk. Creating their maps requires the
+ * node's privileges and pid namespace, so the binds are prepared before the container's process is created.
  */
 #ifndef ENXAME_MAPPED_BINDS_H
 #define ENXAME_MAPPED_BINDS_H
@@ -10,13 +10,13 @@
 #include <stdbool.h>
 
 struct mapped_binds {
-  /* By operation of the plan; -1 for every other one. NULL when there are none. */
+  /* Indexed by operation, with -1 for operations that are not mapped binds. NULL if there are none. */
   int *mounts;
   uint32_t count;
 };
 
 bool is_mapped_bind(const struct operation *operation);
-/* Attached nowhere yet: its descriptor, or -1. */
+/* Returns the descriptor of the detached mount, or -1. */
 int take_mapped_bind(const struct operation *operation, struct error *err);
 int take_mapped_binds(const struct plan *plan, struct mapped_binds *binds, struct error *err);
 void end_mapped_binds(struct mapped_binds *binds);

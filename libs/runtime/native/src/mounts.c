@@ -14,7 +14,7 @@
 
 enum { NULL_MAJOR = 1, NULL_MINOR = 3 };
 
-/* The kernel's own words about a refused option wait on the descriptor of fsopen. */
+/* The kernel's message about a rejected option can be read from the fsopen descriptor. */
 static int fail_with_kernel_words(int context, const char *type, const char *option, struct error *err) {
   int code = errno;
   char words[160];
@@ -110,8 +110,8 @@ static int clone_source(const struct operation *operation, struct error *err) {
 }
 
 /*
- * A mount can be cloned only by who is in its namespace, so this process goes there for the moment. What it opens there
- * is found from that namespace's root: no link of the other container leads to the node.
+ * A mount can be cloned only from inside its namespace, so this process enters that namespace briefly. Paths there
+ * resolve from that namespace's root, so the other container's symlinks cannot lead to the node.
  */
 int clone_bind_source(const struct operation *operation, struct error *err) {
   if (!*operation->bind.mount_namespace) return clone_source(operation, err);
@@ -250,8 +250,8 @@ int make_file(int root, const struct operation *operation, struct error *err) {
 }
 
 /*
- * A mount of one file of a new filesystem, which is on the root for that moment: before Linux 6.15 only what is mounted
- * in this namespace can be cloned. Leaves the working directory at "/".
+ * Returns a mount of one file of a new filesystem. The filesystem is briefly attached on the root, because before Linux
+ * 6.15 only mounts in the current namespace can be cloned. Leaves the working directory at "/".
  */
 static int mount_of_file(int root, int filesystem, const char *name, const char *path, struct error *err) {
   if (attach_mount(filesystem, root, path, err) < 0) return -1;

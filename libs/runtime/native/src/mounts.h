@@ -6,30 +6,33 @@
 
 #include <stdbool.h>
 
-/* A filesystem that is mounted nowhere yet: its descriptor, or -1. */
+/* Creates a filesystem as a detached mount. Returns its descriptor, or -1. */
 int make_filesystem(const char *type, const char *source, const struct strings *options, uint64_t attributes,
                     struct error *err);
-/* Puts a detached mount on what `target` is. */
+/* Attaches a detached mount to the file or directory that `target` refers to. */
 int attach_mount(int mount, int target, const char *path, struct error *err);
 /* The node's own /dev/null, checked to be that device: a fake one would make "masked" files writable. */
 int open_null_device(int flags, struct error *err);
 
 int mount_filesystem(int root, const struct operation *operation, struct error *err);
-/* The source of a bind as a mount that is attached nowhere yet: its descriptor, or -1. */
+/* Clones the source of a bind as a detached mount. Returns its descriptor, or -1. */
 int clone_bind_source(const struct operation *operation, struct error *err);
 /* Makes an id-mapped mount: owners are shown as `user_namespace` maps the ids on disk. -1 with errno. */
 int show_with_ids(int mount, int user_namespace, bool recursive);
-/* `taken`: its source as cloned before, or -1. */
+/* `taken` is the bind's source if it has already been cloned, and otherwise -1. */
 int mount_bind(int root, const struct operation *operation, int taken, struct error *err);
 int mask_path(int root, int null_device, const char *path, struct error *err);
 int make_path_read_only(int root, const char *path, struct error *err);
-/* Binds an open file over `path`, which is made when missing. */
+/* Binds an open file over `path`, which is created if it is missing. */
 int bind_descriptor(int root, int source, const char *path, struct error *err);
 
 int make_device(int root, const struct operation *operation, struct error *err);
 int make_symlink(int root, const struct operation *operation, struct error *err);
 int make_file(int root, const struct operation *operation, struct error *err);
-/* A read-only file on a tmpfs of its own: no disk sees it, and it goes with the container's mounts. */
+/*
+ * Mounts a read-only file from its own tmpfs. It is never written to a disk, and disappears with the container's
+ * mounts.
+ */
 int mount_memory_file(int root, const struct operation *operation, struct error *err);
 
 #endif

@@ -57,7 +57,7 @@ static void end_nest(struct request *request, struct rtattr *nest) {
   nest->rta_len = (uint16_t)(request->bytes + request->header.nlmsg_len - (uint8_t *)nest);
 }
 
-/* 0, or -1 with errno as the kernel answered. */
+/* Sends a request. Returns 0, or -1 with the kernel's error in errno. */
 static int talk(struct request *request) {
   autoclose int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
   if (fd < 0) return -1;
@@ -78,8 +78,9 @@ static int talk(struct request *request) {
 }
 
 /*
- * Interfaces on one parent device cannot share a MAC address, nor an IP address with ipvlan. An ended container has its own
- * until the kernel has taken its network apart, which goes on after the last process is gone.
+ * Retries while the address is in use. Interfaces on one parent device cannot share a MAC address, nor an IP address
+ * with ipvlan. An exited container keeps its addresses until the kernel has destroyed its network namespace, some time
+ * after its last process is gone.
  */
 static int talk_until_free(struct request *request) {
   static const struct timespec pause = {.tv_nsec = FREE_TRY_NS};
@@ -90,7 +91,7 @@ static int talk_until_free(struct request *request) {
   }
 }
 
-/* IPv4 or IPv6. `prefix_length` is that of the address alone, when the text names none. */
+/* An IPv4 or IPv6 address. If the text has no prefix length, `prefix_length` is 32 or 128. */
 struct address {
   uint8_t family, length, prefix_length;
   uint8_t bytes[IPV6_BYTES];
@@ -136,7 +137,10 @@ void delete_link(const char *name) {
   talk(&request);
 }
 
-/* `aa:bb:cc:dd:ee:ff`, there before anybody can see the device: udevd replaces what the kernel chose, and nothing else. */
+/*
+ * Sets the MAC address (`aa:bb:cc:dd:ee:ff`) before the device becomes visible, because udevd replaces only addresses
+ * that the kernel chose.
+ */
 static int add_mac_address(struct request *request, const char *text) {
   struct ether_addr address;
   if (!*text) return 0;
@@ -158,7 +162,7 @@ static int request_veth(const struct operation *operation, pid_t pid) {
   struct rtattr *info = add(&request, IFLA_LINKINFO, NULL, 0);
   add(&request, IFLA_INFO_KIND, "veth", 4);
   struct rtattr *data = add(&request, IFLA_INFO_DATA, NULL, 0);
-  /* Only the host end can be up at once: the peer is made first, and veth refuses to be up alone. */
+  /* Only the host end can be created up: the peer is created first, and a veth cannot be up without its other end. */
   struct ifinfomsg inside = {0};
   struct rtattr *peer = add(&request, VETH_INFO_PEER, &inside, sizeof inside);
   add_text(&request, IFLA_IFNAME, operation->interface.name);
@@ -171,7 +175,7 @@ static int request_veth(const struct operation *operation, pid_t pid) {
   return talk(&request);
 }
 
-/* A device that a network plugin has made becomes the container's own. */
+/* Moves a device that a network plugin has created into the container. */
 static int move_link(const struct operation *operation, pid_t pid, struct error *err) {
   unsigned index = link_index(operation->interface.parent, err);
   if (index == 0) return -1;
@@ -184,7 +188,7 @@ static int move_link(const struct operation *operation, pid_t pid, struct error 
   return fail(err, errno, "move interface %s", operation->interface.parent);
 }
 
-/* Makes a macvlan or ipvlan device right in the container's network namespace. */
+/* Creates a macvlan or ipvlan device directly in the container's network namespace. */
 static int make_child(const struct operation *operation, pid_t pid, struct error *err) {
   const char *driver = operation->interface.parent_driver;
   unsigned parent = link_index(operation->interface.parent, err);
@@ -231,7 +235,7 @@ static int add_address(unsigned index, const struct address *address, uint32_t f
   body->ifa_family = address->family;
   body->ifa_prefixlen = address->prefix_length;
   body->ifa_index = index;
-  /* The leader and the node see to it that nobody else has it: no need to ask around first. */
+  /* The leader and the node guarantee that the address is unique, so duplicate address detection is skipped. */
   add_u32(&request, IFA_FLAGS, address->family == AF_INET6 ? flags | IFA_F_NODAD : flags);
   if (address->family == AF_INET && address->prefix_length <= BROADCAST_PREFIX_MAX) {
     uint32_t own;
@@ -245,7 +249,7 @@ static int add_address(unsigned index, const struct address *address, uint32_t f
 
 struct route {
   struct address destination;
-  /* NULL: the destination itself is on the link. */
+  /* NULL if the destination is on-link. */
   const struct address *gateway;
   unsigned index;
   uint32_t table;
@@ -257,9 +261,9 @@ static int add_route(const struct route *route, const char *name, struct error *
   struct rtmsg *body = begin(&request, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE, sizeof *body);
   body->rtm_family = destination->family;
   body->rtm_dst_len = destination->prefix_length;
-  /* The attribute below says which: numbers above 255 have no room here. */
+  /* The table is set by RTA_TABLE below, because this field cannot hold numbers above 255. */
   body->rtm_table = RT_TABLE_UNSPEC;
-  /* systemd-networkd removes routes that others made, but for those that it takes for the kernel's own. */
+  /* systemd-networkd removes foreign routes, except those that are marked as the kernel's. */
   body->rtm_protocol = RTPROT_KERNEL;
   body->rtm_type = RTN_UNICAST;
   body->rtm_scope = route->gateway ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;

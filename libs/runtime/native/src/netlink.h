@@ -7,14 +7,15 @@
 #include <sys/types.h>
 
 /*
- * In the namespace of `pid`: a child of a device of the node, or one end of a veth pair whose other end is here, with
- * its addresses and the routes to the container. Replaces a left-over of the same name.
+ * Creates an interface in the network namespace of `pid`: either a child of a node's device, or one end of a veth pair.
+ * The pair's other end stays here, and gets its addresses and the routes to the container. Replaces a leftover of the
+ * same name.
  */
 int make_interface(const struct operation *operation, pid_t pid, struct error *err);
-/* The container's end, called inside: address and routes. */
+/* Sets the addresses and routes of the container's end. Call it inside the container's network namespace. */
 int configure_container_end(const struct operation *operation, struct error *err);
 int set_loopback_up(struct error *err);
-/* Gone already is no error. */
+/* A link that does not exist is not an error. */
 void delete_link(const char *name);
 
 #endif

@@ -10,7 +10,7 @@
 
 enum { RESOLVE_TRIES_MAX = 64 };
 
-/* EAGAIN: somebody renamed a folder on the way while the kernel resolved it, and it could not be sure. */
+/* Retries on EAGAIN, which means that a concurrent rename kept the kernel from resolving the path safely. */
 static int open_retrying(int root, const char *path, uint64_t flags, uint64_t resolve) {
   int fd = -1;
   for (int i = 0; i < RESOLVE_TRIES_MAX; i++) {
@@ -40,7 +40,7 @@ static int step_into(int root, int parent, const char *prefix, const char *name,
   int fd = resolve_retrying(root, prefix, O_PATH | O_DIRECTORY);
   if (fd >= 0 || errno != ENOENT) return fd;
   if (mkdirat(parent, name, mode) < 0 && errno != EEXIST) return -1;
-  /* A dangling link has the name but leads nowhere: refused below, never followed. */
+  /* The name may exist as a dangling symlink. This call rejects it instead of following it. */
   fd = sys_openat2(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW, 0, RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS);
   if (fd < 0) return -1;
   if (fchownat(fd, "", uid, gid, AT_EMPTY_PATH) < 0) {

@@ -15,7 +15,7 @@ struct field {
 #define FIELD(type, member) \
   { type, offsetof(struct operation, member) }
 
-/* The wire order of every operation's fields: the twin of the table in plan-codec.ts. */
+/* The wire order of every operation's fields. It must match the table in plan-codec.ts. */
 static const struct field operation_fields[OP_KIND_END][FIELDS_MAX] = {
     [OP_CGROUP_DIRECTORY] = {FIELD(STRING, path.path)},
     [OP_CGROUP_WRITE] = {FIELD(STRING, cgroup_write.path), FIELD(STRING, cgroup_write.value),

@@ -1,6 +1,6 @@
 /*
- * A launch plan or exec plan, decoded. What each operation means is written in launch-plan.ts; strings point into the
- * frame that was decoded, which must outlive the plan.
+ * A decoded launch plan or exec plan. launch-plan.ts documents the operations. Strings point into the decoded frame,
+ * which must outlive the plan.
  */
 #ifndef ENXAME_PLAN_H
 #define ENXAME_PLAN_H
@@ -84,13 +84,13 @@ struct bytes {
   uint32_t length;
 };
 
-/* All numbers and truth values are int64_t: one type on the wire. */
+/* All numbers and booleans are int64_t, so that the wire format has a single numeric type. */
 struct operation {
   enum operation_kind kind;
   union {
     struct {
       const char *path;
-    } path; /* every operation that is one path */
+    } path; /* every operation whose only field is a path */
     struct {
       const char *path, *value;
       int64_t optional;
@@ -118,15 +118,15 @@ struct operation {
       int64_t file_bytes_max, files_max;
     } log;
     struct {
-      const char *host_name, *name, *mac_address; /* the last "" when absent */
+      const char *host_name, *name, *mac_address; /* mac_address is "" when absent */
       int64_t mtu;
       struct strings addresses, host_addresses; /* with or without /length */
-      struct strings routes;                    /* destination, gateway or "", in turn */
+      struct strings routes;                    /* pairs of destination and gateway (or "") */
       const char *parent, *parent_driver;       /* "" for a veth pair; else macvlan or ipvlan */
-      int64_t parent_mode, parent_flags;        /* as the driver numbers them */
-      const char *bridge;                       /* that the host end is a port of; "" when absent */
+      int64_t parent_mode, parent_flags;        /* the driver's own constants */
+      const char *bridge;                       /* the host end's bridge; "" when absent */
       const char *host_mac_address;             /* "" when absent */
-      int64_t route_table;                      /* of the host's IPv4 routes to the container */
+      int64_t route_table;                      /* for the host's IPv4 routes to the container */
       int64_t is_switched;                      /* the bridge port is not isolated, and the subnet is on the link */
     } interface;
     struct {
@@ -147,7 +147,7 @@ struct operation {
       struct strings options;
       const char *subpath, *target;
       int64_t attributes;
-    } image_mount; /* begins as overlay */
+    } image_mount; /* starts with the same fields as overlay */
     struct {
       const char *source, *mount_point;
     } bind_root;

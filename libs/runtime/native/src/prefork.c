@@ -21,7 +21,7 @@ void unmap_shared_plan(struct shared_plan *shared_plan) {
   if (shared_plan) munmap(shared_plan, sizeof *shared_plan);
 }
 
-/* All pipes are there; with a terminal none is wanted. */
+/* Closes the preforked pipes that the plan does not need. With a terminal it needs none. */
 static void fit_ends(struct ends *ends, const struct plan *plan) {
   const struct operation *stdio = find_operation(plan, OP_STDIO);
   for (int fd = 0; fd < 3; fd++) {
@@ -32,8 +32,8 @@ static void fit_ends(struct ends *ends, const struct plan *plan) {
 }
 
 /*
- * Mounts are taken over from the node now and not when the process was made: what was mounted since is there, and what
- * was unmounted is not held.
+ * The mount namespace is created now, not at the prefork, so that it includes mounts made since then and does not pin
+ * those that were unmounted.
  */
 static void become_inside(struct ends *ends, int channel, const struct shared_plan *shared_plan) {
   struct error error = {0};
@@ -69,7 +69,7 @@ static int clone_prefork(struct prefork *prefork, const struct shared_plan *shar
   };
   prefork->process.pid = sys_clone3(&arguments);
   if (prefork->process.pid == 0) {
-    /* A descriptor of the parent's end here would hide the parent's death. */
+    /* Holding the parent's end open here would hide the parent's exit. */
     close(channel[0]);
     become_inside(&prefork->ends, theirs, shared_plan);
   }
@@ -79,7 +79,7 @@ static int clone_prefork(struct prefork *prefork, const struct shared_plan *shar
 void make_prefork(struct prefork *prefork, const struct shared_plan *shared_plan) {
   *prefork = (struct prefork){{.pidfd = -1, .in = -1, .out = -1, .err = -1, .channel = -1, .devpts = -1},
                               {{-1, -1, -1}, {-1, -1, -1}}};
-  /* There a process is born in its cgroup, which does not exist yet. */
+  /* With cgroup v2 a process is created directly in its cgroup, which does not exist yet. */
   if (access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0) return;
   if (clone_prefork(prefork, shared_plan) < 0) discard_prefork(prefork);
 }
@@ -89,7 +89,7 @@ bool suits_plan(const struct prefork *prefork, const struct plan *plan) {
   if (prefork->process.pidfd < 0 || !wanted || !find_operation(plan, OP_STDIO)) return false;
   if (!wanted->namespaces.pid || !wanted->namespaces.network || !wanted->namespaces.ipc || !wanted->namespaces.uts)
     return false;
-  /* All namespaces of a container with ids of its own belong to its user namespace. */
+  /* With remapped IDs, all of a container's namespaces must be owned by its user namespace. */
   if (!wanted->namespaces.mount || find_operation(plan, OP_ID_MAPS)) return false;
   if (find_operation(plan, OP_TIME_NAMESPACE)) return false;
   return !find_operation(plan, OP_JOIN_NAMESPACE) && !find_operation(plan, OP_EXTERNAL_RUNTIME) &&

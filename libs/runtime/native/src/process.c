@@ -28,7 +28,7 @@
 #include <sys/wait.h>
 #include <time.h>
 
-/* A launch may wait for a slow disk; while an exec is set up, the shim does nothing else. */
+/* A launch may wait for a slow disk. An exec's limit is shorter, because the shim is blocked while it sets one up. */
 enum { LAUNCH_SECONDS_MAX = 60, EXEC_SECONDS_MAX = 10 };
 
 void close_ends(struct ends *ends) {
@@ -68,7 +68,10 @@ int take_terminal(struct ends *ends, int master, struct error *err) {
   return 0;
 }
 
-/* Copies, so that the starter keeps its own; above what the process is to have from it. */
+/*
+ * Duplicates the caller's stdio, so that the caller keeps its own. The copies are numbered above the descriptors that
+ * the process inherits.
+ */
 static int share_stdio(struct ends *ends, unsigned kept_descriptors, struct error *err) {
   for (int fd = 0; fd <= 2; fd++) {
     ends->child[fd] = fcntl(fd, F_DUPFD_CLOEXEC, 3 + (int)kept_descriptors);
@@ -101,8 +104,8 @@ static uint64_t clone_flags(const struct plan *plan) {
 }
 
 /*
- * A process enters a pid namespace only by being born in it, so the parent points its children there for the moment of
- * the clone. The parent itself never moves.
+ * A process can only be created in a pid namespace, not moved there. So the parent switches the namespace of its
+ * children for the duration of the clone. The parent's own namespace never changes.
  */
 static pid_t clone_into(const struct plan *plan, const struct container *container, struct clone_args *arguments,
                         int *pidfd, struct error *err) {
@@ -197,7 +200,7 @@ int set_up_process(const struct plan *plan, const struct container *container, s
                      prepare_resolver(plan, process->pidfd, &process->resolver, &own) == 0)) &&
       tell_process(process->channel, CHANNEL_INTERFACES, &own) == 0 && join_cgroups(plan, process->pid, &own) == 0 &&
       tell_process(process->channel, CHANNEL_JOINED, &own) == 0;
-  /* A process that has failed already is gone, which makes all of the above fail: its own reason is the true one. */
+  /* If the process has already failed and exited, the steps above fail too. Its own error is then the real cause. */
   if (!ready) shutdown(process->channel, SHUT_WR);
   if (await_process(plan, process, ends, err) < 0) {
     if (!ready && err->code == EPIPE) *err = own;
@@ -224,7 +227,7 @@ static int clone_process(const struct plan *plan, const struct container *contai
   if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) < 0) return fail(err, errno, "create a channel");
   process->channel = channel[0];
   autoclose int theirs = channel[1];
-  /* A command line has its user to lose patience, and hooks take the time they take. */
+  /* No timeout for enxame-runtime: its user can interrupt it, and hooks may take any time. */
   if (!detachment) set_patience(process->channel, container ? EXEC_SECONDS_MAX : LAUNCH_SECONDS_MAX);
   autoclose int cgroup = -1;
   if (open_unified_cgroup(plan, &cgroup, err) < 0) return -1;
@@ -239,7 +242,10 @@ static int clone_process(const struct plan *plan, const struct container *contai
   if (!container && !has_user_namespace(plan) && take_mapped_binds(plan, &binds, err) < 0) return -1;
   if (!container && set_clocks_of_children(plan, &clocks, err) < 0) return -1;
   pid_t pid = clone_into(plan, container, &arguments, &process->pidfd, err);
-  /* A cgroup that hands controllers down takes no processes. Like runc, join the container's first process then. */
+  /*
+   * A cgroup that delegates controllers cannot contain processes. Like runc, use the cgroup of the container's first
+   * process then.
+   */
   autoclose int nested = pid < 0 && container && err->code == EBUSY ? open_nested_cgroup(plan, container->pidfd) : -1;
   if (nested >= 0) {
     *err = (struct error){0};
@@ -254,7 +260,7 @@ static int clone_process(const struct plan *plan, const struct container *contai
                             container ? container->pidfd : -1,
                             detachment,
                             &binds};
-    /* A descriptor of the parent's end here would hide the parent's death. */
+    /* Holding the parent's end open here would hide the parent's exit. */
     close(process->channel);
     run_inside(plan, &inside);
   }

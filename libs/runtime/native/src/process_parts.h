@@ -17,9 +17,12 @@ int take_terminal(struct ends *ends, int master, struct error *err);
 /* `process` takes over the parent's ends. */
 void keep_ends(struct process *process, struct ends *ends);
 int make_interfaces(const struct plan *plan, pid_t pid, struct error *err);
-/* How long a launch may take to say its next word. */
+/* Sets the timeout for each message from a launching process. */
 void limit_patience(int channel);
-/* The parent's part of starting a process, until that is held or runs. `container` NULL: it is a container's first. */
+/*
+ * The parent's part of starting a process, until the process is held or running. `container` is NULL for a container's
+ * first process.
+ */
 int set_up_process(const struct plan *plan, const struct container *container, struct process *process,
                    struct ends *ends, struct error *err);
 

@@ -33,7 +33,7 @@ void open_relay(struct relay relays[RELAYS_MAX], int events, int kind, int *firs
   watch(&relays[index], events, EPOLL_CTL_ADD, (uint64_t)kind | index << INDEX_SHIFT);
 }
 
-/* False: this relay is over. */
+/* Forwards data in one direction. Returns false if the relay should be closed. */
 static bool pass(struct relay *relay, int from) {
   uint8_t data[PASSED_BYTES];
   int source = relay->ends[from], target = relay->ends[!from];

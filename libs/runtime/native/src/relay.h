@@ -1,6 +1,6 @@
 /*
- * Joins two stream sockets. What one end has not taken yet waits in the kernel, in the socket it came from: a relay has no
- * memory of its own, and a slow end slows the other down.
+ * Relays between two stream sockets. Data that one end has not accepted yet stays in the kernel buffer of the socket
+ * that it came from, so a relay needs no memory of its own, and a slow end slows the other down.
  */
 #ifndef ENXAME_RELAY_H
 #define ENXAME_RELAY_H
@@ -14,11 +14,14 @@ struct relay {
   /* Unused while `open` is false. */
   int ends[2];
   bool open;
-  /* By the end that the bytes come from: the other has no room, or no more come. */
+  /* Indexed by the source end. `blocked`: the other end has no room. `ended`: the source has reached EOF. */
   bool blocked[2], ended[2];
 };
 
-/* Takes both descriptors, unless there are too many relays. Events carry `kind` in the low byte of their data. */
+/*
+ * Takes ownership of both descriptors, unless there are too many relays. Events carry `kind` in the low byte of their
+ * data.
+ */
 void open_relay(struct relay relays[RELAYS_MAX], int events, int kind, int *first, int *second);
 void serve_relay(struct relay relays[RELAYS_MAX], int events, const struct epoll_event *event);
 void close_relays(struct relay relays[RELAYS_MAX]);

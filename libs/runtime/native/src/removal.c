@@ -28,7 +28,10 @@ static int move_up(int folder, const char *name, int trash, unsigned *moved, str
 
 static int flatten(int folder, int trash, unsigned *moved, struct error *err);
 
-/* A folder that is not empty: directly in the trash it is emptied, deeper it is moved there for the next round. */
+/*
+ * Handles a non-empty directory. One directly in the trash is emptied and removed. A deeper one is moved up into the
+ * trash for the next round.
+ */
 static int take_apart(int folder, const char *name, int trash, unsigned *moved, struct error *err) {
   if (folder != trash) return move_up(folder, name, trash, moved, err);
   autoclose int inner = openat(folder, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -37,7 +40,7 @@ static int take_apart(int folder, const char *name, int trash, unsigned *moved, 
   return unlinkat(folder, name, AT_REMOVEDIR) == 0 ? 0 : fail(err, errno, "remove %.100s", name);
 }
 
-/* Whether there was anything, or -1. */
+/* Returns 1 if the directory had entries, 0 if it was empty, or -1. */
 static int flatten(int folder, int trash, unsigned *moved, struct error *err) {
   int copy = openat(folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   DIR *list = copy < 0 ? NULL : fdopendir(copy);
@@ -60,8 +63,8 @@ static int flatten(int folder, int trash, unsigned *moved, struct error *err) {
 }
 
 /*
- * A container chose what is in there: no link is followed, and the tree is made flat level by level instead of the
- * stack getting deep or a path long.
+ * A container controls this tree's content, so no link is followed. The tree is flattened level by level, which avoids
+ * deep recursion and long paths.
  */
 int remove_tree(const char *path, struct error *err) {
   autoclose int trash = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);

@@ -22,12 +22,12 @@ enum {
   RESOLVER_PORT = 53,
   BACKLOG = 64,
   EVENTS_MAX = 16,
-  /* Datagrams that go to the node with one write. */
+  /* The most datagrams that are sent to the node in one write. */
   BATCH = 64,
   MESSAGE_BYTES_MAX = 16384,
   PLACE_BYTES = 8,
   READ_BYTES = 32768,
-  /* How often an absent agent is looked for while somebody asks. */
+  /* How often to retry connecting to the agent while queries are waiting. */
   RETRY_MS = 250,
 };
 
@@ -35,18 +35,24 @@ enum event_kind { EVENT_QUESTIONS, EVENT_CLIENTS, EVENT_SERVERS, EVENT_NODE, EVE
 
 struct resolver {
   int events;
-  /* Datagrams of clients, their connections, and datagrams of servers that the container's network leads to. */
+  /*
+   * Sockets for the clients' datagrams, for their TCP connections, and for datagrams from servers in the container's
+   * network.
+   */
   int questions, clients, servers;
-  /* Sends as port 53, which `questions` is not bound to while `steering` leads there. -1: it is. */
+  /*
+   * A raw socket that replies from port 53, because `questions` is bound to another port while `steering` is in use. -1
+   * if `questions` is bound to port 53.
+   */
   int answers;
   int steering;
   int retry;
-  /* The connection for datagrams; -1 until somebody asks. */
+  /* The connection to the node's resolver for datagrams. -1 until the first query. */
   int node;
   struct buffer in, out;
-  /* Questions wait in their sockets: the node is away, or slower than they come. */
+  /* Queries are left in their sockets, because the node's resolver is down or cannot keep up. */
   bool waits;
-  /* Datagrams passed on by this connection. */
+  /* The number of datagrams forwarded on this connection. */
   uint32_t passed;
   char *path;
   char *asker;
@@ -67,14 +73,14 @@ static void set_waiting(struct resolver *resolver, bool waits) {
   watch(resolver, EPOLL_CTL_MOD, resolver->servers, events, EVENT_SERVERS);
 }
 
-/* A client that asks while the agent restarts gets its answer then, and not an error now. */
+/* Delays queries while the agent restarts, so that clients get a late answer instead of an error. */
 static void wait_for_node(struct resolver *resolver) {
   struct itimerspec soon = {.it_value.tv_nsec = RETRY_MS * 1000000L};
   set_waiting(resolver, true);
   timerfd_settime(resolver->retry, 0, &soon, NULL);
 }
 
-/* A new connection, with its first frame on its way. -1: nobody is there. */
+/* Connects to the node's resolver and sends the first frame. Returns -1 if the resolver is not running. */
 static int connect_node(const struct resolver *resolver, enum frame_type first) {
   struct sockaddr_un address = {.sun_family = AF_UNIX};
   struct buffer head = {0};
@@ -133,7 +139,9 @@ static void pass_datagrams(struct resolver *resolver, int from, enum frame_type 
   if (buffer_length(&resolver->out) > 0) write_node(resolver);
 }
 
-/* A whole packet, since no socket of ours has the port. Without a checksum, which loopback needs none of. */
+/*
+ * With steering, builds a whole IP packet, because no socket of ours is bound to port 53. Loopback needs no checksum.
+ */
 static void answer(const struct resolver *resolver, const struct sockaddr_in *client, const uint8_t *message,
                    size_t length) {
   struct {
@@ -237,7 +245,7 @@ void serve_resolver(struct resolver *resolver) {
 static int make_socket(int type, const struct sockaddr_in *place, struct error *err) {
   static const int yes = 1;
   autoclose int fd = socket(AF_INET, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  /* The address is there once the container has brought its loopback up. */
+  /* The address exists only once the container has brought its loopback up, so bind with IP_FREEBIND. */
   if (fd < 0 || setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &yes, sizeof yes) < 0)
     return fail(err, errno, "create the DNS socket");
   if (bind(fd, (const struct sockaddr *)place, sizeof *place) < 0 || (type == SOCK_STREAM && listen(fd, BACKLOG) < 0)) {
@@ -255,7 +263,7 @@ static int make_pair(struct resolver *resolver, const struct sockaddr_in *place,
   return resolver->clients < 0 ? -1 : 0;
 }
 
-/* Sockets on the port itself are for kernels that cannot steer: there no program of the container can have it. */
+/* Binds to port 53 itself only if the kernel cannot steer. The container's programs then cannot use that port. */
 static int make_sockets(struct resolver *resolver, struct error *err) {
   struct sockaddr_in any = {.sin_family = AF_INET},
                      place = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(RESOLVER_ADDRESS)};
@@ -269,7 +277,10 @@ static int make_sockets(struct resolver *resolver, struct error *err) {
   return make_pair(resolver, &place, err);
 }
 
-/* In the network of the process `pidfd`, whose loopback may still be down. NULL: it failed. */
+/*
+ * Creates the sockets in the network namespace of the process `pidfd`, whose loopback may still be down. Returns NULL
+ * on failure.
+ */
 static struct resolver *open_resolver(int pidfd, struct error *err) {
   struct resolver *resolver = calloc(1, sizeof *resolver);
   autoclose int own = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);

@@ -1,6 +1,6 @@
 /*
- * 127.0.0.11, port 53, in a container's own network, where programs' configurations expect names to be answered. The shim
- * passes questions on to the node's resolver and holds no names itself, so it answers again as soon as there is an agent.
+ * Serves DNS at 127.0.0.11, port 53, in a container's network namespace, where programs expect it. The shim forwards
+ * queries to the node's resolver and stores no names itself, so DNS works again as soon as an agent is running.
  *
  * Frames (see wire.h) on the connection to the node's resolver:
  *
@@ -10,10 +10,10 @@
  *     <-------------------- ANSWER + place   to that client
  *     <----------------------- ASK + place   to a server that is reached from the container's network
  *     HEARD + place -----------------------> a datagram from such a server
- *     <----------------------- REST + count  nothing came lately: the connection ends unless more than `count` were sent
+ *     <----------------------- REST + count  idle: the shim disconnects unless it has sent more than `count` datagrams
  *
- * Each TCP client has a connection of its own: after STREAM_ASKER, the same text, come the client's bytes and the answers to
- * them as they are.
+ * Each TCP client gets its own connection. It starts with STREAM_ASKER, which has the same text as ASKER. After that,
+ * the client's bytes and the replies are relayed unchanged.
  */
 #ifndef ENXAME_RESOLVER_H
 #define ENXAME_RESOLVER_H
@@ -25,14 +25,14 @@
 struct resolver;
 
 /*
- * `*resolver` becomes one if the plan has OP_RESOLVER and there is none yet. `pidfd`: of a process in the container's
- * network, whose loopback may still be down.
+ * Creates `*resolver` if the plan has OP_RESOLVER and there is none yet. `pidfd` is a process in the container's
+ * network namespace, whose loopback may still be down.
  */
 int prepare_resolver(const struct plan *plan, int pidfd, struct resolver **resolver, struct error *err);
-/* Readable when there is something to do. */
+/* Returns a descriptor that is readable when there is something to do. */
 int resolver_events(const struct resolver *resolver);
 void serve_resolver(struct resolver *resolver);
-/* NULL is none. */
+/* Accepts NULL. */
 void close_resolver(struct resolver *resolver);
 
 #endif

@@ -20,7 +20,7 @@ int set_root_propagation(bool slave, struct error *err) {
 struct overlay {
   char options[OPTIONS_BYTES_MAX + 1];
   size_t length;
-  /* Open until it is mounted. */
+  /* Kept open until the overlay is mounted. */
   int layers[LAYERS_MAX + WRITTEN_LAYERS];
   unsigned count;
 };
@@ -46,7 +46,10 @@ static int open_folder(const char *path, struct error *err) {
   return fd >= 0 ? fd : fail(err, errno, "open layer %s", path);
 }
 
-/* Overlay takes only what is mounted where it is made itself, so the view with other ids is put over the mount point. */
+/*
+ * overlayfs accepts only layers that are mounted in its own namespace, so the ID-mapped view is attached over the mount
+ * point.
+ */
 static int open_with_ids(const char *path, int ids, int mount_point, struct error *err) {
   if (ids < 0) return open_folder(path, err);
   autoclose int layer = open_tree(AT_FDCWD, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
@@ -64,7 +67,7 @@ static int add_layer(struct overlay *overlay, const char *option, int layer, str
   return add_option(overlay, "%s/proc/self/fd/%d", option, layer) ? 0 : fail(err, E2BIG, "overlay root: layers");
 }
 
-/* overlayfs wants upper and work folders in one mount: map the ids of the folder that holds both. */
+/* overlayfs needs the upper and work directories in one mount, so map the IDs of the directory that holds both. */
 static int add_written(struct overlay *overlay, const struct operation *operation, int ids, int mount_point,
                        struct error *err) {
   const char *upper = operation->overlay.upper, *work = operation->overlay.work;
@@ -152,7 +155,10 @@ int set_mounted_propagation(const struct operation *operation, struct error *err
   return fail(err, errno, "set the propagation of %s in the container", path);
 }
 
-/* pivot_root(".", ".") stacks the old root under the new one, where it is then unmounted: no folder is needed. */
+/*
+ * pivot_root(".", ".") stacks both roots on one mount point, and the old one is then unmounted. No temporary directory
+ * is needed.
+ */
 int pivot_into(int root, bool read_only, bool move, struct error *err) {
   if (read_only) {
     struct mount_attr change = {.attr_set = MOUNT_ATTR_RDONLY};

@@ -16,7 +16,7 @@ enum { SEALS = F_SEAL_WRITE | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL };
 
 static int open_memory_file(void) {
   int fd = memfd_create("enxame-launcher", MFD_CLOEXEC | MFD_ALLOW_SEALING | MFD_EXEC);
-  /* Kernels before 6.3 do not know the last flag, and need none. */
+  /* Kernels before 6.3 neither know nor need MFD_EXEC. */
   if (fd < 0 && errno == EINVAL) fd = memfd_create("enxame-launcher", MFD_CLOEXEC | MFD_ALLOW_SEALING);
   return fd;
 }

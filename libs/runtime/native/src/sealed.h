@@ -5,11 +5,14 @@
 #include "error.h"
 
 /*
- * A process that enters a container shows its program there as /proc/self/exe; a container must not be able to change
- * it on the node (CVE-2019-5736). So this program runs on from a copy in memory that nobody can ever write.
+ * A process that enters a container exposes its executable there as /proc/self/exe, and the container must not be able
+ * to overwrite that file on the node (CVE-2019-5736). So this program re-executes itself from a sealed copy in memory.
  */
 int become_sealed(char **argv, struct error *err);
-/* Descriptors 0 to 2 must be taken: a later pipe with such a number would be mixed up with stdio. */
+/*
+ * Makes sure that descriptors 0 to 2 are open. Otherwise a later pipe could get such a number and be mistaken for
+ * stdio.
+ */
 int fill_stdio(void);
 
 #endif

@@ -23,7 +23,10 @@ static int set_address(struct sockaddr_un *address, const char *path, struct err
   return 0;
 }
 
-/* A socket file that nobody answers on is left from a shim that was killed; one that is answered is a second launch. */
+/*
+ * A socket file without a listener is left over from a killed shim. One with a listener means that the container is
+ * already running.
+ */
 static int listen_on(const char *path, struct error *err) {
   struct sockaddr_un address;
   if (set_address(&address, path, err) < 0) return -1;
@@ -58,7 +61,7 @@ static char *copy_text(const char *text) {
   return copy;
 }
 
-/* `prefork` NULL: no process was forked in advance. */
+/* `prefork` is NULL if no process was forked in advance. */
 static int start_container(struct shim *shim, struct plan *plan, struct reader *payload, struct prefork *prefork,
                            struct error *err) {
   if (decode_plan(plan, payload, err) < 0) return -1;
@@ -72,7 +75,10 @@ static int start_container(struct shim *shim, struct plan *plan, struct reader *
   shim->stdin_once = stdio && stdio->stdio.stdin_once;
   shim->listener = listen_on(plan->socket_path, err);
   if (shim->listener < 0) return -1;
-  /* From here on this launch is the one that counts; the record of an earlier run must not be taken for its own. */
+  /*
+   * This launch now owns the container. Remove the exit record of an earlier run, so that it is not mistaken for this
+   * run's.
+   */
   if (unlink(plan->exit_path) < 0 && errno != ENOENT) return fail(err, errno, "remove %s", plan->exit_path);
   if (open_log(&shim->log, plan, err) < 0) return -1;
   shim->oom_kills_before = read_oom_kills(shim->oom_path);
@@ -82,7 +88,7 @@ static int start_container(struct shim *shim, struct plan *plan, struct reader *
 }
 
 static void record_failure(struct shim *shim, const struct error *error) {
-  /* Without a socket of its own this shim must not touch the files of the one that has it. */
+  /* A shim that did not get the socket must not touch the files of the shim that has it. */
   if (shim->listener < 0) return;
   shim->main.record.exit_code = error->exit_code;
   shim->main.record.finished_ms = now_ms();

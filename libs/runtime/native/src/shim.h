@@ -1,6 +1,7 @@
 /*
- * The shim: parent of a container's processes. It outlives the launcher and the agent and ends with the container. One thread,
- * one poll loop, nothing in it waits for a slow client: what that has not read yet waits in the container's pipe.
+ * The shim is the parent of a container's processes. It outlives the launcher and the agent, and exits with the
+ * container. It has one thread and one poll loop, which never blocks on a slow client: unread output stays in the
+ * container's pipe.
  */
 #ifndef ENXAME_SHIM_H
 #define ENXAME_SHIM_H
@@ -15,13 +16,13 @@ enum { CONNECTIONS_MAX = 128, JOBS_MAX = 128 };
 /* A process and where its output goes: the container's own (job 0), or an exec. */
 struct job {
   struct process process;
-  /* The client of an exec; NULL when it has gone, and for job 0. */
+  /* The client of an exec. NULL if it has disconnected, and for job 0. */
   struct connection *connection;
   bool kill_on_disconnect;
   bool open_stdin;
   bool exited;
   struct exit_record record;
-  /* A terminal that nobody has open reports an end that is none: look again then. */
+  /* A terminal that no process has open reports a false EOF. Reading resumes at this time. */
   int64_t paused_until_ms;
 };
 
@@ -29,7 +30,7 @@ struct connection {
   int fd;
   struct buffer in;
   struct buffer out;
-  /* Bytes of the STDIN frame at the start of `in` that are written already; the frame waits for room. */
+  /* How many bytes of the STDIN frame at the start of `in` have been written. The rest is waiting for room. */
   size_t stdin_written;
   bool stdin_blocked;
   bool attached;
@@ -56,16 +57,16 @@ struct shim {
   struct job *jobs[JOBS_MAX];
 };
 
-/* Starts the container of a LAUNCH frame and keeps it. Never returns. `result` takes the answer frame. */
+/* Starts and supervises the container of a LAUNCH frame. Sends the reply frame to `result`. Never returns. */
 void run_shim(struct reader *payload, uint32_t request, int result) __attribute__((noreturn));
 
 /*
- * `run_shim` forked before there is a LAUNCH frame: waits for a byte on `result`, which says that the plan is in `shared_plan`.
- * Ends when the other side does.
+ * Like `run_shim`, but forked before there is a LAUNCH frame. Waits for a byte on `result`, which signals that the plan
+ * is in `shared_plan`. Exits if the launcher closes its end first.
  */
 void run_preforked_shim(struct shared_plan *shared_plan, int result) __attribute__((noreturn));
 
-/* The loop, until the container has ended and everybody knows. */
+/* The shim's main loop. Returns when the container has exited and all clients have been notified. */
 void keep_container(struct shim *shim);
 
 #endif

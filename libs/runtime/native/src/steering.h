@@ -1,4 +1,4 @@
-/* Packets to one port of a network namespace, led to sockets that are bound elsewhere. */
+/* Steers the packets for one port of a network namespace to sockets that are bound to another port. */
 #ifndef ENXAME_STEERING_H
 #define ENXAME_STEERING_H
 
@@ -7,9 +7,9 @@
 #include <netinet/in.h>
 
 /*
- * In the network of the calling process: what comes for `place` reaches these sockets, and the port stays free for
- * programs that want it on every address, as DNS servers do. Holds while the returned descriptor is open. -1: this kernel
- * or node has no such programs (Linux before 5.9).
+ * In the caller's network namespace, steers the traffic for `place` to these sockets. The port stays free for programs
+ * that bind it on all addresses, as DNS servers do. Lasts while the returned descriptor is open. Returns -1 if the
+ * kernel or node does not support such BPF programs (Linux before 5.9).
  */
 int steer_port(const struct sockaddr_in *place, int datagrams, int listener, struct error *err);
 

@@ -14,7 +14,7 @@ static void reap(pid_t program) {
   }
 }
 
-/* Keys of a terminal reach all processes in front, the program among them. */
+/* A terminal sends its signals to the whole foreground process group, so the program has already received them. */
 static bool is_from_terminal(const siginfo_t *info) {
   return info->si_code == SI_KERNEL &&
          (info->si_signo == SIGINT || info->si_signo == SIGQUIT || info->si_signo == SIGTSTP);

@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-/* O_PATH descriptor of the devpts at dev/pts below `root`, -1 when what is there is no devpts. */
+/* Returns an O_PATH descriptor of dev/pts below `root`, or -1 if that is not a devpts. */
 int find_devpts(int root);
 /* Opens both ends of a terminal. `devpts` comes from find_devpts. */
 int make_terminal(int devpts, int64_t rows, int64_t columns, int *master, int *slave, struct error *err);

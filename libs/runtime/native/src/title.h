@@ -1,9 +1,9 @@
 #ifndef ENXAME_TITLE_H
 #define ENXAME_TITLE_H
 
-/* Remembers where the command line of this process lies. Once, at the start. */
+/* Records where this process's command line is in memory. Call it once, at startup. */
 void init_title(int argc, char **argv);
-/* Sets the command line that ps shows: `name` and `detail`, cut to the room there is. */
+/* Sets the command line that ps shows to `name` and `detail`, truncated to the available space. */
 void set_title(const char *name, const char *detail);
 
 #endif

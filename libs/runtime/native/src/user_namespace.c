@@ -23,7 +23,10 @@
 
 enum { MAP_BYTES_MAX = 4095, MAP_LINE_BYTES = 48 };
 
-/* The id on disk of what the node's root makes in a container's root: nobody else's, and it gives it away at once. */
+/*
+ * The on-disk ID of files that the node's root creates in a container's root. No other user has it, and root changes
+ * the owner at once.
+ */
 static const char disk_id_of_node[] = "4294967294 0 1\n";
 
 struct id_map {
@@ -51,7 +54,7 @@ static bool is_assisted(const struct operation *operation) {
     case OP_OOM_SCORE:
       return true;
     case OP_MOUNT:
-      /* Devices work on no filesystem that belongs to a user namespace. */
+      /* Device nodes do not work on a filesystem that a user namespace owns. */
       return !strcmp(operation->mount.type, "tmpfs") && !(operation->mount.attributes & MOUNT_ATTR_NODEV);
     default:
       return false;
@@ -104,9 +107,9 @@ int map_ids(const struct plan *plan, pid_t pid, struct error *err) {
 }
 
 /*
-  * Files on disk have the container's own ids, whichever ids it has on the node: an image needs one copy for all. Mounts
-  * take their id map from a user namespace, here from one made for that alone. The node's root is mapped as well: else it
-  * could make no files in the root of a running container (docker cp).
+ * Files on disk keep the container's own IDs, whatever its IDs on the node are, so one copy of an image serves all
+ * containers. Mounts take their ID map from a user namespace, and this one is created only for that. The node's root is
+ * mapped too, because it could otherwise not create files in the root of a running container (docker cp).
  */
 static int make_disk_ids(const char *uids, const char *gids, struct error *err) {
   char uid_lines[MAP_BYTES_MAX + MAP_LINE_BYTES], gid_lines[MAP_BYTES_MAX + MAP_LINE_BYTES];
@@ -163,7 +166,7 @@ static int make_owned_device(const struct assistance *with, const struct operati
   struct operation owned = *operation;
   struct id_map uids, gids;
   if (read_maps(with->process->pid, &uids, &gids, err) < 0) return -1;
-  /* An owner that the container does not know is -1, which leaves the device with the container's root. */
+  /* An unmapped owner becomes -1, which leaves the device owned by the container's root. */
   owned.device.uid = id_on_node(uids.lines, operation->device.uid);
   owned.device.gid = id_on_node(gids.lines, operation->device.gid);
   return make_device(with->root, &owned, err);
@@ -174,7 +177,7 @@ static int take_root(struct assistance *with, int root) {
   return root < 0 ? -1 : 0;
 }
 
-/* In the mount namespace of the process. `source`: of a bind. */
+/* Runs in the mount namespace of the new process. `source` is the cloned source of a bind. */
 static int build_root(struct assistance *with, const struct operation *operation, int source, struct error *err) {
   if (operation->kind == OP_OVERLAY_ROOT) return take_root(with, mount_overlay_root(operation, with->disk_ids, err));
   if (operation->kind == OP_BIND_ROOT) return take_root(with, mount_bind_root(operation, err));
@@ -185,7 +188,10 @@ static int build_root(struct assistance *with, const struct operation *operation
   return mount_bind(with->root, operation, source, err);
 }
 
-/* Whether it was one of the few that need not be done where the process is. */
+/*
+ * Executes the operation if it is one of the few that do not need the process's mount namespace. Returns whether it
+ * was.
+ */
 static bool do_from_here(struct assistance *with, const struct operation *operation, int *result, struct error *err) {
   if (operation->kind == OP_STDIO) *result = give_ends(with->ends, with->uid, with->gid, err);
   else if (operation->kind == OP_RLIMIT) *result = raise_limit(with->process->pid, operation, err);
@@ -195,16 +201,25 @@ static bool do_from_here(struct assistance *with, const struct operation *operat
   return true;
 }
 
-/* Taken where the node's mounts still are what they are to the node: a bind may share them. */
+/*
+ * Clones a bind's source while still in the node's mount namespace, so that the bind can share the node's mount
+ * propagation.
+ */
 static int take_source(const struct assistance *with, const struct operation *operation, struct error *err) {
   if (is_mapped_bind(operation)) return take_mapped_bind(operation, err);
   int source = operation->kind == OP_BIND ? clone_bind_source(operation, err) : -1;
-  /* Where a file system knows no maps, its files belong to nobody of the container: that is for its user to see. */
+  /*
+   * Failure is ignored. On a file system without ID-mapped mounts, the user sees files that no user of the container
+   * owns.
+   */
   if (source >= 0 && operation->bind.disk_ids) show_with_ids(source, with->disk_ids, false);
   return source;
 }
 
-/* The process runs nothing of the container's yet, so nobody there could lead the parent astray. */
+/*
+ * Executes operations in the process's mount namespace. No code of the container runs yet, so nothing there can trick
+ * the parent.
+ */
 static int do_there(struct assistance *with, uint32_t end, const int *sources, struct error *err) {
   autoclose int own = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
   autoclose int folder = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -217,7 +232,7 @@ static int do_there(struct assistance *with, uint32_t end, const int *sources, s
   }
   umask(mask);
   struct error ignored;
-  /* A parent that is not back in its own mount namespace must not go on. */
+  /* The parent must not continue unless it is back in its own mount namespace. */
   if (make_files_as(0, 0, &ignored) < 0 || setns(own, CLONE_NEWNS) < 0 || fchdir(folder) < 0) _exit(EXIT_BEFORE_EXEC);
   return result;
 }
@@ -266,8 +281,9 @@ int assist(struct assistance *with, struct error *err) {
 }
 
 /*
-  * Entering a user namespace gives up the node's rights for good. So a helper process does, which shares the caller's memory
-  * and has ended when this returns. It must stay in the caller's pid namespace, where the child gets its pid.
+ * Entering a user namespace permanently drops the node's privileges, so a helper process does it. The helper shares the
+ * caller's memory and has exited when this returns. It must stay in the caller's pid namespace, in which it gets the
+ * child's pid.
  */
 pid_t clone_in_user_namespace(int user, int pid, const struct clone_args *arguments, int *pidfd, struct error *err) {
   struct clone_args own = *arguments;

@@ -73,7 +73,7 @@ bool buffer_append(struct buffer *buffer, const void *data, size_t count) {
   return true;
 }
 
-/* An idle connection holds no memory: what is empty is given back. */
+/* An empty buffer is freed, so that an idle connection holds no memory. */
 void buffer_consume(struct buffer *buffer, size_t count) {
   buffer->start += count;
   if (buffer->start == buffer->end) buffer_free(buffer);

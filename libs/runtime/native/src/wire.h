@@ -13,7 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The version stays as it is: the first agents refuse another one. Builds tell each other apart in their hello. */
+/* Never change the version, because the first agents reject any other. Builds identify themselves in HELLO instead. */
 enum { FRAME_HEADER_BYTES = 8, FRAME_BYTES_MAX = 4 << 20, PROTOCOL_VERSION = 1 };
 
 enum frame_type {
@@ -32,7 +32,7 @@ enum frame_type {
   FRAME_EXEC = 22,
   FRAME_STDIN = 23,
   FRAME_STDIN_END = 24,
-  /* OP_RESOLVER for a container that was started without. */
+  /* Applies OP_RESOLVER to a container that was started without it. */
   FRAME_RESOLVER = 25,
   /* Answers. */
   FRAME_OK = 32,
@@ -62,11 +62,11 @@ struct reader {
 uint16_t read_u16(struct reader *reader);
 uint32_t read_u32(struct reader *reader);
 uint64_t read_u64(struct reader *reader);
-/* Without a NUL inside: kernel interfaces would cut it there. */
+/* Rejects a string that contains a NUL, because kernel interfaces would truncate it there. */
 const char *read_string(struct reader *reader);
 const uint8_t *read_bytes(struct reader *reader, uint32_t *length);
 
-/* Bytes [start, end) of an allocation that grows. Empty costs nothing. */
+/* Bytes [start, end) of a growing allocation. An empty buffer allocates nothing. */
 struct buffer {
   uint8_t *data;
   size_t start;
@@ -78,7 +78,7 @@ static inline size_t buffer_length(const struct buffer *buffer) {
   return buffer->end - buffer->start;
 }
 
-/* Room for `count` more bytes, or NULL when there is no memory. The caller moves `end`. */
+/* Returns room for `count` more bytes, or NULL if there is no memory. The caller advances `end`. */
 uint8_t *buffer_reserve(struct buffer *buffer, size_t count);
 bool buffer_append(struct buffer *buffer, const void *data, size_t count);
 void buffer_consume(struct buffer *buffer, size_t count);
@@ -87,7 +87,7 @@ void buffer_free(struct buffer *buffer);
 bool append_u32(struct buffer *buffer, uint32_t value);
 bool append_u64(struct buffer *buffer, uint64_t value);
 bool append_string(struct buffer *buffer, const char *text);
-/* A whole frame. */
+/* Appends a whole frame. */
 bool append_frame(struct buffer *buffer, enum frame_type type, const void *payload, size_t length);
 
 enum frame_state { FRAME_PARTIAL, FRAME_COMPLETE, FRAME_TOO_LONG };

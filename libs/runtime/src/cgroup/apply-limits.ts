@@ -1,4 +1,4 @@
-/** New limits for a container that runs. */
+/** Updates the limits of a running container. */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCode, isMissing } from '../files/errno.js';
@@ -6,9 +6,9 @@ import { EnxameError } from '#libs/model';
 import type { CgroupPlan, CgroupWriteStep } from './cgroup-plan.js';
 
 /**
- * Writes the limits of `plan` and brings `pids` into hierarchies they had no reason to be in before. Device rules stay:
- * they begin with denying everything. Limits that bound each other (memory, and memory with swap) are accepted in one
- * order when they grow and in the other when they shrink, so what is refused is tried again after the rest.
+ * Writes the limits of `plan`, and moves `pids` into the hierarchies that they did not need before. Device rules are
+ * skipped, because they begin by denying everything. Limits that bound each other (memory, and memory plus swap) must
+ * be written in one order to grow and in the other to shrink, so rejected writes are retried after the rest.
  */
 export async function applyLimits(plan: CgroupPlan, pids: readonly number[]): Promise<void> {
   for (const directory of plan.directories) await mkdir(directory, { recursive: true });

@@ -37,7 +37,10 @@ export class BuildCgroup {
     this.#parent = parent;
   }
 
-  /** The first user sets the limits, while no build takes memory. The last one removes the cgroup. */
+  /**
+   * Runs `work` with the cgroup. The first user sets the limits, while no build is using memory. The last user removes
+   * the cgroup.
+   */
   async use<T>(work: (cgroup: { path: string; memoryBytes: number }) => Promise<T>): Promise<T> {
     const layout = detectCgroups(await readFile('/proc/self/mountinfo', 'utf8'));
     const path = `${this.#parent}/${name}`;

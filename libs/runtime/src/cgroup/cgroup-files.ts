@@ -1,4 +1,4 @@
-/** The node's side of cgroups: the folders containers live below, what they use, and their end. */
+/** Creates the parent cgroups of containers, lists and kills their processes, and removes their cgroups. */
 import { errorCode, isMissing, isOfNothing } from '../files/errno.js';
 import { readFileSync, rmdirSync } from 'node:fs';
 import { mkdir, readdir, readFile, rmdir, writeFile } from 'node:fs/promises';
@@ -11,8 +11,8 @@ const removeRetryMs = 10;
 const wantedV2Controllers = ['cpu', 'cpuset', 'hugetlb', 'io', 'memory', 'pids'] as const;
 
 /**
- * Makes a cgroup that containers have theirs in. v1's cpuset needs cpus and mems at every level; v2 hands controllers
- * down level by level.
+ * Creates a parent cgroup for containers. v1's cpuset needs cpus and mems at every level, and v2 needs the controllers
+ * enabled at every level.
  */
 export async function prepareParent(layout: CgroupLayout, parent: string): Promise<void> {
   const parts = parent.split('/').filter((part) => part !== '');
@@ -42,17 +42,21 @@ export async function prepareParent(layout: CgroupLayout, parent: string): Promi
   }
 }
 
-/** For a parent that somebody names, who may have processes in it. */
+/** Like `prepareParent`, for a parent that the caller specifies, which may already contain processes. */
 export async function prepareGivenParent(layout: CgroupLayout, parent: string): Promise<void> {
   try {
     await prepareParent(layout, parent);
   } catch (error) {
-    // v2: it hands nothing down then. Whoever asks for a limit below it hears that its file is not there.
+    // A v2 cgroup with processes cannot enable controllers for its children. Setting a limit below it then fails with a
+    // missing file.
     if (errorCode(error) !== 'EBUSY') throw error;
   }
 }
 
-/** v1: what a new cpuset below this parent has to be given, as it inherits nothing. Empty where there is none. */
+/**
+ * Returns the values that a new v1 cpuset below this parent must be given, because it inherits none. Empty without a v1
+ * cpuset.
+ */
 export function readCpuset(
   layout: CgroupLayout,
   parent: string,
@@ -110,7 +114,10 @@ export async function killAll(layout: CgroupLayout, parent: string, id: string):
   }
 }
 
-/** Removes the cgroups of a container that has ended as nearly all do: nobody left in them, nothing made below. */
+/**
+ * The fast path for a container that has exited: removes its cgroups if they have no processes and no children. Returns
+ * whether all are gone.
+ */
 export function removeIdleCgroups(layout: CgroupLayout, parent: string, id: string): boolean {
   let areGone = true;
   for (const directory of cgroupDirectories(layout, parent, id)) {
@@ -148,7 +155,7 @@ async function removeOne(path: string, wait: (delayMs: number) => Promise<void>)
   }
 }
 
-/** v1: a hierarchy that every container joins, pids before the others. */
+/** Returns the container's cgroups that contain all its processes. In v1, the pids hierarchy comes first. */
 function memberDirectories(layout: CgroupLayout, parent: string, id: string): string[] {
   if (layout.version === 2) return [join(layout.root, parent, id)];
   const { pids, memory, cpuacct, cpu } = layout.mounts;
@@ -157,7 +164,7 @@ function memberDirectories(layout: CgroupLayout, parent: string, id: string): st
   );
 }
 
-/** The folder and all below it, outer ones first. Empty when it is not there. */
+/** Returns the directory and all directories below it, parents first. Empty if it does not exist. */
 async function treeOf(directory: string): Promise<string[]> {
   let entries;
   try {

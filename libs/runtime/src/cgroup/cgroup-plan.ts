@@ -8,20 +8,22 @@ import { v1Controllers, type CgroupLayout, type V1Controller } from './detect.js
 export interface CgroupWriteStep {
   path: string;
   value: string;
-  /** A kernel without this file is no error, nor a device whose scheduler knows no such thing. */
+  /**
+   * It is not an error if the kernel lacks this file, or if the device's I/O scheduler does not support the setting.
+   */
   optional: boolean;
 }
 
 export interface CgroupPlan {
-  /** Made in order, `mkdir -p`. */
+  /** Created in order, as by `mkdir -p`. */
   directories: string[];
   writes: CgroupWriteStep[];
   joins: { path: string; version: 1 | 2 }[];
-  /** v2: what v1 has as writes to `devices.deny` and `devices.allow`. */
+  /** v2's replacement for v1's writes to `devices.deny` and `devices.allow`. */
   devicePrograms: { path: string; program: Buffer }[];
   /** File with an `oom_kill N` line; absent where memory is not controlled. */
   oomFile?: string;
-  /** Mounted below /sys/fs/cgroup inside. `names`: of the controllers that v1 has there together. */
+  /** The mounts below /sys/fs/cgroup in the container. `names` are the v1 controllers that share the mount. */
   mounts: { target: string; type: 'cgroup' | 'cgroup2'; option?: string; names?: string[] }[];
 }
 
@@ -35,14 +37,14 @@ export interface CgroupRequest {
   privileged: boolean;
   /** More lines of `devices.allow`: `c 10:200 rwm`. */
   deviceRules?: readonly string[];
-  /** v1: joins controllers that nobody asks a limit of, too, for those that the parent may have. */
+  /** v1: also join the controllers for which no limit is requested, so that the parent's limits apply. */
   everywhere?: boolean;
   /**
-   * v1: who joins no cpuset of its own is in the parent's, and sees it: some programs take a container without for none, and
-   * go by the memory of the machine (Java up to 17).
+   * v1: a container without its own cpuset is in the parent's, and gets that one mounted. Without a cpuset mount, some
+   * programs (Java up to 17) do not detect the container, and size themselves by the machine's memory.
    */
   sharesOthers?: boolean;
-  /** v1: what the parent has, which a new cpuset does not inherit. */
+  /** v1: the parent's values, which a new cpuset does not inherit. */
   cpusetMems?: string;
   cpusetCpus?: string;
 }
@@ -54,7 +56,7 @@ const periodUsMax = 1_000_000;
 const cpuSharesMin = 2;
 const cpuSharesMax = 262_144;
 
-/** Where the container's processes are, per hierarchy, in no particular order. */
+/** Returns the container's cgroup directory in each hierarchy, in no particular order. */
 export function cgroupDirectories(layout: CgroupLayout, parent: string, id: string): string[] {
   if (layout.version === 2) return [`${layout.root}${parent}/${id}`];
   const mounts = v1Controllers.flatMap((controller) => layout.mounts[controller] ?? []);
@@ -62,12 +64,15 @@ export function cgroupDirectories(layout: CgroupLayout, parent: string, id: stri
 }
 
 /**
- * A v1 cpuset without cpus and mems takes no process, and each join costs time: containers have one of their own only when
- * they need it.
+ * A v1 cpuset accepts no process until it has cpus and mems, and each join costs time. So a container gets its own
+ * cpuset only if it needs one.
  */
 const seldomJoined: V1Controller = 'cpuset';
 
-/** Cgroup of containers without limits of that controller. The launcher is in it, and its children inherit it. */
+/**
+ * Returns the cgroups shared by containers that have no cpuset of their own. The launcher joins them, and its children
+ * inherit them.
+ */
 export function sharedCgroups(layout: CgroupLayout, parent: string): string[] {
   if (layout.version === 2) return [];
   const mount = layout.mounts[seldomJoined];
@@ -134,7 +139,7 @@ function planV1(request: CgroupRequest, mounts: Readonly<Partial<Record<V1Contro
   }
   if (resources.oomKillDisable) write('memory', 'OomKillDisable', 'memory.oom_control', '1');
   if (resources.pids) write('pids', 'PidsLimit', 'pids.max', pidsMaxOf(resources.pids));
-  // The scheduler that keeps weights has put its name into them since Linux 5.
+  // Since Linux 5, weights belong to the BFQ scheduler, whose name is part of the file names.
   for (const prefix of ['blkio', 'blkio.bfq']) {
     if (resources.blkioWeight)
       write('blkio', 'BlkioWeight', `${prefix}.weight`, String(resources.blkioWeight), true);
@@ -167,7 +172,7 @@ function planV1(request: CgroupRequest, mounts: Readonly<Partial<Record<V1Contro
   };
 }
 
-/** The kernel mounts a hierarchy by all of its controllers or not at all. */
+/** The kernel mounts a hierarchy only with all of its controllers. */
 function mountsOf(
   controllers: readonly V1Controller[],
   mounts: Readonly<Partial<Record<V1Controller, string>>>,
@@ -255,7 +260,7 @@ function quotaOf(resources: ContainerResources): { periodUs?: number; quotaUs?: 
   };
 }
 
-/** v1's 10 to 1000 on v2's 1 to 10000. */
+/** Maps v1's range of 10 to 1000 onto v2's 1 to 10000. */
 function ioWeight(weight: number): number {
   return 1 + Math.floor(((weight - 10) * 9_999) / 990);
 }
@@ -268,8 +273,9 @@ export function cpuQuota(nanoCpus: number): { periodUs: number; quotaUs: number 
 }
 
 /**
- * v1's shares as v2's weight, as runc 1.3.2 and later map them: the parabola between their logarithms through the minimums
- * (2, 1), the defaults (1024, 100) and the maximums (262144, 10000). On a straight line, 2048 shares would weigh less than none.
+ * Converts v1's shares to v2's weight as runc 1.3.2 and later do: a parabola between their logarithms through the
+ * minimums (2, 1), the defaults (1024, 100) and the maximums (262144, 10000). With a linear mapping, 2048 shares would
+ * weigh less than the default.
  */
 export function cpuWeight(shares: number): number {
   const bits = Math.log2(clampShares(shares));
@@ -280,7 +286,7 @@ function clampShares(shares: number): number {
   return Math.min(cpuSharesMax, Math.max(cpuSharesMin, shares));
 }
 
-/** Docker's rule: as much swap as memory unless something else is said; -1 is without limit. */
+/** Docker's rule: as much swap as memory unless specified otherwise. -1 is unlimited. */
 function memoryAndSwap(resources: ContainerResources): number {
   const { memoryBytes = 0, memorySwapBytes = 0 } = resources;
   if (memorySwapBytes < 0) return -1;

@@ -22,8 +22,8 @@ export type CgroupLayout =
   | { version: 2; root: string };
 
 /**
- * Reads `/proc/self/mountinfo`. Where v1 has the memory or the pids controller, containers are limited there: v2, if
- * mounted, then has nothing to limit with. Throws `failed-precondition` when there is neither.
+ * Parses `/proc/self/mountinfo`. If v1 has the memory or pids controller, v1 is used, because a v2 mount then lacks
+ * these controllers. Throws `failed-precondition` if neither version is available.
  */
 export function detectCgroups(mountInfo: string): CgroupLayout {
   const mounts: Partial<Record<V1Controller, string>> = {};

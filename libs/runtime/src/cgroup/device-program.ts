@@ -9,7 +9,7 @@ import { EnxameError } from '#libs/model';
 
 export interface DeviceRule {
   type: 'character' | 'block' | 'all';
-  /** Absent: every number. */
+  /** If absent, matches every number. */
   major?: number;
   minor?: number;
   read: boolean;

@@ -1,4 +1,4 @@
-/** Stops and continues every process of a container at once, without a signal it could see. */
+/** Freezes and thaws all processes of a container at once, without a signal that they could notice. */
 import { EnxameError } from '#libs/model';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ const checkMs = 5;
 const freezeMsMax = 10_000;
 
 export interface Freezer {
-  /** Undefined: this node has no freezer. */
+  /** Undefined if this node has no freezer. */
   files: FreezerFiles | undefined;
   freeze(): Promise<void>;
   thaw(): Promise<void>;
@@ -38,7 +38,7 @@ export function freezerOf(
         'cannot pause the container: this node has no cgroup freezer',
       );
     }
-    // A process that forks meanwhile may keep v1's freezer from ending its work: it is asked again.
+    // A process that forks meanwhile can keep v1's freezer from finishing, so the request is repeated.
     for (let waitedMs = 0; waitedMs < freezeMsMax; waitedMs += checkMs) {
       try {
         await writeFile(files.control, files.words[frozen ? 0 : 1]);

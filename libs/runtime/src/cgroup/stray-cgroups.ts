@@ -1,4 +1,7 @@
-/** Cgroups of containers that are gone: an agent was killed between removing a container and its cgroup. */
+/**
+ * Removes the cgroups of deleted containers. They are left behind if an agent is killed between removing a container
+ * and its cgroup.
+ */
 import { readdir } from 'node:fs/promises';
 import { isMissing } from '../files/errno.js';
 import { killAll, removeCgroups } from './cgroup-files.js';

@@ -40,7 +40,8 @@ export async function timedFreeze<T>(
     result = await Promise.race([working, ended.then(() => working)]);
   } finally {
     child.stdin.destroy();
-    // The verdict comes after the work's last read, and overrides the work's own result.
+    // Only the exit code shows whether the freeze lasted past the work's last read. A failure overrides the work's own
+    // result.
     await ended;
   }
   return { result, pauseMs: Number(output.split('\n')[1]) / 1000 };

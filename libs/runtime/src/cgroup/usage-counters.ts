@@ -1,6 +1,6 @@
 /**
- * What metrics tell of a container, from as few of its cgroup's files as there are for it: a thousand containers are read at
- * each scrape, and each file costs more than all that is made of it.
+ * A container's counters for metrics, read from as few cgroup files as possible. Each scrape reads a thousand
+ * containers, and reading a file costs more than parsing it.
  */
 import { readKernelFile } from '../files/kernel-file.js';
 import type { CgroupLayout } from './detect.js';
@@ -12,15 +12,15 @@ export interface UsageCounters {
   throttling?: { periods: number; throttledPeriods: number; throttledNanoseconds: number };
   memoryBytes: number;
   memoryInactiveFileBytes: number;
-  /** Anonymous memory, and that of files. */
+  /** Anonymous memory, and the file cache. */
   memoryRssBytes: number;
   memoryCacheBytes: number;
-  /** Absent, as the next two: this kernel does not count it. */
+  /** This field and the next two are absent if the kernel does not count them. */
   memorySwapBytes?: number;
   memoryPeakBytes?: number;
   /** How often the limit was hit. */
   memoryFailures?: number;
-  /** Processes that were killed for memory. */
+  /** The number of processes that the OOM killer has killed. */
   memoryKills: number;
   pids: number;
   reads: number;
@@ -59,7 +59,7 @@ export function countersV1(
   { hasCpuQuota, hasMemoryLimit }: Wishes,
 ): UsageCounters {
   let [cpuUserNanoseconds, cpuSystemNanoseconds] = [0, 0];
-  // A line for each processor, below the names of the columns.
+  // A header line, then one line per processor.
   for (const line of read('cpuacct', 'cpuacct.usage_all').split('\n').slice(1)) {
     const [, user = 0, system = 0] = line.split(' ');
     cpuUserNanoseconds += Number(user);
@@ -120,7 +120,7 @@ function throttlingIn(text: string, time: string, nanoseconds: number): UsageCou
   };
 }
 
-/** Of a line `name value`; 0 without one. */
+/** Returns the value of the line `name value`, or 0 if there is none. */
 function valueOf(text: string, name: string): number {
   const start = text.startsWith(`${name} `) ? 0 : text.indexOf(`\n${name} `) + 1;
   if (start === 0 && !text.startsWith(`${name} `)) return 0;

@@ -1,6 +1,6 @@
 /**
- * The few numbers of a container's usage that are kept as history. Its files are the kernel's memory, which no disk
- * delays, so they are read at once: with a thousand containers, turns of the event loop would cost more than the reads.
+ * The few usage numbers of a container that are kept as history. Cgroup files never wait for a disk, so they are read
+ * synchronously: with a thousand containers, the event loop turns would cost more than the reads.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -25,12 +25,12 @@ export interface UsageDetail {
   memoryFailures?: number;
   cpuPerProcessor?: number[];
   throttling: { periods: number; throttledPeriods: number; throttledNanoseconds: number };
-  /** Bytes and requests. Empty where nothing is counted for the container alone. */
+  /** Block I/O in bytes and in requests. Empty if the kernel does not count it per container. */
   blockBytes: BlockCount[];
   blockRequests: BlockCount[];
 }
 
-/** `operation`: `read`, `write` and what else the kernel counts, in its own letters. */
+/** `operation` is `read`, `write` or another operation that the kernel counts, in the kernel's spelling. */
 export interface BlockCount {
   major: number;
   minor: number;
@@ -68,7 +68,7 @@ const filesV2 = {
 type TextsV1 = Record<keyof typeof filesV1, string>;
 type TextsV2 = Record<keyof typeof filesV2, string>;
 
-/** By name; a controller that is not mounted has no file. */
+/** Returns the path of each usage file. The path is undefined if its controller is not mounted. */
 function pathsOf(
   layout: CgroupLayout,
   parent: string,
@@ -106,7 +106,7 @@ async function readOrEmpty(path: string): Promise<string> {
   }
 }
 
-/** No memory limit reads as the largest page-aligned number. */
+/** Without a memory limit, the kernel reports the largest page-aligned number. */
 const unlimitedFrom = 2 ** 62;
 
 function usageOfV1(texts: TextsV1): CgroupUsage {
@@ -186,7 +186,7 @@ export function blockCountsV1(text: string): BlockCount[] {
   }));
 }
 
-/** `8:0 rbytes=4096 wbytes=0 rios=1 wios=0 ...` lines. `names`: which of them count, and as what. */
+/** Parses `8:0 rbytes=4096 wbytes=0 rios=1 wios=0 ...` lines. `names` maps the wanted keys to their operations. */
 export function blockCountsV2(text: string, names: Readonly<Record<string, string>>): BlockCount[] {
   return [...text.matchAll(/^(\d+):(\d+) (.*)$/gm)].flatMap(([, major, minor, counts = '']) =>
     [...counts.matchAll(/(\w+)=(\d+)/g)].flatMap(([, name = '', value]) => {

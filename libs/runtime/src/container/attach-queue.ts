@@ -1,4 +1,4 @@
-/** Clients that attached before the start, and are to see the program's first byte. */
+/** Clients that attached before the container started, and must see its output from the first byte. */
 import { EnxameError } from '#libs/model';
 import type { ShimClient } from '../launcher/shim-client.js';
 import type { ContainerAttachment } from '../contract.js';
@@ -39,7 +39,7 @@ export class AttachQueue {
     });
   }
 
-  /** Connects everyone who waits. One that cannot be connected does not keep the others. */
+  /** Connects all waiting clients. One client's failure does not affect the others. */
   async open(shim: ShimClient): Promise<void> {
     for (const waiting of this.#waiting.splice(0)) {
       try {

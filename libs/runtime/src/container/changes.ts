@@ -30,7 +30,7 @@ async function updateNamesOf(container: Container, now: ContainerConfig): Promis
   try {
     await updateNames({ before, now, paths, shim, resolverSocket: world.resolverSocket });
   } catch (error) {
-    // The network is as it was asked for all the same; a shim of an earlier version opens no resolver.
+    // The network change itself has succeeded. A shim of an earlier version cannot open a resolver.
     world.log(error, `cannot set up DNS for container ${container.id}`);
   }
 }

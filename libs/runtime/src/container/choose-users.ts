@@ -1,22 +1,22 @@
-/** Whether a new container gets a user namespace, and whose: pure. */
+/** Decides whether a new container gets a user namespace, and which one. Pure. */
 import { EnxameError, type ContainerId } from '#libs/model';
 import type { ContainerConfig } from '../contract.js';
 import { ownUsers, type OwnUsers } from '../sandbox/own-users.js';
 import type { UserNamespace } from '../sandbox/user-namespace.js';
 
 export interface UsersOfNode {
-  /** User namespace of containers that ask for none. `own`: one for each container. Undefined: the node's. */
+  /** The default user namespace of containers. `own` gives each container its own. Undefined means no remapping. */
   usual: UserNamespace | 'own' | undefined;
-  /** Range that containers' own namespaces are cut from. */
+  /** The ID range that containers' own namespaces are allocated from. */
   pool: UserNamespace;
-  /** Namespaces of all containers: a stopped one keeps its ids. */
+  /** The namespaces of all containers, including stopped ones, which keep their IDs. */
   taken(): readonly UserNamespace[];
   peer(id: ContainerId): ContainerConfig | undefined;
 }
 
 /**
- * Where containers have users of their own, whoever joins another's namespaces is among its users. Throws in Docker's
- * words for what cannot be had together.
+ * Returns the config with its user namespace. A container that joins another's namespaces also shares that container's
+ * user namespace. Throws with Docker's messages for incompatible settings.
  */
 export function withUsers(config: ContainerConfig, node: UsersOfNode): ContainerConfig {
   const asked = config.namespaces?.user;

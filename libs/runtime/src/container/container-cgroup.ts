@@ -1,4 +1,4 @@
-/** A container's cgroups: what its configuration means in files, what it uses, and their end. */
+/** A container's cgroups: planning them from its configuration, reading their usage, and removing them. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { killAll, readCpuset, removeCgroups, removeIdleCgroups } from '../cgroup/cgroup-files.js';
@@ -13,7 +13,7 @@ import { readKernelFile } from '../files/kernel-file.js';
 import { notRunning } from './refusals.js';
 import { parseNetworkCounters } from './network-counters.js';
 
-/** The cgroup that the container's own is in, from the root of each hierarchy. */
+/** Returns the parent of the container's cgroup, relative to the root of each hierarchy. */
 export function cgroupParentOf(world: ContainerWorld, config: ContainerConfig): string {
   return config.cgroupParent ?? world.cgroupParent;
 }
@@ -37,14 +37,14 @@ export function containerCgroup(world: ContainerWorld, config: ContainerConfig):
 }
 
 /**
- * For one more process of a running container. An earlier version may have made its cgroups, which had no `blkio` of their
- * own without limits.
+ * Skips the cgroups that do not exist, for an exec in a running container. An earlier version may have started the
+ * container, and created no `blkio` cgroup unless it had limits.
  */
 export function withExistingCgroups(plan: CgroupPlan): CgroupPlan {
   return { ...plan, joins: plan.joins.filter(({ path }) => existsSync(path)) };
 }
 
-/** Lines of devices.allow for what the container was given beside the default devices. */
+/** Returns the devices.allow lines for the container's additional devices. */
 export function deviceRulesOf({ devices = [], deviceRules = [] }: ContainerConfig): string[] {
   const letters = { character: 'c', block: 'b', fifo: 'p' } as const;
   return [
@@ -67,7 +67,7 @@ export class ContainerCgroups {
     this.#config = config;
   }
 
-  /** A launch makes them. */
+  /** Called before a launch, which creates the cgroups. */
   expect(): void {
     this.#mayBeThere = true;
   }
@@ -79,7 +79,7 @@ export class ContainerCgroups {
     const parent = cgroupParentOf(this.#world, this.#config);
     const sleep = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimeout(resolve, ms));
     try {
-      // Normally there is nobody left: the kernel ends a pid namespace with its first process.
+      // Normally no process is left, because the kernel kills a pid namespace's processes when the first one exits.
       if (!removeIdleCgroups(node().cgroups, parent, id)) {
         await killAll(node().cgroups, parent, id);
         await removeCgroups(node().cgroups, parent, id, sleep);
@@ -127,7 +127,7 @@ export async function measure(
   return statsOf(world, config, usage, devices);
 }
 
-/** Throws `not running` for a container that is not. */
+/** Throws `not running` if the container is not running. */
 export function countersOf(world: ContainerWorld, config: ContainerConfig, pid: number): ContainerCounters {
   if (pid === 0) throw notRunning(config.id);
   const { nanoCpus, cpuQuotaUs = 0, memoryBytes } = config.resources;

@@ -16,7 +16,7 @@ export function hasHealthCheck({ health }: ContainerConfig): boolean {
   return health !== undefined && probeCommand(health.test) !== undefined;
 }
 
-/** Undefined for a container that has none. */
+/** Returns undefined if the container has no health check. */
 export function startHealthCheck(options: {
   world: ContainerWorld;
   config: ContainerConfig;

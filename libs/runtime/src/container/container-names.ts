@@ -1,4 +1,4 @@
-/** Names of a node's containers: each belongs to one, from the moment it is asked for. */
+/** The names of a node's containers. A name is reserved for one container from the moment it is requested. */
 import { EnxameError, type ContainerId } from '#libs/model';
 import { nameInUse } from './refusals.js';
 
@@ -21,7 +21,7 @@ export class ContainerNames {
     this.#owners.set(name, id);
   }
 
-  /** Names of containers found on disk are as they are. */
+  /** Registers the name of a container found on disk, without validating it. */
   adopt(name: string, id: ContainerId): void {
     this.#owners.set(name, id);
   }

@@ -1,4 +1,4 @@
-/** A container on disk: its folder, and the record that lets a new agent take it over. */
+/** A container on disk: its directory, and the record that lets a new agent adopt it. */
 import { imageFolders } from '../plan/image-folders.js';
 import { makeFolderSync, WriteBehind } from '#libs/files';
 import type { ContainerId } from '#libs/model';
@@ -20,30 +20,34 @@ export interface ContainerRecord {
   format: 1;
   config: ContainerConfig;
   phase: ContainerPhase;
-  /** A plan is with the launcher: whether it runs, only its shim can say. */
+  /** A plan has been sent to the launcher. Only the shim knows whether the container is running. */
   launching: boolean;
   startedAtMs?: number;
   exit?: ContainerExit;
-  /** The end of the run before the present one. */
+  /** When the previous run ended. */
   lastFinishedAtMs?: number;
-  /** Absent: never started since it has a policy. */
+  /** Absent if the container has not been started since it got a restart policy. */
   restart?: { count: number; stoppedByUser: boolean };
   health: HealthState;
 }
 
 const recordFile = 'container.json';
-/** Is there while the record is to be read as `launching`. Where a file is replaced, ext4 first writes out the new one. */
+/**
+ * While this file exists, the record is read as `launching`. It avoids replacing the record, for which ext4 would first
+ * write out the new file.
+ */
 const launchFile = 'launching';
-/** A path to a unix socket has 107 bytes; 128 random bits of the id are unique enough. */
+/** A unix socket's path is limited to 107 bytes. 128 random bits of the ID are unique enough. */
 const socketNameLength = 32;
 
 /**
- * A sync takes as long as a third of a container's start, and most containers are gone before anybody needs it. What a power
- * cut takes back is the last second: a container made in it, or its last change, as with the files that its program wrote.
+ * Records are synced late: a sync takes a third as long as a container's start, and most containers are gone before it
+ * matters. A power cut loses the last second, so a container created or changed in it, just like the files that its
+ * program wrote.
  */
 const recordSyncDelayMs = 1_000;
 
-/** Removed containers whose files are still going, before one more waits. */
+/** How many removed containers may have their files deleted concurrently before the next removal waits. */
 const removalsMax = 32;
 
 export interface ContainerFolders {
@@ -52,11 +56,11 @@ export interface ContainerFolders {
   log?: (error: unknown, what: string) => void;
 }
 
-/** Removes a folder and all in it, quicker than this process could. It may fail. */
+/** Removes a directory and its contents faster than this process could. It may fail. */
 export type RemoveTree = (path: string) => Promise<void>;
 
 export class ContainerDisk {
-  /** Set when the agent has let go: later changes are for the next agent to write. */
+  /** Set when the runtime is closed. The next agent writes any later changes. */
   isClosed = false;
   readonly #folders: ContainerFolders;
   readonly #removals = new Set<Promise<void>>();
@@ -85,7 +89,7 @@ export class ContainerDisk {
     return join(this.#folders.runDir, 'shim');
   }
 
-  /** Makes the folders and ends removals that were cut short. */
+  /** Creates the directories and finishes interrupted removals. */
   async prepare(): Promise<void> {
     makeFolderSync(this.#containers);
     await mkdir(this.#sockets, { recursive: true, mode: 0o700 });
@@ -124,7 +128,7 @@ export class ContainerDisk {
       for (const folder of Object.values(imageFolders(paths, target)))
         mkdirSync(folder, { mode: 0o755, recursive: true });
     }
-    // The record comes last: without one, all of this was never there.
+    // The record is written last. Without it, the container counts as never created.
     const file = join(this.folderOf(record.config.id), recordFile);
     this.#records.write(file, JSON.stringify(record), { inNewFolder: true });
   }
@@ -136,14 +140,14 @@ export class ContainerDisk {
   }
 
   /**
-   * Marks a launch until the next record that is none. The file is not empty, so that a full disk refuses it before the
-   * launch.
+   * Marks the container as launching until a record without `launching` is saved. The file is not empty, so that a full
+   * disk fails here, before the launch.
    */
   markLaunch(id: ContainerId): void {
     writeSmallFile(join(this.folderOf(id), launchFile), 'its shim knows more\n');
   }
 
-  /** Gone for everybody when it resolves; what the program has written may take a while longer. */
+  /** The container no longer exists once this resolves. Its files are deleted in the background. */
   async remove(id: ContainerId): Promise<void> {
     const leaving = join(this.#leaving, id);
     unlessMissing(() => renameSync(this.folderOf(id), leaving));
@@ -156,7 +160,7 @@ export class ContainerDisk {
     this.#removals.add(removal);
   }
 
-  /** The files of all that was removed are gone, and the records of the others are on the disk. */
+  /** Resolves when the files of removed containers are deleted and all other records are on disk. */
   async settled(): Promise<void> {
     await Promise.all([this.#records.settled(), ...this.#removals]);
   }
@@ -172,8 +176,8 @@ export class ContainerDisk {
   }
 
   /**
-   * Undefined when the folder has no record and nothing that a program wrote: its creation was cut short. Throws when there
-   * is a record that tells nothing, or data without one.
+   * Returns undefined if the directory has neither a record nor data from the container, which means that its creation
+   * was interrupted. Throws if the record is unusable, or if there is data without a record.
    */
   load(id: ContainerId): ContainerRecord | undefined {
     const record = this.#records.read(join(this.folderOf(id), recordFile)) as ContainerRecord | undefined;
@@ -208,7 +212,7 @@ function unlessMissing(work: () => void): void {
   }
 }
 
-/** Where they are, as inspect shows it. */
+/** Returns the paths of the container's files, as inspect shows them. */
 export function filesOf({
   nameFiles,
   logFile,

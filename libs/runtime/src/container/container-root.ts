@@ -3,7 +3,10 @@ import { existsSync } from 'node:fs';
 import type { Container } from './container.js';
 import { withHeldRoot, type HeldRootOptions, type RootView, type UseRoot } from './held-root.js';
 
-/** Shows a running container's own root; a container that does not run cannot be started meanwhile. */
+/**
+ * Calls `use` with the container's root. The `whole` view of a running container is its live root. For that view, a
+ * stopped container cannot be started meanwhile.
+ */
 export async function withRoot<T>(container: Container, view: RootView, use: UseRoot<T>): Promise<T> {
   container.requirePresent();
   const { world, roots } = container;
@@ -14,7 +17,7 @@ export async function withRoot<T>(container: Container, view: RootView, use: Use
   }
   const asItIs = (): Promise<T> => use(`/proc/${container.pid}/root`, container.config.userNamespace);
   if (container.isRunning && existsSync(`/proc/${container.pid}/root/`)) return asItIs();
-  // The news of its end is on the way.
+  // The process has exited, but the shim has not reported it yet.
   if (container.isRunning) await container.wait();
   return container.change(() => (container.isRunning ? asItIs() : held({ view })));
 }

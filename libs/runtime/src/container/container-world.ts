@@ -17,7 +17,7 @@ export interface ContainerWorld {
   networkPlugins: NetworkPlugins;
   gate: WriteGate;
   endedNetworks: EndedNetworks;
-  /** Process 1 of containers that other runtimes run, where they ask for one. */
+  /** The init program for containers of external runtimes that ask for one. */
   initProgram: string;
   clock: RuntimeClock;
   node(): Node;

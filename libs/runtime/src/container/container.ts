@@ -1,6 +1,6 @@
 /**
- * A container of this node, through its runs: from start to end, over restarts and agents. What people do to it stands
- * beside: `ending.ts`, `changes.ts`, `exec-session.ts`, `container-root.ts`.
+ * A container on this node, across its runs, restarts and agent restarts. The user's operations on it are in
+ * `ending.ts`, `changes.ts`, `exec-session.ts` and `container-root.ts`.
  */
 import { EnxameError, isEnxameError, type ContainerId, type FaultDomain } from '#libs/model';
 import { readPids } from '../cgroup/cgroup-files.js';
@@ -50,7 +50,7 @@ export class Container {
   readonly shim: ShimClient;
   readonly restarts: Restarts;
   readonly pausing: Pausing;
-  /** Readers of the container's files, which stay until the last has finished. */
+  /** The current readers of the container's files. Removal waits until the last has finished. */
   readonly roots = new Users();
   /** PID of the first process; 0 when the container does not run. */
   pid = 0;
@@ -63,7 +63,7 @@ export class Container {
   readonly #ends = new EndListeners();
   readonly #readopt: ReadoptTimer;
   readonly #memoryWatch: MemoryWatch;
-  /** Which run the exit that is waited for belongs to. */
+  /** Identifies the current run, so that the watcher of an earlier run ignores its exit. */
   #run = 0;
   #health: HealthMonitor | undefined;
   #removed = false;
@@ -126,7 +126,7 @@ export class Container {
     return this.pausing.isPaused;
   }
 
-  /** Changes the container when nobody else does. */
+  /** Runs `work` after all earlier changes to the container have finished. Throws if the container was removed. */
   change<T>(work: () => Promise<T>): Promise<T> {
     return this.#turns.take(async () => {
       this.requirePresent();
@@ -143,7 +143,7 @@ export class Container {
     if (!this.isRunning) throw notRunning(this.id);
   }
 
-  /** Finds out what became of it while no agent looked. */
+  /** Finds out what happened to the container while no agent was watching it. */
   adopt(): Promise<void> {
     return this.#turns.take(async () => {
       const { phase, launching } = this.record;
@@ -196,7 +196,7 @@ export class Container {
     });
   }
 
-  /** Devices of network plugins are made for each run. */
+  /** Network plugins create their devices again for each run. */
   async #joinPlugins(): Promise<Partial<ContainerRecord>> {
     const { config } = this;
     const interfaces = await this.world.networkPlugins.join(config);
@@ -240,7 +240,7 @@ export class Container {
     await this.#becomeRunning(launched.pid, launched.startedAtMs, true);
   }
 
-  /** Ends the container as a failed launch would. */
+  /** Marks the container as exited, as a failed launch would. */
   refuseStart(error: EnxameError): Promise<void> {
     return this.#turns.take(async () => {
       if (this.isRunning) return;
@@ -250,7 +250,7 @@ export class Container {
     });
   }
 
-  /** The node has come up. */
+  /** Called when the node has started. Starts the container if its restart policy says so. */
   resume(): void {
     if (this.restarts.isWantedAtStart) this.#runAgainAfter(0);
   }
@@ -277,8 +277,8 @@ export class Container {
     if (isNew) {
       this.pausing.reset();
       this.kept.change(startedRecord(this.record, startedAtMs));
-      // The container runs whether or not its record can be written: `launching` on disk makes the next agent look. So
-      // nobody waits for the write.
+      // Do not wait for the write. The container runs even if its record cannot be written, because `launching` on disk
+      // makes the next agent ask the shim.
       void this.#saveQuietly();
       this.emit({ type: 'start' });
     }
@@ -287,7 +287,7 @@ export class Container {
     this.#startHealth(startedAtMs);
     const { oomFile } = this.config.resources.oomKillDisable === true ? this.cgroupPlan() : {};
     if (oomFile !== undefined) this.#memoryWatch.start(oomFile);
-    // Clients that asked to attach during the launch have missed the held moment, and little else.
+    // Clients that attached during the launch were too late to hold the container, but have missed little output.
     await this.#attaches.open(this.shim);
   }
 
@@ -313,10 +313,10 @@ export class Container {
     this.pausing.reset();
     const delayMs = this.restarts.delayMsAfter(exit);
     this.kept.change(endedRecord(this.record, exit));
-    // The shim's own record of the exit is on disk: nobody waits for this one to hear of it.
+    // Do not wait for the write, because the shim's exit record is already on disk.
     void this.#saveQuietly();
     if (delayMs !== undefined && this.world.mayRestart()) this.#runAgainAfter(delayMs);
-    // Volumes are released before anybody hears of the end.
+    // Volumes are released before the exit is announced.
     await this.world.volumeMounts.leave(this.id);
     await this.world.networkPlugins.leave(this.config.network.interfaces, this.world.log);
     if (exit.oomKilled) this.emit({ type: 'oom' });
@@ -325,7 +325,7 @@ export class Container {
     await this.#cleanUp();
   }
 
-  /** The next end; at once when it has ended already. */
+  /** Resolves with the next exit, or at once if the container has already exited. */
   wait(): Promise<ContainerExit> {
     const { phase, exit } = this.record;
     if (phase === 'exited' && exit !== undefined) return Promise.resolve(exit);
@@ -359,7 +359,7 @@ export class Container {
     this.emit({ type: 'unpause' });
   }
 
-  /** Lets go without a trace: container and shim go on. Resolves when nothing is written any more. */
+  /** Stops watching the container, which keeps running with its shim. Resolves when no write is pending. */
   release(): Promise<void> {
     this.#run++;
     this.#readopt.cancel();
@@ -422,13 +422,13 @@ export class Container {
     return readPids(this.world.node().cgroups, cgroupParentOf(this.world, this.config), this.id);
   }
 
-  /** Resolves at once for a running container; for any other when it starts. */
+  /** Resolves at once for a running container, and otherwise when the container starts. */
   attach(options: { stdin: boolean; signal?: AbortSignal }): Promise<ContainerAttachment> {
     this.requirePresent();
     return this.isRunning ? this.shim.attach(options) : this.#attaches.add(options);
   }
 
-  /** Takes a container that does not run off the node. */
+  /** Removes the container. Throws if it is running or about to restart. */
   remove(): Promise<void> {
     return this.change(async () => {
       if (this.isRunning || this.restarts.isWaiting) throw cannotRemove(this.state());

@@ -1,16 +1,16 @@
-/** Callers waiting for a container's next end, and listeners to every end. */
+/** Callers waiting for a container's next exit, and listeners for every exit. */
 import type { ContainerExit } from '../contract.js';
 
 export class EndListeners {
   #waiters: ((exit: ContainerExit) => void)[] = [];
   readonly #listeners = new Set<() => void>();
 
-  /** The next end, for one caller. */
+  /** Resolves with the next exit. */
   next(): Promise<ContainerExit> {
     return new Promise((resolve) => this.#waiters.push(resolve));
   }
 
-  /** Every end, until the returned function is called. */
+  /** Calls the listener at every exit, until the returned function is called. */
   each(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

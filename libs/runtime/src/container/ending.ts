@@ -10,13 +10,13 @@ import { signalNumber } from '../plan/signals.js';
 import { doesNotEnd, notRunning } from './refusals.js';
 import { readFile } from 'node:fs/promises';
 
-/** How long the kernel may take to end a killed container before its cgroup is killed, and then before giving up. */
+/** How long to wait after SIGKILL before killing the whole cgroup, and then again before giving up. */
 const killMsMax = 10_000;
 const sigkill = 9;
 
 export async function stopContainer(container: Container, request: StopOptions): Promise<ContainerExit> {
   const { restarts, world } = container;
-  // A start that is under way comes first: then there is something to stop.
+  // Wait for a start in progress, so that there is something to stop.
   const wasWaiting = await container.change(async () => {
     if (request.nodeGoesDown !== true) await restarts.stoppedByUser();
     const waited = restarts.isWaiting;
@@ -61,18 +61,18 @@ export async function killContainer(container: Container, signal: string): Promi
       world.log(error, `cannot resend signal ${signal} to container ${container.id}`),
     );
   }
-  // Killed processes that the kernel has not ended yet would look alive to whoever asks next.
+  // Wait for the exit. Otherwise the next request could still see the killed container as running.
   if (number === sigkill) await within(container.world, ended, killMsMax);
 }
 
-/** So long after its start a container's program may still be setting up what it does on signals. */
+/** For this long after its start, a container's program may still be installing its signal handlers. */
 const youthMs = 1_000;
 
 function isYoung({ record, world }: Container): boolean {
   return world.clock.nowMs() - (record.startedAtMs ?? 0) < youthMs;
 }
 
-/** Sends a signal; one to a container that has just ended does nothing. */
+/** Sends a signal. Does nothing if the container has just exited. */
 async function sendSignal(container: Container, signal: string, isRepeated = false): Promise<void> {
   try {
     await container.shim.signal(signalNumber(signal));
@@ -82,7 +82,10 @@ async function sendSignal(container: Container, signal: string, isRepeated = fal
   }
 }
 
-/** Ends the first process: the stop signal, after the grace SIGKILL, and in the end the whole cgroup. */
+/**
+ * Stops the first process: sends the stop signal, then SIGKILL after the grace period, and finally kills the whole
+ * cgroup.
+ */
 async function endProcess(container: Container, request: StopOptions): Promise<ContainerExit> {
   const { world, config, pid } = container;
   const ended = container.wait();
@@ -90,7 +93,7 @@ async function endProcess(container: Container, request: StopOptions): Promise<C
   const signal = request.signal || config.stopSignal;
   const wasHeard = await catches(pid, signal);
   await sendSignal(container, signal);
-  // A frozen process hears no signal.
+  // A frozen process does not handle signals.
   await container.thaw();
   const inGrace = within(world, ended, graceMs < 0 ? undefined : graceMs);
   if (!wasHeard) await signalOnceHandled(container, { pid, signal }, inGrace);
@@ -122,8 +125,9 @@ const firstLookMs = 10;
 const looksMsMax = 500;
 
 /**
- * The kernel drops a signal that a container's first process has no handler for. A program that was stopped right after
- * its start may come to set one up: then it is told again, instead of being killed after its grace.
+ * The kernel drops a signal for which a container's first process has no handler. A program that is stopped right after
+ * its start may install one later. The signal is then sent again, so that the program is not killed after its grace
+ * period.
  */
 async function signalOnceHandled(
   container: Container,

@@ -1,4 +1,4 @@
-/** A process in a running container, as the contract shows it. */
+/** Starts a process in a running container and wraps it as an `ExecSession`. */
 import { randomBytes } from 'node:crypto';
 import type { ShimExecSession } from '../launcher/shim-client.js';
 import { planExec } from '../plan/container-plan.js';

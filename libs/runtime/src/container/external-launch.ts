@@ -1,4 +1,4 @@
-/** Containers of another runtime: their bundles on disk, and plans that lead there. */
+/** Writes the bundles of containers that use an external runtime, and builds the plans that run them. */
 import { EnxameError } from '#libs/model';
 import { randomBytes } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';

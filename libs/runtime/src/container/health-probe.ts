@@ -1,4 +1,4 @@
-/** A run of a container's health check: a process inside that ends in time or is killed. */
+/** One run of a container's health check: a process in the container that is killed if it does not exit in time. */
 import { isEnxameError } from '#libs/model';
 import type { ExecPlan } from '../launcher/launch-plan.js';
 import type { ShimClient } from '../launcher/shim-client.js';
@@ -8,7 +8,7 @@ import { probeOutputBytesMax, truncateOutput } from '../health/health-state.js';
 const sigkill = 9;
 const neverRan = -1;
 
-/** Undefined: the container has ended. */
+/** Returns undefined if the container has exited. */
 export async function runProbe(options: {
   shim: ShimClient;
   plan: ExecPlan;
@@ -29,7 +29,7 @@ export async function runProbe(options: {
   let length = 0;
   let isMore = false;
   const take = (chunk: Buffer): void => {
-    // Read to its end all the same: a full pipe would stop the probe.
+    // Keep reading past the limit, because a full pipe would block the probe.
     if (length >= probeOutputBytesMax) isMore = true;
     else chunks.push(chunk);
     length += chunk.length;

@@ -1,6 +1,7 @@
 /**
- * A container's files without the container: a process of its own with the root file system mounted as for a start,
- * held before its program, and seen through `/proc/PID/root`. All mounts go with the process, whoever is killed.
+ * Access to a container's files without running it. A separate process mounts the root file system as for a start and
+ * is held before its exec, and the files are read through `/proc/PID/root`. All mounts disappear with that process,
+ * whichever process is killed.
  */
 import { EnxameError } from '#libs/model';
 import { existsSync } from 'node:fs';
@@ -16,10 +17,10 @@ import type { ContainerWorld } from './container-world.js';
 import { prepareMounts } from './launch-inputs.js';
 import { prepareNames } from './names.js';
 
-/** `users`: as the port has it; files of a container that does not run have the container's own ids. */
+/** `users` is as in `ContainerRuntime.withRoot`. The files of a stopped container have the container's own IDs. */
 export type UseRoot<T> = (root: string, users?: UserNamespace) => Promise<T>;
 
-/** `whole`: with its volumes and binds. `own`: without. `image`: as the image had it. */
+/** `whole` includes the container's volumes and binds, `own` does not, and `image` has only the image's files. */
 export type RootView = 'whole' | 'own' | 'image';
 
 const sigkill = 9;
@@ -27,11 +28,11 @@ let lastNumber = 0;
 
 export interface HeldRootOptions {
   view: RootView;
-  /** PID of a running container: `own` is the mount it runs on. */
+  /** The PID of a running container. The `own` view then uses its live root mount. */
   pid?: number;
 }
 
-/** Calls `use` with the folder; a failed mount is `failed-precondition` in the kernel's words. */
+/** Calls `use` with the root directory. A failed mount throws `failed-precondition` with the kernel's message. */
 export async function withHeldRoot<T>(
   world: ContainerWorld,
   config: ContainerConfig,
@@ -56,13 +57,13 @@ export async function withHeldRoot<T>(
   try {
     if (pid !== undefined) {
       const running = await launch(planRunningRoot({ pid, empty: scratch.upperDir, mountPoint }));
-      // A container that has ended meanwhile holds no root: mount its folders as for any that does not run.
+      // If this failed, the container has exited meanwhile. Mount its directories as for any stopped container.
       if (running.ok) return await use(`/proc/${running.pid}/root${runningRoot}`, config.userNamespace);
     }
     const isNew = !existsSync(paths.nameFiles.hosts);
     if (view === 'whole') {
       if (isNew) prepareNames(config, paths, undefined);
-      // Files are copied into a container before its first start, too: into what it will find then.
+      // Files can be copied into a container before its first start, so prepare the mounts that it will have then.
       await prepareMounts(config);
       await world.volumeMounts.take(user, config.mounts);
     }
@@ -94,7 +95,7 @@ async function endHeld(client: ShimClient): Promise<void> {
   await client.wait();
 }
 
-/** Ends what an agent that was killed has left. */
+/** Kills and removes the held roots that a killed agent left behind. */
 export async function endLeftRoots(world: ContainerWorld, config: ContainerConfig): Promise<void> {
   const folder = world.disk.folderOf(config.id);
   for (const name of await world.disk.namesIn(config.id)) {

@@ -5,7 +5,7 @@ export class KeptRecord {
   readonly #disk: Pick<ContainerDisk, 'save' | 'markLaunch'>;
   #record: ContainerRecord;
   #writing: Promise<void> = Promise.resolve();
-  /** A write that waits for the one before it takes along what has changed meanwhile. */
+  /** The queued write. It includes all changes that are made until it starts. */
   #waiting: Promise<void> | undefined;
   #isLeaving = false;
 
@@ -18,17 +18,17 @@ export class KeptRecord {
     return this.#record;
   }
 
-  /** A write that fails now is no loss. */
+  /** True while the container is being removed, when a failed write no longer matters. */
   get isLeaving(): boolean {
     return this.#isLeaving;
   }
 
-  /** Changes the record in memory alone, until the next write. */
+  /** Changes the record only in memory. The next write saves it. */
   change(record: ContainerRecord): void {
     this.#record = record;
   }
 
-  /** Rejects when it cannot be written; in memory it has changed then, too. */
+  /** Rejects if the record cannot be written. The change in memory remains in that case. */
   save(change: Partial<ContainerRecord> = {}): Promise<void> {
     this.#record = { ...this.#record, ...change };
     this.#waiting ??= this.#writeNext();
@@ -38,13 +38,13 @@ export class KeptRecord {
   /** Marks a launch on disk before it begins. Rejects as `save` does. */
   async launch(change: Partial<ContainerRecord>): Promise<void> {
     this.#record = { ...this.#record, ...change, launching: true };
-    // A write under way has the older record, and would remove the mark.
+    // A write in progress has the older record, and would remove the mark.
     await this.settled();
     this.#disk.markLaunch(this.#record.config.id);
   }
 
   async #writeNext(): Promise<void> {
-    // The caller of the earlier write hears of its failure.
+    // An earlier write's failure is reported to its own caller.
     await this.#writing.catch(() => undefined);
     this.#waiting = undefined;
     if (this.#isLeaving) return;
@@ -52,7 +52,10 @@ export class KeptRecord {
     await this.#writing;
   }
 
-  /** Calls `remove`, which takes it off the disk, without waiting for writes. When that fails, all is as before. */
+  /**
+   * Calls `remove` to delete the record from disk, without waiting for pending writes. If that fails, writes are
+   * allowed again.
+   */
   async leave(remove: () => Promise<void>): Promise<void> {
     this.#isLeaving = true;
     try {

@@ -1,4 +1,4 @@
-/** Gathers from the node's disk what a plan needs: who the user is, and the container's name files. */
+/** Reads the inputs of a launch plan from the node's disk: resolves the user and prepares the mounts. */
 import { EnxameError } from '#libs/model';
 import { lstatSync } from 'node:fs';
 import { mkdir, stat } from 'node:fs/promises';
@@ -22,7 +22,7 @@ interface AccountFiles {
 const accountsOfImages = new Map<string, AccountFiles>();
 const accountsOfImagesMax = 64;
 
-/** Looks in what the container has written itself, too: it may have added a user since. */
+/** Also reads the container's writable layer, because the container may have added a user. */
 export function findUser(
   config: ContainerConfig,
   paths: ContainerPaths,

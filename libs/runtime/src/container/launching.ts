@@ -1,4 +1,4 @@
-/** Brings a container's plan to the launcher, and finds out what became of it when an agent or the launcher died. */
+/** Sends a container's plan to the launcher, and finds out what happened to it if an agent or the launcher died. */
 import { describeError, isEnxameError, type ContainerId, type EnxameError } from '#libs/model';
 import { prepareGivenParent } from '../cgroup/cgroup-files.js';
 import type { CgroupPlan } from '../cgroup/cgroup-plan.js';
@@ -15,7 +15,7 @@ import { findUser, prepareMounts } from './launch-inputs.js';
 import { prepareNames } from './names.js';
 import { nodeDevices } from './node-devices.js';
 
-/** How long a plan may still be with the launcher after its agent died. */
+/** How long the launcher may still be working on a plan after the agent that sent it has died. */
 const launchSettleMs = 2_000;
 const launchSettleStepMs = 20;
 const failedBeforeExec = 128;
@@ -30,7 +30,7 @@ export async function launchContainer(options: {
   paths: ContainerPaths;
   shim: ShimClient;
   attaches: AttachQueue;
-  /** The disk knows that there is to be a launch. */
+  /** Resolves when the launch has been marked on disk. */
   recorded: Promise<void>;
   run: RunOptions;
   cgroup(): CgroupPlan;
@@ -66,7 +66,7 @@ export async function launchContainer(options: {
     await prepareMounts(config);
     await world.volumeMounts.take(config.id, config.mounts);
   } catch (error) {
-    // A disk that took no record is the cause of any other failure.
+    // If the mark could not be written, report that: the disk is then also the cause of this error.
     await recorded;
     if (!isEnxameError(error)) throw error;
     return planFailure(error);
@@ -103,7 +103,7 @@ async function sharedPlaces(world: ContainerWorld, config: ContainerConfig): Pro
   return pid === undefined ? devices : { ...devices, shm: { mountNamespace: `/proc/${pid}/ns/mnt` } };
 }
 
-/** The status of a container that no agent looked after; one that was held before its program is started. */
+/** Returns the status of a container that no agent was watching. A held container is started. */
 export async function adoptedStatus(
   world: ContainerWorld,
   shim: ShimClient,
@@ -119,7 +119,7 @@ export async function adoptedStatus(
     : { phase: 'exited', exit: exitOfFailure(world, started) };
 }
 
-/** A launch that failed, as the end of a run. */
+/** Converts a failed launch to an exit. */
 export function exitOfFailure(world: ContainerWorld, failure: LaunchFailure): ContainerExit {
   return {
     exitCode: failure.exitCode,
@@ -141,7 +141,9 @@ export function planFailure(error: EnxameError): LaunchFailure {
   };
 }
 
-/** A plan that its agent sent just before it died may be executed only now. */
+/**
+ * Waits briefly for the shim to appear, because a plan that an agent sent just before it died may only now be executed.
+ */
 async function settledStatus(
   world: ContainerWorld,
   shim: ShimClient,
@@ -156,7 +158,7 @@ async function settledStatus(
   }
 }
 
-/** An unreadable exit record: the container has certainly ended, and nobody knows why. */
+/** Returns the exit for an unreadable exit record. The container has certainly exited, but the reason is unknown. */
 export function unreadableExit(
   error: unknown,
   world: ContainerWorld,

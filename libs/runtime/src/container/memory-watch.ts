@@ -1,6 +1,7 @@
 /**
- * Tells when a container without OOM killer has used up its memory. Nothing ends then: its processes stand still until some is
- * freed, the limit is raised or they are killed, so its exit has nothing to say of it. cgroup v1 alone has such containers.
+ * Reports when a container with the OOM killer disabled has used up its memory. Its processes then hang until memory is
+ * freed, the limit is raised or they are killed, so its exit does not show the problem. Only cgroup v1 has such
+ * containers.
  */
 import { readKernelFile } from '../files/kernel-file.js';
 import type { RuntimeClock } from '../options.js';

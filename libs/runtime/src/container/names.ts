@@ -1,4 +1,7 @@
-/** How a container finds others by name: its files, and who answers in its network. */
+/**
+ * Name resolution in a container: its hostname, hosts and resolv.conf files, and the DNS resolver in its network
+ * namespace.
+ */
 import { resolvedFile, resolverFile, type ResolverAsker } from '#libs/model';
 import { readFileSync } from 'node:fs';
 import { writeSmallFile } from '../files/small-file.js';
@@ -12,7 +15,7 @@ import type { ContainerConfig } from '../contract.js';
 
 const nameFileMode = 0o644;
 
-/** Writes the name files for a start, and gives the resolver that the container's network is to have. */
+/** Writes the name files for a start. Returns the resolver that the container needs, if any. */
 export function prepareNames(
   config: ContainerConfig,
   { nameFiles }: ContainerPaths,
@@ -20,14 +23,17 @@ export function prepareNames(
 ): Resolver | undefined {
   const node = readNodeNames(config);
   const files = nameFilesOf(config, node);
-  // Written in place: after a restart the program keeps what it has put there only until now, as in Docker.
+  // The files are overwritten in place. As in Docker, a restart discards the program's own changes to them.
   writeSmallFile(nameFiles.hostname, files.hostname, nameFileMode);
   writeSmallFile(nameFiles.hosts, files.hosts, nameFileMode);
   writeSmallFile(nameFiles.resolvConf, files.resolvConf, nameFileMode);
   return resolverOf(config, node, resolverSocket);
 }
 
-/** Updates the name files of a running container whose networks have changed. Lines that its user wrote stay. */
+/**
+ * Updates the DNS setup of a running container whose networks have changed. A resolv.conf that its user has edited is
+ * left alone.
+ */
 export async function updateNames(change: {
   before: ContainerConfig;
   now: ContainerConfig;
@@ -57,7 +63,7 @@ function resolverOf(
   return { kind: 'resolver', path, asker: JSON.stringify(asker) };
 }
 
-/** Small files, read at every start: waiting for a thread takes longer than reading them. */
+/** Reads synchronously, because these small files are read faster than the thread pool would respond. */
 function readNodeNames({ network }: ContainerConfig): NodeNameFiles {
   return {
     hosts: network.mode === 'host' ? readOrEmpty('/etc/hosts') : '',

@@ -1,23 +1,22 @@
 /**
- * Keeps the network namespace of a container that has just died. Without it the kernel takes the namespace apart at
- * once: what the program sent last, even the end of its connections, may never leave it, and a connection that begins
- * before every balancer has heard of the death meets silence and hangs for seconds. With it the kernel refuses such a
- * connection at once, and the client may try again.
- *
- * Holds are released together: taking namespaces apart keeps the kernel's one network lock for as long with a hundred as
- * with one, and containers that start meanwhile wait for it.
+ * Keeps the network namespace of an exited container alive for a short time. Otherwise the kernel destroys it at once:
+ * the program's last packets, even its FINs, may never be sent, and a connection that starts before every balancer
+ * knows of the exit gets no reply and hangs for seconds. With the namespace alive, such a connection is refused at once
+ * and the client can retry. Holds are released in batches: destroying a hundred namespaces holds the kernel's global
+ * network lock no longer than destroying one, and starting containers wait for that lock.
  */
 import { closeSync, openSync } from 'node:fs';
 import type { ContainerNetwork } from '../contract.js';
 import type { RuntimeClock } from '../options.js';
 
-/** Time in which every balancer that listens has let go of the container. */
+/** The time within which every connected balancer has removed the container. */
 const lingerMs = 3_000;
 
 /**
- * No balancer leads to interfaces on a parent device, and the next container with their address could not begin before the
- * namespace is gone. Network plugins remove their devices themselves, and expect to find them. On a switched network a dead
- * container would go on answering ARP for its addresses, which another one may be about to take over.
+ * Not all namespaces are held. No balancer uses interfaces on a parent device, and the next container with their
+ * address could not start until the namespace is gone. Network plugins remove their devices themselves, and expect them
+ * to still exist. On a switched network, an exited container would keep answering ARP for addresses that another
+ * container may be about to take.
  */
 export function mayHoldNetwork({ mode, interfaces }: ContainerNetwork): boolean {
   if (interfaces.length > 0 && interfaces.every(({ isSwitched }) => isSwitched)) return false;
@@ -70,7 +69,7 @@ export class NetworkHold {
     try {
       this.#descriptor = openSync(`/proc/${pid}/ns/net`, 'r');
     } catch {
-      // The process has ended already, or this agent may open no more files: the container dies without a hold.
+      // The process has already exited, or the agent is out of file descriptors. The container runs without a hold.
     }
   }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { isMissing } from '../files/errno.js';
 
 const folder = '/dev';
-/** File systems of a container's own. */
+/** Directories that are skipped, because a container has its own. */
 const ownFolders = new Set(['pts', 'shm', 'mqueue', 'fd', '.lxc', '.lxd-mounts', '.udev']);
 const ownFiles = new Set(['console', 'ptmx', 'tty']);
 const devicesMax = 2_000;

@@ -1,4 +1,4 @@
-/** Whether a container's processes stand still, and making them do so. */
+/** Pauses and unpauses a container, and tracks whether it is paused. */
 import { EnxameError } from '#libs/model';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { freezerOf, type Freezer, type FreezerFiles } from '../cgroup/freezer.js';
@@ -28,7 +28,10 @@ export class Pausing {
     this.#paused = await this.#freezer().isFrozen();
   }
 
-  /** Returns the files for freezing it. Leaves a mark, by which the next agent tells this pause from `docker pause`. */
+  /**
+   * Returns the files for freezing the container. Writes a marker file, by which the next agent distinguishes this
+   * pause from `docker pause`.
+   */
   beginSnapshot(pid: number): FreezerFiles {
     const { files } = this.#freezer();
     // Later on, a missing cgroup is taken to mean that the container has ended.
@@ -54,7 +57,7 @@ export class Pausing {
     return `${this.#world.disk.pathsOf(this.#config.id).shimSocket}.frozen`;
   }
 
-  /** A new run, or none. */
+  /** Called when a run starts or ends. */
   reset(): void {
     this.#paused = false;
   }
@@ -68,7 +71,7 @@ export class Pausing {
     });
   }
 
-  /** False: it was not paused. */
+  /** Returns false if the container was not paused. */
   async thaw(): Promise<boolean> {
     if (!this.#paused) return false;
     await this.#world.gate.pass(this.#config, async () => {

@@ -1,6 +1,6 @@
 /**
- * A start with nothing of anybody's image or command in it: a file on the node's disk, a process with namespaces of its own
- * and an overlay as its root. Whether that works says whose fault it is that a container does not start.
+ * A test start that involves no user's image or command: it writes a file to the node's disk, and starts a process with
+ * its own namespaces and an overlay root. It shows whether a failed start is the node's fault or the container's.
  */
 import { EnxameError } from '#libs/model';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
@@ -13,7 +13,7 @@ import { planProbe } from '../plan/held-root-plan.js';
 const writtenBytes = 1 << 20;
 const sigkill = 9;
 
-/** Throws with the node's reason. One at a time. */
+/** Throws with the reason if the node cannot start containers. Calls must not overlap. */
 export async function probeStart(
   launcher: Pick<LauncherClient, 'launch'>,
   { stateDir, runDir }: { stateDir: string; runDir: string },

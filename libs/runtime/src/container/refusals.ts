@@ -1,4 +1,4 @@
-/** Why something cannot be done to a container now, in the words Docker's clients know. */
+/** Errors for operations that a container's state does not allow, in the wording that Docker's clients know. */
 import { EnxameError, type ContainerId } from '#libs/model';
 import type { ContainerState } from '../contract.js';
 
@@ -25,7 +25,7 @@ export function cannotRemove({ config, paused, restarting }: ContainerState): En
   return new EnxameError('conflict', `cannot remove container "/${config.name}": ${why}`);
 }
 
-/** An agent that was asked to wait for it has done what it could. */
+/** The container is still there although the agent has tried every way to kill it. */
 export function doesNotEnd(id: ContainerId, seconds: number): EnxameError {
   return new EnxameError(
     'deadline-exceeded',

@@ -8,7 +8,7 @@ export class Restarts {
   readonly #clock: RuntimeClock;
   readonly #kept: KeptRecord;
   #cancel: (() => void) | undefined;
-  /** Length of the wait before the current run; undefined when it was started by hand. */
+  /** The delay before the current run. Undefined if the run was started manually. */
   #lastDelayMs: number | undefined;
 
   constructor(clock: RuntimeClock, kept: KeptRecord) {
@@ -20,7 +20,7 @@ export class Restarts {
     return this.#cancel !== undefined;
   }
 
-  /** How often the policy has run the container since somebody last started it. */
+  /** How often the policy has restarted the container since it was last started manually. */
   get count(): number {
     return this.#kept.now.restart?.count ?? 0;
   }
@@ -33,7 +33,7 @@ export class Restarts {
     return this.#kept.now.restart?.stoppedByUser ?? false;
   }
 
-  /** Whether the container is to run now that the node has come up. */
+  /** Whether the container should be started when the node starts. */
   get isWantedAtStart(): boolean {
     const { phase, exit, startedAtMs } = this.#kept.now;
     if (phase !== 'exited' || exit === undefined || startedAtMs === undefined) return false;
@@ -45,7 +45,7 @@ export class Restarts {
     });
   }
 
-  /** Delay before the run after this end; undefined when there is to be none. */
+  /** Returns the delay before the restart after this exit, or undefined if there is no restart. */
   delayMsAfter(exit: ContainerExit): number | undefined {
     return restartDelayMs({
       policy: this.#policy,
@@ -63,19 +63,19 @@ export class Restarts {
     this.#cancel = this.#clock.setTimeout(then, delayMs);
   }
 
-  /** Ends the wait: it is over, or the next run is not wanted any more. */
+  /** Ends the wait, because it is over or the restart is no longer wanted. */
   cancel(): void {
     this.#cancel?.();
     this.#cancel = undefined;
   }
 
-  /** A start by hand resets the delay. */
+  /** A manual start resets the delay. */
   startedByHand(): void {
     this.cancel();
     this.#lastDelayMs = undefined;
   }
 
-  /** Keeps the policy from running the container again, also after this agent's end. */
+  /** Keeps the policy from restarting the container. This is saved, so it survives a restart of the agent. */
   async stoppedByUser(): Promise<void> {
     if (this.#policy.name === 'no' || this.#isStoppedByUser) return;
     await this.#kept.save({ restart: { count: this.count, stoppedByUser: true } });

@@ -1,11 +1,17 @@
-/** Keeps the pause for a snapshot apart from whatever would add a writer or disturb it: starts, stops, execs and `docker cp`. */
+/**
+ * Mutual exclusion between the pause for a snapshot and operations that would add a writer or disturb the pause:
+ * starts, stops, execs and `docker cp`.
+ */
 import { untilAborted } from '#libs/concurrency';
 import { EnxameError } from '#libs/model';
 import type { ContainerConfig } from '../contract.js';
 
 type Mounter = Pick<ContainerConfig, 'name' | 'mounts'>;
 
-/** Bind mounts count too, also those of a directory above or below. */
+/**
+ * Whether the container can write to one of the directories. Bind mounts count too, including those of a parent or a
+ * subdirectory.
+ */
 export function canWrite({ mounts }: Mounter, directories: readonly string[]): boolean {
   const contains = (outer: string, inner: string): boolean =>
     `${inner}/`.startsWith(outer.replace(/\/*$/, '/'));
@@ -46,7 +52,10 @@ export class WriteGate {
     }
   }
 
-  /** Waits, until `patience` is aborted, for a moment when nothing passes. The gate stays open during that wait. */
+  /**
+   * Runs `work` with the gate closed. First waits until no conflicting operation is passing, and throws if `patience`
+   * is aborted before that. The gate stays open during the wait.
+   */
   async close<T>(directories: readonly string[], patience: AbortSignal, work: () => Promise<T>): Promise<T> {
     const givenUp = untilAborted(patience);
     for (;;) {

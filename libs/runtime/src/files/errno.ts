@@ -1,9 +1,9 @@
-/** The kernel's name of what went wrong: `ENOENT`, `EBUSY`, ... */
+/** Returns the error's errno name: `ENOENT`, `EBUSY`, ... */
 export function errorCode(error: unknown): string | undefined {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
 }
 
-/** The path, or a folder on the way to it, is not there. */
+/** Whether the path or one of its parent directories does not exist. */
 export function isMissing(error: unknown): boolean {
   const code = errorCode(error);
   return code === 'ENOENT' || code === 'ENOTDIR';
@@ -14,7 +14,7 @@ export function isOfNothing(error: unknown): boolean {
   return isMissing(error) || errorCode(error) === 'ENODEV';
 }
 
-/** The disk takes no more, or this user may not have more of it. */
+/** Whether the disk is full or the user's quota is exhausted. */
 export function isDiskFull(error: unknown): boolean {
   const code = errorCode(error);
   return code === 'ENOSPC' || code === 'EDQUOT';

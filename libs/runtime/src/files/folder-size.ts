@@ -1,4 +1,4 @@
-/** Bytes of the files below a folder, each counted once however many names it has. */
+/** Returns the total size of the files below a directory. Hard-linked files are counted once. */
 import type { Dirent, Stats } from 'node:fs';
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';

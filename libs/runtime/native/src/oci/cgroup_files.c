@@ -27,7 +27,7 @@ static bool read_text(const char *path, char *text, size_t size) {
   return true;
 }
 
-/* The cgroup that can be frozen: v1 has one of many, v2 has one. */
+/* Finds the cgroup with the freezer files: one of several hierarchies in v1, and the only one in v2. */
 static bool find_freezer(const struct plan *plan, char control[PATH_MAX], char state[PATH_MAX], bool *unified) {
   for (uint32_t i = 0; i < plan->count; i++) {
     const struct operation *operation = &plan->operations[i];
@@ -58,7 +58,7 @@ int set_frozen(const struct plan *plan, bool frozen, struct error *err) {
     return fail(err, 0, "the container has no cgroup that can be frozen");
   const char *word = unified ? (frozen ? "1" : "0") : (frozen ? "FROZEN" : "THAWED");
   for (int i = 0; i < WAITS_MAX; i++) {
-    /* A process that forks meanwhile may keep v1's freezer from ending its work: it is asked again. */
+    /* A process that forks meanwhile can keep v1's freezer from finishing, so the request is repeated. */
     if (write_small_file(AT_FDCWD, control, word) < 0) return fail(err, errno, "write %s to %s", word, control);
     if (reads_frozen(state, unified) == frozen) return 0;
     wait_a_moment();
@@ -83,7 +83,7 @@ static int add_pids(const char *path, struct pids *pids) {
 
 typedef int visit(const char *path, void *context);
 
-/* The folder and those below it, inner ones first. */
+/* Visits the directory and its subdirectories, deepest first. */
 static int walk(const char *path, int depth, visit *visitor, void *context) {
   DIR *folder = depth < DEPTH_MAX ? opendir(path) : NULL;
   if (!folder) return errno == ENOENT ? 0 : -1;
@@ -128,7 +128,7 @@ static int visit_remove(const char *path, void *context) {
 
 int remove_cgroups(const struct plan *plan, struct error *err) {
   const struct operation *namespaces = find_operation(plan, OP_NAMESPACES);
-  /* The end of a pid namespace's first process was the end of all the others. */
+  /* When the first process of a pid namespace exits, the kernel kills all the others. */
   bool has_ended = namespaces && namespaces->namespaces.pid;
   for (int i = 0; !has_ended && i < WAITS_MAX && signal_all(plan, SIGKILL); i++) wait_a_moment();
   for (uint32_t i = 0; i < plan->count; i++) {

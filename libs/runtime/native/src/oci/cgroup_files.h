@@ -14,11 +14,11 @@ struct pids {
   size_t count;
 };
 
-/* Of all its cgroups, nested ones too. */
+/* Reads the pids in the container's cgroup, including nested cgroups. */
 int read_pids(const struct plan *plan, struct pids *pids, struct error *err);
-/* Whether there was any. */
+/* Signals all processes of the container. Returns whether there were any. */
 bool signal_all(const struct plan *plan, int number);
-/* Kills what is left in them, and removes them. */
+/* Kills the remaining processes in the container's cgroups, and removes the cgroups. */
 int remove_cgroups(const struct plan *plan, struct error *err);
 
 #endif

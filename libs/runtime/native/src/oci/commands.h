@@ -16,9 +16,11 @@ int ps_command(struct options *options, struct error *err);
 int pause_command(struct options *options, struct error *err);
 int resume_command(struct options *options, struct error *err);
 
-/* The operand that every command but a few begins with. NULL: there is none. */
+/*
+ * Returns the container ID, which is the first operand of most commands. Returns NULL with an error if it is missing.
+ */
 const char *container_operand(const struct options *options, struct error *err);
-/* "PID", by rename: whoever waits for the file finds it whole. */
+/* Writes the pid and renames the file into place, so that a reader never sees a partial file. */
 int write_pid_file(const char *path, pid_t pid, struct error *err);
 
 #endif

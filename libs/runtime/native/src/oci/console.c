@@ -61,7 +61,7 @@ static void pass_signal(int signals, const struct process *process) {
   else sys_pidfd_send_signal(process->pidfd, (int)info.ssi_signo);
 }
 
-/* Whether there may be more. */
+/* Copies one chunk. Returns whether there may be more. */
 static bool copy(int from, int to) {
   char data[COPY_BYTES];
   ssize_t length = read(from, data, sizeof data);

@@ -1,15 +1,18 @@
-/* Terminals that go to somebody else, and processes that this command waits for. */
+/* Passes terminals to another program, and waits for foreground processes. */
 #ifndef ENXAME_OCI_CONSOLE_H
 #define ENXAME_OCI_CONSOLE_H
 
 #include "../process.h"
 
-/* The master, by SCM_RIGHTS. */
+/* Sends the terminal's master to the console socket with SCM_RIGHTS. */
 int send_console(const char *socket_path, int master, struct error *err);
 
-/* Before the process is started: signals that come from now on are passed on by wait_for(). */
+/* Call this before starting the process. From then on, signals are held for wait_for() to forward. */
 void hold_signals(void);
-/* Copies between this terminal and the process's, if it has one, and waits for its end: its exit code as a shell says it. */
+/*
+ * Copies between this terminal and the process's terminal, if it has one, until the process exits. Returns its exit
+ * code as a shell reports it.
+ */
 int wait_for(struct process *process);
 
 #endif

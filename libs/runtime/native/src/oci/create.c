@@ -99,7 +99,7 @@ static int create(const struct options *options, struct record *record, struct p
   *process = (struct process){.pidfd = -1, .in = -1, .out = -1, .err = -1, .channel = -1, .devpts = -1};
   *record = (struct record){.folder = -1};
   if (!id || check_preserved(options->preserved_descriptors, err) < 0) return -1;
-  /* A folder that was there before belongs to another container. */
+  /* If the directory already exists, it belongs to another container and must not be cleaned up. */
   if (make_record(options->root, id, record, err) < 0) return -1;
   if (start_first_process(options, record, process, foreground, err) == 0 &&
       publish(options, record, process, err) == 0) {

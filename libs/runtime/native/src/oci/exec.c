@@ -1,4 +1,4 @@
-/* exec: a process more in a container. */
+/* exec: runs another process in a container. */
 #include "../cleanup.h"
 #include "../kernel.h"
 #include "../paths.h"
@@ -22,7 +22,7 @@ static int open_devpts(pid_t pid) {
 
 static int decode_exec(struct plan *plan, const struct buffer *bytes, struct error *err) {
   struct reader reader = {bytes->data + bytes->start, bytes->data + bytes->end, false};
-  /* The first field is for shims alone: whether the process dies with its connection. */
+  /* Skip the first field, which only shims use: whether the process is killed when its connection closes. */
   read_u64(&reader);
   return decode_operations(plan, &reader, err);
 }

@@ -1,4 +1,4 @@
-/* kill, state, list, ps, pause, resume: what is asked of a container that is there. */
+/* kill, state, list, ps, pause, resume: commands for existing containers. */
 #include "../cleanup.h"
 #include "../kernel.h"
 #include "../oci_state.h"
@@ -27,7 +27,7 @@ static int with_container(struct options *options, answer *ask, struct error *er
   return result;
 }
 
-/* `KILL`, `SIGKILL`, `9`, `RTMIN+1`. 0: none of Linux. */
+/* Parses `KILL`, `SIGKILL`, `9` or `RTMIN+1`. Returns 0 for an unknown signal. */
 static int signal_number(const char *name) {
   if (isdigit((unsigned char)*name)) {
     int number = atoi(name);

@@ -1,6 +1,7 @@
 /*
- * enxame-runtime: our containers under the command line that runc and crun have, for those who drive OCI runtimes.
- * TypeScript turns config.json into a plan, where one is needed; everything else is done here, without Node.js.
+ * enxame-runtime runs Enxame's containers behind the command line of runc and crun, for programs that drive OCI
+ * runtimes. A TypeScript program translates config.json into a plan when one is needed. Everything else is done here,
+ * without Node.js.
  */
 #include "../kernel.h"
 #include "../sealed.h"
@@ -37,7 +38,10 @@ static bool is_one_of(const char *name, const char *const *names, size_t count) 
   return false;
 }
 
-/* `update --memory 1 ID`: which of the words is the container only the translator knows, so it gets all of the line. */
+/*
+ * Passes the whole command line on, because only the translator knows which word of `update --memory 1 ID` is the
+ * container.
+ */
 static int hand_on(const struct options *options, bool for_container, struct error *err) {
   char *line[1028] = {0};
   int count = 0;

@@ -83,7 +83,9 @@ static const struct option list_options[] = {
     {"format", required_argument, NULL, FORMAT}, {"quiet", no_argument, NULL, QUIET}, {NULL, 0, NULL, 0}};
 static const struct option no_options[] = {{NULL, 0, NULL, 0}};
 
-/* `operands_end`: what follows the first operand is a command line of its own. */
+/*
+ * The options of each command. A leading `+` ends the options at the first operand, because a command line follows it.
+ */
 static const struct command_line {
   const char *command;
   const char *short_options;
@@ -185,7 +187,7 @@ int parse_command(struct options *options, struct error *err) {
     if (!strcmp(command_lines[i].command, options->command)) line = &command_lines[i];
   }
   if (!line) return fail(err, 0, "unknown command \"%s\"", options->command);
-  /* GNU getopt begins anew, with the command's name in the place of a program's. */
+  /* Restart GNU getopt, with the command's name in the place of the program's. */
   optind = 0;
   opterr = 0;
   int index = 0, found;

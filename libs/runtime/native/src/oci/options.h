@@ -13,7 +13,7 @@ struct options {
   const char *log_file;
   bool log_json;
   const char *command;
-  /* Of the command. */
+  /* The options of the command. */
   const char *bundle, *pid_file, *console_socket, *format;
   unsigned preserved_descriptors;
   bool detach, force, all, keep, quiet, has_process_file;
@@ -25,7 +25,9 @@ struct options {
   int operand_count;
 };
 
-/* Options before the command; the rest of the line stays for parse_command(). 1: nothing is left to do. */
+/*
+ * Parses the options before the command, and leaves the rest for parse_command(). Returns 1 if nothing is left to do.
+ */
 int parse_globals(struct options *options, int argc, char **argv, struct error *err);
 int parse_command(struct options *options, struct error *err);
 

@@ -71,7 +71,7 @@ int write_plan(struct record *record, struct buffer *bytes, struct error *err) {
   return decode(record, err);
 }
 
-/* State letter and time of birth of a process: fields 3 and 22 of /proc/PID/stat. */
+/* Reads the state letter and start time of a process: fields 3 and 22 of /proc/PID/stat. */
 static bool read_stat(pid_t pid, char *state, unsigned long long *born) {
   char path[64], text[1024];
   snprintf(path, sizeof path, "/proc/%d/stat", pid);
@@ -79,7 +79,7 @@ static bool read_stat(pid_t pid, char *state, unsigned long long *born) {
   ssize_t length = fd < 0 ? -1 : read(fd, text, sizeof text - 1);
   if (length <= 0) return false;
   text[length] = 0;
-  /* The program's name stands in parentheses and may hold some itself. */
+  /* The program's name is in parentheses, and may itself contain parentheses. */
   const char *at = strrchr(text, ')');
   return at && sscanf(at, ") %c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %*d %*d %llu", state,
                       born) == 2;
@@ -145,7 +145,7 @@ enum status status_of(const struct record *record) {
 
 int open_first_process(const struct record *record) {
   autoclose int pidfd = record->pid > 0 ? (int)syscall(SYS_pidfd_open, record->pid, 0) : -1;
-  /* Looked at after it was opened: what is open cannot become another process. */
+  /* Check after opening, because an open pidfd cannot come to refer to another process. */
   return pidfd >= 0 && is_alive(record) ? keep_descriptor(&pidfd) : -1;
 }
 

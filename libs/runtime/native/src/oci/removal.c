@@ -48,11 +48,11 @@ int delete_command(struct options *options, struct error *err) {
   const char *id = container_operand(options, err);
   if (!id) return -1;
   int result = load_record(options->root, id, &record, err);
-  /* A creation that was killed in its first moments has left a folder and nothing else. */
+  /* A `create` that was killed very early leaves only an empty directory. */
   bool damaged = result < 0 && record.folder >= 0;
   if (damaged && options->force) result = remove_record(options->root, &record, err);
   else if (result == 0) result = delete_container(options, &record, options->force, err);
-  /* Forced, and not there: as wished. */
+  /* With --force, a missing container is not an error. */
   if (result < 0 && options->force && record.folder < 0 && check_id(id, err) == 0) result = 0;
   close_record(&record);
   return result;

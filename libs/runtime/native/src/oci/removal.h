@@ -1,13 +1,13 @@
-/* The end of a container's traces. */
+/* Removes a container and everything that it leaves behind. */
 #ifndef ENXAME_OCI_REMOVAL_H
 #define ENXAME_OCI_REMOVAL_H
 
 #include "options.h"
 #include "record.h"
 
-/* A creation that failed: as good as it goes. */
+/* Cleans up after a failed `create`, on a best-effort basis. */
 void undo_creation(const char *root, struct record *record);
-/* `force`: kills it first. Else it must have stopped. */
+/* With `force`, kills the container first. Otherwise the container must have stopped. */
 int delete_container(const struct options *options, struct record *record, bool force, struct error *err);
 
 #endif

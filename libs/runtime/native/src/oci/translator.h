@@ -1,13 +1,16 @@
-/* The part of the command that TypeScript does: config.json becomes a plan. */
+/* The translator: the TypeScript program that turns config.json into a plan. */
 #ifndef ENXAME_OCI_TRANSLATOR_H
 #define ENXAME_OCI_TRANSLATOR_H
 
 #include "../wire.h"
 #include "options.h"
 
-/* Before become_sealed(), which hides where this program is. */
+/* Call this before become_sealed(), after which this program's path is no longer known. */
 void find_translator(void);
-/* Runs it with a command, operands (NULL-terminated) and the options that only it knows; `bytes` takes what it prints. */
+/*
+ * Runs the translator with a command, operands (NULL-terminated) and the options that only it reads. `bytes` receives
+ * its output.
+ */
 int translate(const struct options *options, const char *command, char *const operands[], struct buffer *bytes,
               struct error *err);
 /* Replaces this process by the translator. */

@@ -29,9 +29,9 @@ int main(int argc, char **argv) {
     fprintf(stderr, "docker-init: %s: %s\n", argv[2], strerror(errno));
     return code;
   }
-  /* Copies here would hide that the program has closed its own. */
+  /* Copies held here would hide that the program has closed its stdio. */
   for (int descriptor = 0; descriptor <= STDERR_FILENO; descriptor++) close(descriptor);
-  /* In the node's pid namespace orphans would go to the node's process 1. */
+  /* If the container shares the node's pid namespace, orphans would otherwise go to the node's PID 1. */
   prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
   supervise_program(program, &all);
 }
