@@ -10,30 +10,32 @@ export interface ContainerRuntimeOptions {
   runDir: string;
   /** `/enxame/<cluster>/<node>`: below each cgroup v1 controller, or below the cgroup2 mount. */
   cgroupParent: string;
-  /** Routing table for IPv4 routes to containers, which only their own packets look into. Absent: the main one. */
+  /** The routing table for IPv4 routes to containers, which only their own packets use. Defaults to the main table. */
   routeTable?: number;
-  /** The C program; those that it needs lie beside it. */
+  /** The launcher's executable. The other programs that it needs are in the same directory. */
   launcherPath: string;
   /** Wraps the command line that starts the launcher. */
   launcherCommandPrefix?: LauncherClientOptions['commandPrefix'];
-  /** User namespace of containers that ask for none: `own`: ids of each its own. Absent: the node's users. */
+  /**
+   * The default user namespace of containers. `own` gives each container its own IDs. If absent, IDs are not remapped.
+   */
   userNamespace?: UserNamespace | 'own';
-  /** The ids for containers that have their own. Absent: high ones that systems give to nobody. */
+  /** The pool for containers that get their own IDs. Defaults to high IDs that systems do not assign. */
   userPool?: UserNamespace;
-  /** Where shims bring questions for names. Absent: containers have no names but those in their files. */
+  /** The socket that shims forward DNS queries to. If absent, containers resolve names only through their own files. */
   resolverSocket?: string;
   /** Descriptor for the launcher's messages. Default: the file `launcher.log` of `stateDir`. */
   launcherOutput?: number;
-  /** Whom containers on networks of plugins, and with their volumes, depend on. Absent: those beside the node. */
+  /** The network and volume plugins that containers use. Defaults to the plugins found on the node's machine. */
   plugins?: NodePlugins;
   clock: RuntimeClock;
   /** For errors that no caller waits for. */
   log?: (error: unknown, what: string) => void;
-  /** Every container gets a domain. Default: a fault ends the process. */
+  /** Gives every container a fault domain. By default a fault ends the process. */
   faults?: FaultDomains;
 }
 
-/** Time and timers, as arguments. `setTimeout` returns the way to take it back. */
+/** An injected clock. `setTimeout` returns a function that cancels the timer. */
 export interface RuntimeClock {
   nowMs(): number;
   setTimeout(callback: () => void, delayMs: number): () => void;

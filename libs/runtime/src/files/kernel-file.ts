@@ -1,4 +1,7 @@
-/** Reads small files of the kernel's memory, which no disk delays, with as few calls as can be: metrics read thousands. */
+/**
+ * Reads small /proc, /sys and cgroup files, which never wait for a disk. Uses as few system calls as possible, because
+ * metrics read thousands.
+ */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { isOfNothing } from './errno.js';
 
@@ -6,7 +9,7 @@ const pageBytes = 4096;
 const lineBytesMax = 1024;
 const buffer = Buffer.allocUnsafe(64 * 1024);
 
-/** Empty where what the file tells of is gone. */
+/** Returns an empty string if the process, device or cgroup that the file describes is gone. */
 export function readKernelFile(path: string): string {
   let file: number;
   try {
@@ -20,7 +23,7 @@ export function readKernelFile(path: string): string {
     for (;;) {
       const length = readSync(file, buffer, 0, buffer.length, null);
       text += buffer.toString('latin1', 0, length);
-      // The kernel gives a page at a time, and of it whole lines: with room for another one, this was the end.
+      // The kernel returns up to a page of whole lines per read. If another line would have fitted, this was the end.
       if (length < pageBytes - lineBytesMax) return text;
     }
   } catch (error) {

@@ -2,7 +2,7 @@
 import { diskError } from '#libs/files';
 import { writeFileSync } from 'node:fs';
 
-/** Right away: the wake-up of another thread would take ten times as long. */
+/** Synchronous, because waking a thread pool worker would take ten times as long. */
 export function writeSmallFile(path: string, data: string, mode = 0o600): void {
   try {
     writeFileSync(path, data, { mode });

@@ -1,10 +1,10 @@
-/** A health check in Docker's words as the runtime runs it. */
+/** Converts a health check from Docker's format to the runtime's. */
 import { healthDefaults, nanosecondsPerMillisecond } from '#libs/model';
 import type { ContainerHealth } from '../contract.js';
 
 export interface HealthWords {
   Test?: string[] | null;
-  /** Nanoseconds, as the other three. */
+  /** All four durations are in nanoseconds. */
   Interval?: number;
   Timeout?: number;
   StartPeriod?: number;

@@ -1,4 +1,4 @@
-/** Runs a container's health check again and again, from whatever state it was in when its last agent died. */
+/** Runs a container's health check repeatedly, resuming from the state that the previous agent saved. */
 import type { RuntimeClock } from '../options.js';
 import type { ContainerHealth, HealthState } from '../contract.js';
 import { afterProbe, probeDelayMs } from './health-state.js';
@@ -8,7 +8,7 @@ export interface HealthMonitorOptions {
   clock: RuntimeClock;
   startedAtMs: number;
   state: HealthState;
-  /** Runs one probe within `timeoutMs`. Undefined: the container has ended, so there is nothing to say. */
+  /** Runs one probe within `timeoutMs`. Resolves with undefined if the container has exited. */
   probe(timeoutMs: number): Promise<{ exitCode: number; output: string } | undefined>;
   onState(state: HealthState): void;
   onError(error: unknown): void;
@@ -29,7 +29,7 @@ export class HealthMonitor {
     this.#schedule();
   }
 
-  /** A probe that is under way is left to end with its container; its result is not used. */
+  /** A running probe is left to exit with its container, and its result is ignored. */
   stop(): void {
     this.#stopped = true;
     this.#cancelTimer?.();

@@ -1,10 +1,10 @@
-/** Docker's health states as a pure machine: a probe's result and the time go in, the next state comes out. */
+/** Docker's health states as a pure state machine: the next state follows from a probe's result and the time. */
 import type { ContainerHealth, HealthState } from '../contract.js';
 
 export interface ProbeResult {
   startMs: number;
   endMs: number;
-  /** -1: it ran out of time, or could not be started. */
+  /** -1 if the probe timed out or could not be started. */
   exitCode: number;
   output: string;
 }
@@ -30,13 +30,13 @@ export function afterProbe(
   return { status: isOut ? 'unhealthy' : state.status, failingStreak, log };
 }
 
-/** Most programs serve this soon after their start or not for a while. */
+/** Most programs are either ready this soon after their start, or take much longer. */
 const firstProbeMs = 20;
 
 /**
- * How long after the last probe, or the start, the next one begins. In the start period a failure costs nothing and a
- * success is waited for, so a young container is looked at whenever its age has doubled, until the start interval is
- * the shorter wait.
+ * Returns the delay from the last probe, or from the start, to the next probe. In the start period failures are
+ * harmless and a success is awaited, so a new container is probed whenever its age has doubled, up to the start
+ * interval.
  */
 export function probeDelayMs(
   state: HealthState,
@@ -49,7 +49,10 @@ export function probeDelayMs(
   return Math.max(1, Math.min(health.startIntervalMs, health.intervalMs, Math.max(firstProbeMs, ageMs)));
 }
 
-/** The argv of a test; undefined when nothing is to be tested, as with Docker where the test begins with another word. */
+/**
+ * Returns the argv of a test, or undefined if there is nothing to run. As in Docker, that includes a test that starts
+ * with neither CMD nor CMD-SHELL.
+ */
 export function probeCommand(test: readonly string[]): string[] | undefined {
   const [kind, ...rest] = test;
   if (rest.length === 0) return undefined;

@@ -1,4 +1,4 @@
-/** The answers of launcher and shim, decoded. */
+/** Decodes the replies of the launcher and the shim. */
 import type { ContainerExit } from '../contract.js';
 import type { LaunchFailure, LaunchSuccess } from './outcome.js';
 import type { PayloadReader } from './wire.js';

@@ -12,11 +12,11 @@ import { frameTypes, PayloadReader, text, u32, type Frame } from './wire.js';
 import type { LauncherClientOptions } from './start-launcher.js';
 
 /**
- * The agent's end of the launcher's socket. Connects on first use, starts a launcher when none of its own build answers,
- * and does so again after it died: running shims do not notice.
+ * The agent's client for the launcher's socket. It connects on first use, and starts a launcher if none of its own
+ * build answers, also after the launcher has died. Running shims are not affected.
  */
 export interface LauncherClient {
-  /** Makes sure that a launcher runs; gives its pid. */
+  /** Makes sure that a launcher is running, and returns its pid. */
   connect(): Promise<{ pid: number }>;
   /**
    * Many may be in flight. Throws `unavailable` when the launcher died before it answered: the container may or may
@@ -24,13 +24,13 @@ export interface LauncherClient {
    */
   launch(plan: LaunchPlan): Promise<LaunchOutcome>;
   /**
-   * Removes a folder of the node with all that is in it; its containers have ended. Starts no launcher for that:
-   * `unavailable` when none is connected.
+   * Removes a directory of exited containers with its contents. Does not start a launcher: throws `unavailable` if none
+   * is connected.
    */
   remove(path: string): Promise<void>;
-  /** Ends the launcher; shims and containers go on. */
+  /** Stops the launcher. Shims and containers keep running. */
   shutdown(): Promise<void>;
-  /** Lets go of the socket; the launcher goes on. */
+  /** Closes the socket. The launcher keeps running. */
   close(): void;
 }
 

@@ -2,15 +2,15 @@ import { createConnection, type Socket } from 'node:net';
 import { EnxameError } from '#libs/model';
 import { encodeFrame, FrameReader, type Frame } from './wire.js';
 
-/** `sun_path` of Linux holds 107 bytes and a NUL; Node cuts a longer one without a word. */
+/** Linux's `sun_path` holds 107 bytes and a NUL. Node silently truncates a longer path. */
 const socketPathBytesMax = 107;
 
-/** The last: a shim that ended while the connection waited to be accepted. */
+/** ECONNRESET means that the shim exited while the connection was waiting to be accepted. */
 const nobodyListens = new Set(['ENOENT', 'ECONNREFUSED', 'ECONNRESET']);
 
 export interface FrameListener {
   frame(frame: Frame): void;
-  /** Once. With an error when the peer broke the protocol or the socket failed. */
+  /** Called once, with an error if the peer broke the protocol or the socket failed. */
   closed(error?: Error): void;
 }
 
@@ -51,7 +51,7 @@ export class FrameConnection {
     throw new EnxameError('unavailable', `cannot connect to ${path}`, { cause: error });
   }
 
-  /** False: the peer is slow; `drained` tells when to go on. */
+  /** Returns false if the peer is slow. Wait for `drained` before sending more. */
   send(type: number, ...payload: Buffer[]): boolean {
     return this.#socket.write(encodeFrame(type, ...payload));
   }

@@ -1,17 +1,17 @@
 /**
- * After an upgrade in place the node's launcher is one of the former build, which may not know the plans of this one.
- * Its containers have shims of their own and go on.
+ * After an in-place upgrade, the node's launcher is from the previous build, which may not understand this build's
+ * plans. Stopping it does not affect its containers, which have their own shims.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { EnxameError } from '#libs/model';
 import { FrameConnection } from './connection.js';
 import { frameTypes, PayloadReader, text, u32, type Frame } from './wire.js';
 
-/** For one that waits for a launch which hangs. */
+/** How long to wait before SIGKILL, for a launcher that is stuck on a hanging launch. */
 const endMsMax = 1_000;
 const killMsMax = 2_000;
 
-/** Returns when none of another build runs. Nothing is waited for where none does. */
+/** Resolves once no launcher of another build is running, and at once if there is none. */
 export async function endLauncherOfOtherBuild(socketPath: string, build: string): Promise<void> {
   let answer: (frame: Frame | undefined) => void = () => undefined;
   let gone: () => void = () => undefined;
@@ -31,7 +31,7 @@ export async function endLauncherOfOtherBuild(socketPath: string, build: string)
     const hello = await answered;
     if (hello === undefined) return;
     const payload = new PayloadReader(hello.payload);
-    // The number of the request.
+    // Skip the request number.
     payload.u32();
     const running = readHello(payload);
     if (running.build === build) return;
@@ -48,9 +48,9 @@ export async function endLauncherOfOtherBuild(socketPath: string, build: string)
   }
 }
 
-/** The first released launchers tell no build. */
+/** The first released launchers send no build. */
 export function readHello(payload: PayloadReader): { pid: number; build?: string } {
-  // A version that never changes: the first agents refuse another one.
+  // Skip the protocol version. It never changes, because the first agents reject any other.
   payload.u32();
   const pid = payload.u32();
   return payload.isAtEnd ? { pid } : { pid, build: payload.text() };

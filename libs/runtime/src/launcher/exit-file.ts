@@ -4,7 +4,7 @@ import type { ContainerExit } from '../contract.js';
 
 const killedExitCode = 137;
 
-/** Undefined when the shim has written none. It is written by rename, so it is whole or not there. */
+/** Returns undefined if the shim has not written the file. It is renamed into place, so it is never partial. */
 export async function readExitFile(path: string): Promise<ContainerExit | undefined> {
   try {
     return JSON.parse(await readFile(path, 'utf8')) as ContainerExit;

@@ -2,7 +2,7 @@
  * A launch plan is what the C launcher executes: a flat list of operations with no choices left. TypeScript decides
  * (names are resolved, defaults filled in, order chosen), C does each operation as written or fails with its name.
  *
- * Who executes an operation follows from its kind, in list order within each group:
+ * An operation's kind determines which process executes it. Within each group, operations run in list order:
  *
  *   parent, before the container exists   cgroup-directory, cgroup-write, device-program, cgroup-join, namespaces,
  *                                         join-namespace, stdio, log, oom-file
@@ -10,7 +10,7 @@
  *   inside, before pivot-root             everything from root-propagation to pivot-root (targets resolve inside the root)
  *   inside, after pivot-root              rlimit ... exec; user, capabilities and seccomp in the order Linux needs
  *
- * With `id-maps` the parent also does what a user namespace has no right to: stdio's owner, the root, binds, devices and the
+ * With `id-maps` the parent also does the steps that a user namespace has no privileges for: stdio's owner, the root, binds, devices and the
  * tmpfs that holds them, rlimit and oom-score (native/src/user_namespace.h).
  */
 import type { KernelLink } from '#libs/model';
@@ -24,9 +24,9 @@ export interface LaunchPlan {
 }
 
 export interface ShimFiles {
-  /** Unix socket the shim listens on. 107 bytes at most. Made by the shim, gone when it ends. */
+  /** The unix socket that the shim listens on, at most 107 bytes. The shim creates it, and removes it when it exits. */
   socketPath: string;
-  /** JSON of `ContainerExit`, written (by rename) before anybody is told. Survives the shim. */
+  /** The `ContainerExit` as JSON, renamed into place before any client is notified. It outlives the shim. */
   exitPath: string;
   /** Do everything but the exec; the container's program starts at `ShimClient.start()`. */
   held: boolean;
@@ -90,7 +90,10 @@ export interface CgroupDirectory {
   path: string;
 }
 
-/** Writes `value` into a control file of the node. `optional`: a kernel or device without it is no error. */
+/**
+ * Writes `value` into a cgroup control file on the node. With `optional`, it is not an error if the kernel or device
+ * lacks the setting.
+ */
 export interface CgroupWrite {
   kind: 'cgroup-write';
   path: string;
@@ -105,7 +108,7 @@ export interface CgroupJoin {
   version: 1 | 2;
 }
 
-/** v2: `struct bpf_insn` array that decides over the devices of the cgroup at `path`. */
+/** v2: a `struct bpf_insn` array that controls device access in the cgroup at `path`. */
 export interface DeviceProgram {
   kind: 'device-program';
   path: string;
@@ -113,8 +116,8 @@ export interface DeviceProgram {
 }
 
 /**
- * In a launch plan: made new. In an exec plan: entered. `mount` must be true in a launch plan.
- * `network: false` is the node's own network.
+ * A launch plan creates these namespaces, and an exec plan enters them. `mount` must be true in a launch plan.
+ * `network: false` uses the node's network.
  */
 export interface Namespaces {
   kind: 'namespaces';
@@ -126,7 +129,10 @@ export interface Namespaces {
   cgroup: boolean;
 }
 
-/** In a launch plan: a namespace of another process, instead of a new one. `path`: of `/proc/PID/ns`, or bound anywhere. */
+/**
+ * In a launch plan: joins an existing namespace instead of creating one. `path` is in `/proc/PID/ns`, or a bind mount
+ * of such a file.
+ */
 export interface JoinNamespace {
   kind: 'join-namespace';
   namespace: 'pid' | 'network' | 'ipc' | 'uts' | 'cgroup' | 'user' | 'mount' | 'time';
@@ -144,7 +150,10 @@ export interface Stdio {
   columns: number;
 }
 
-/** Docker's json-file format. Absent: output goes to attached clients only. `filesMax` counts the current file. */
+/**
+ * The log, in Docker's json-file format. Without this operation, output goes only to attached clients. `filesMax`
+ * includes the current file.
+ */
 export interface LogFile {
   kind: 'log';
   path: string;
@@ -158,7 +167,7 @@ export interface OomFile {
   path: string;
 }
 
-/** A host link of the same name is left-over of an earlier run and is replaced. */
+/** A host link of the same name is left over from an earlier run, and is replaced. */
 export interface Interface extends KernelLink {
   kind: 'interface';
   /** Number of the routing table for the node's IPv4 routes to the container. Absent: main. */
@@ -189,14 +198,14 @@ export interface OverlayRoot {
   options: readonly string[];
 }
 
-/** A folder of the node as the root, instead of an overlay. */
+/** Uses a directory of the node as the root, instead of an overlay. */
 export interface BindRoot {
   kind: 'bind-root';
   source: string;
   mountPoint: string;
 }
 
-/** A new filesystem: proc, sysfs, tmpfs, devpts, mqueue, cgroup, cgroup2. `target` is made when missing. */
+/** A new filesystem: proc, sysfs, tmpfs, devpts, mqueue, cgroup, cgroup2. `target` is created if it is missing. */
 export interface FilesystemMount {
   kind: 'mount';
   type: string;
@@ -210,32 +219,35 @@ export interface FilesystemMount {
 }
 
 /**
- * A path of the node inside the container. `target` resolves inside the container's root (symlinks of the image
- * cannot leave it) and is made when missing: a folder or an empty file, as the source is.
+ * Binds a path of the node into the container. `target` resolves inside the container's root (the image's symlinks
+ * cannot leave it). If it is missing, it is created as a directory or an empty file, to match the source.
  */
 export interface BindMount {
   kind: 'bind';
   source: string;
-  /** A place below `source`, resolved without leaving it. */
+  /** A path below `source`, resolved without leaving it. */
   subpath?: string;
-  /** `/proc/PID/ns/mnt` of the container whose path `source` is. Absent: the node's. */
+  /** The `/proc/PID/ns/mnt` of the container in which `source` is resolved. Defaults to the node's namespace. */
   mountNamespace?: string;
   target: string;
   recursive: boolean;
   flags: readonly MountFlag[];
-  /** The flags hold for the mounts below it as well. Absent: when it is recursive. */
+  /** The flags also apply to submounts. Defaults to `recursive`. */
   flagsRecursive?: boolean;
-  /** With `id-maps`: its files belong to the container's users of the same ids, where its file system can show them so. */
+  /**
+   * With `id-maps`: files belong to the container's users with the same IDs as on disk, if the file system supports
+   * ID-mapped mounts.
+   */
   diskIds?: boolean;
-  /** Id map of the mount: lines as those of `id-maps`, with ids on disk before ids of the node. */
+  /** The mount's ID map, with lines as in `id-maps`: the ID on disk, then the ID on the node. */
   owners?: { uids: string; gids: string; recursive: boolean };
   propagation: 'private' | 'rprivate' | 'slave' | 'rslave' | 'shared' | 'rshared';
 }
 
-/** An image's files inside the container, which it may change: its changes stay in `upperDir`. */
+/** Mounts an image's files in the container. The container's changes to them stay in `upperDir`. */
 export interface ImageMount extends Omit<OverlayRoot, 'kind'> {
   kind: 'image-mount';
-  /** A place in the image, resolved without leaving it. Empty: all of it. */
+  /** A path in the image, resolved without leaving it. Empty for the whole image. */
   subpath: string;
   target: string;
   flags: readonly MountFlag[];
@@ -252,14 +264,14 @@ export interface Device {
   gid: number;
 }
 
-/** A link at `path` with the text `target`. One that is there already stays. */
+/** Creates a symlink at `path` that points to `target`. An existing one is kept. */
 export interface Symlink {
   kind: 'symlink';
   path: string;
   target: string;
 }
 
-/** `mkdir -p` inside the root; mode and owner apply to a folder that was made now. */
+/** `mkdir -p` inside the root. The mode and owner apply only to a newly created directory. */
 export interface Directory {
   kind: 'directory';
   path: string;
@@ -268,7 +280,7 @@ export interface Directory {
   gid: number;
 }
 
-/** A small file inside the root, replaced when there. */
+/** Writes a small file inside the root, replacing an existing one. */
 export interface File {
   kind: 'file';
   path: string;
@@ -278,7 +290,10 @@ export interface File {
   gid: number;
 }
 
-/** A read-only file on a tmpfs of its own over `path`, which is made when missing: no disk sees what is in it. */
+/**
+ * Mounts a read-only file from its own tmpfs over `path`, which is created if it is missing. The content is never
+ * written to a disk.
+ */
 export interface MemoryFile {
   kind: 'memory-file';
   path: string;
@@ -308,7 +323,7 @@ export interface ReadOnlyPath {
 export interface PivotRoot {
   kind: 'pivot-root';
   readOnly: boolean;
-  /** The root is moved over `/` instead, for nodes whose own root cannot be pivoted from (an initramfs). */
+  /** Moves the root over `/` instead, for nodes whose own root does not support pivot_root (an initramfs). */
   move?: boolean;
 }
 
@@ -323,7 +338,7 @@ export interface Sysctl {
   kind: 'sysctl';
   name: string;
   value: string;
-  /** A kernel without this name is no error. */
+  /** It is not an error if the kernel lacks this sysctl. */
   optional: boolean;
 }
 
@@ -376,7 +391,7 @@ export interface Capabilities {
   effective: bigint;
   permitted: bigint;
   inheritable: bigint;
-  /** Survive the exec of a program without rights of its own. Only what is permitted and inheritable can be. */
+  /** These survive the exec of a program without file capabilities. They must also be permitted and inheritable. */
   ambient?: bigint;
 }
 
@@ -393,7 +408,10 @@ export interface Seccomp {
   program: Buffer;
 }
 
-/** Made when missing if `create`: 0755, owned by root as docker does it. Entered with the rights of the user. */
+/**
+ * With `create`, a missing directory is created with mode 0755 and owned by root, as in Docker. It is entered with the
+ * user's privileges.
+ */
 export interface Workdir {
   kind: 'workdir';
   path: string;
@@ -417,8 +435,8 @@ export interface Exec {
 }
 
 /**
- * A new user namespace with these lines of `/proc/PID/uid_map` and `gid_map`, unless one is joined. Layers are shown with
- * the container's own ids, which are those on disk.
+ * Creates a user namespace with these lines of `/proc/PID/uid_map` and `gid_map`, unless one is joined. In the
+ * container, the layers' files have the same IDs as on disk.
  */
 export interface IdMaps {
   kind: 'id-maps';
@@ -435,18 +453,21 @@ export const hookStages = {
   poststop: 5n,
 } as const;
 
-/** A program of the node's (at startContainer: of the container's) that gets the state on its stdin. In list order. */
+/**
+ * Runs a program of the node (of the container, at startContainer) with the container's state on its stdin. Hooks run
+ * in list order.
+ */
 export interface Hook {
   kind: 'hook';
   stage: keyof typeof hookStages;
   path: string;
   args: readonly string[];
   environment: readonly string[];
-  /** 0: as long as it takes. */
+  /** 0 means no timeout. */
   timeoutSeconds: number;
 }
 
-/** State of an OCI container beside id, status and pid. */
+/** The state of an OCI container, apart from its id, status and pid. */
 export interface OciState {
   kind: 'oci-state';
   ociVersion: string;
@@ -460,7 +481,10 @@ export interface Umask {
   mask: number;
 }
 
-/** Propagation of a mount, set after pivot_root. Absent: private, or the bind's own. */
+/**
+ * Sets a mount's propagation after pivot_root. Without this operation, a mount is private and a bind has its own
+ * `propagation`.
+ */
 export interface MountedPropagation {
   kind: 'mounted-propagation';
   path: string;
@@ -469,41 +493,44 @@ export interface MountedPropagation {
 
 export type PropagationWord = 'shared' | 'rshared' | 'slave' | 'rslave' | 'unbindable' | 'runbindable';
 
-/** The process stays in the session keyring of whoever starts it. */
+/** The process stays in its parent's session keyring. */
 export interface NoKeyring {
   kind: 'no-keyring';
 }
 
-/** The container is made by this OCI runtime from the bundle, whose config.json says what the plan else would. */
+/** This OCI runtime creates the container from the bundle, whose config.json replaces the plan's usual operations. */
 export interface ExternalRuntime {
   kind: 'external-runtime';
   program: string;
-  /** Where it keeps its own state. */
+  /** The runtime's state directory. */
   root: string;
   bundle: string;
 }
 
-/** For an exec plan: the file that `exec --process` reads; removed then. */
+/** For an exec plan: the file that `exec --process` reads. It is removed afterwards. */
 export interface ExternalProcess {
   kind: 'external-process';
   path: string;
 }
 
-/** The profile of the program, and of `init`. The kernel must have it. */
+/** The AppArmor profile of the program and of `init`. It must already be loaded into the kernel. */
 export interface AppArmor {
   kind: 'app-armor';
   profile: string;
 }
 
-/** In a launch plan: a new one with these lines of `/proc/self/timens_offsets`. In an exec plan: entered. */
+/**
+ * A launch plan creates a time namespace with these lines of `/proc/self/timens_offsets`. An exec plan enters the
+ * container's.
+ */
 export interface TimeNamespace {
   kind: 'time-namespace';
   offsets: string;
 }
 
 /**
- * Names are answered on 127.0.0.11 in the container's network. The shim passes questions on to the unix socket at `path`,
- * where `asker` says whose they are (native/src/resolver.h).
+ * Serves DNS on 127.0.0.11 in the container's network namespace. The shim forwards queries to the unix socket at
+ * `path`, and sends `asker` to identify the container (native/src/resolver.h).
  */
 export interface Resolver {
   kind: 'resolver';
@@ -512,11 +539,14 @@ export interface Resolver {
 }
 
 /**
- * A process more in a running container. Operations allowed: cgroup-join, namespaces, stdio, rlimit, oom-score,
- * no-new-privileges, capabilities, user, seccomp, app-armor, workdir, environment, exec.
+ * Starts an additional process in a running container. Operations allowed: cgroup-join, namespaces, stdio, rlimit,
+ * oom-score, no-new-privileges, capabilities, user, seccomp, app-armor, workdir, environment, exec.
  */
 export interface ExecPlan {
-  /** The process is killed when the connection that asked for it ends (health probes). Else it goes on unseen. */
+  /**
+   * Kills the process when the connection that started it closes (for health probes). Otherwise it keeps running
+   * detached.
+   */
   killOnDisconnect: boolean;
   operations: readonly LaunchOperation[];
 }

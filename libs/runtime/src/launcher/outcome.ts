@@ -20,6 +20,6 @@ export interface LaunchFailure {
   message: string;
   /** As in shells: 127 not found, 126 cannot be run; 128 for everything before the exec. */
   exitCode: number;
-  /** When the node is at fault, and not what was asked for. */
+  /** Set if the node is at fault, not the request. */
   code?: ErrorCode;
 }

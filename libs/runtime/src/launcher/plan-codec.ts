@@ -1,6 +1,6 @@
 /**
- * Launch plans as bytes. One table says for every operation its number and its fields in wire order; the C decoder
- * (native/src/plan.c) has the same table. Numbers and truth values are 64 bits, strings carry their length.
+ * Encodes launch plans as bytes. One table gives every operation's opcode and its fields in wire order, and the C
+ * decoder (native/src/plan.c) has the same table. Numbers and booleans have 64 bits, and strings have a length prefix.
  */
 import { EnxameError, hostMacAddress, type ParentKind } from '#libs/model';
 import {
@@ -239,7 +239,7 @@ function encodeField(value: FieldValue, kind: string): Buffer {
   return Buffer.concat([u32(value.length), ...value.map((item) => encodeText(item, kind))]);
 }
 
-/** The opcode and fields of one operation: what goes on the wire, before it is bytes. */
+/** Returns the opcode and fields of one operation, before they are encoded. */
 export function operationFields(operation: LaunchOperation): { opcode: number; fields: FieldValue[] } {
   const row = table[operation.kind] as Row<LaunchOperation>;
   return { opcode: row.opcode, fields: row.fields(operation) };
@@ -254,7 +254,7 @@ export function encodeOperations(operations: readonly LaunchOperation[]): Buffer
   return Buffer.concat(parts);
 }
 
-/** Throws `invalid-argument` for what the kernel would cut or misread: NUL bytes, fractions. */
+/** Throws `invalid-argument` for values that the kernel would truncate or misread: NUL bytes and fractions. */
 export function encodeLaunchPlan(plan: LaunchPlan): Buffer {
   return Buffer.concat([
     encodeText(plan.id, 'id'),

@@ -18,7 +18,10 @@ export interface ShimClientOptions {
   exitPath: string;
 }
 
-/** `gone`: no shim listens; `exit` is what its exit file says, absent when it was killed before it could write one. */
+/**
+ * `exited` has the content of the exit file. `gone` means that no shim is running and there is no exit file, as after
+ * the shim was killed.
+ */
 export type ShimStatus =
   | { phase: 'held' | 'running'; pid: number; startedAtMs: number; shimPid: number }
   | { phase: 'exited'; exit: ContainerExit }
@@ -29,12 +32,15 @@ export interface TerminalSize {
   columns: number;
 }
 
-/** Live output from now on (what came before is in the log), and stdin. */
+/** Live output from now on (earlier output is in the log), and stdin. */
 export interface AttachSession {
   stdin: Writable;
   stdout: Readable;
   stderr: Readable;
-  /** Resolves when the container ended or the connection did. A reader that is far too slow is cut off. */
+  /**
+   * Resolves when the container has exited or the connection has closed. A reader that falls too far behind is
+   * disconnected.
+   */
   ended: Promise<void>;
   close(): void;
 }
@@ -48,9 +54,12 @@ export interface ShimExecSession {
   resize(size: TerminalSize): Promise<void>;
   /** Linux signal number. */
   kill(signal: number): Promise<void>;
-  /** Resolves when the process is gone and its output has been delivered. 137 when the container died around it. */
+  /**
+   * Resolves when the process has exited and its output has been delivered. The code is 137 if the container died
+   * first.
+   */
   exited: Promise<{ exitCode: number }>;
-  /** Lets go; see `ExecPlan.killOnDisconnect`. */
+  /** Disconnects. See `ExecPlan.killOnDisconnect`. */
   close(): void;
 }
 
@@ -61,21 +70,21 @@ export interface ShimClient {
   status(): Promise<ShimStatus>;
   /** Lets a held container run its program. */
   start(): Promise<LaunchOutcome>;
-  /** Linux signal number, to process 1 of the container. `not-found` when it has ended. */
+  /** Sends a Linux signal number to the container's PID 1. Throws `not-found` if it has exited. */
   signal(signal: number): Promise<void>;
   resize(size: TerminalSize): Promise<void>;
   /** Gives a resolver to a container that was started without one; an existing one stays. */
   openResolver(resolver: Resolver): Promise<void>;
   /**
-   * Resolves at the container's end, at once if it ended before. When the shim was killed there is no record: the
-   * container died with it, and the exit says so (137, `error`).
+   * Resolves when the container exits, or at once if it already has. If the shim was killed, the container died with it
+   * and left no record. The exit then has code 137 and an `error`.
    */
   wait(): Promise<ContainerExit>;
   attach(options: { stdin: boolean }): Promise<AttachSession>;
   exec(plan: ExecPlan): Promise<ExecOutcome>;
 }
 
-/** Number of the container's first process in requests for a signal or a size. */
+/** The process number that stands for the container's first process in signal and resize requests. */
 const containerItself = 0;
 
 export function createShimClient(options: ShimClientOptions): ShimClient {
@@ -174,7 +183,7 @@ class SocketShimClient implements ShimClient {
     return exit === undefined ? { phase: 'gone' } : { phase: 'exited', exit };
   }
 
-  /** Asks on a connection of its own. Undefined: no shim, or it ended before it answered. */
+  /** Sends a request on a new connection. Returns undefined if there is no shim, or if it exited before it replied. */
   async #ask(type: number, ...payload: Buffer[]): Promise<Frame | undefined> {
     let answer: (frame: Frame | undefined) => void = () => undefined;
     const answered = new Promise<Frame | undefined>((resolve) => {
@@ -198,7 +207,7 @@ class SocketShimClient implements ShimClient {
   }
 }
 
-/** Explains a refusal by an older shim: each is of the version that started its container. Pure. */
+/** Explains a plan that an older shim could not decode. A shim keeps the version that started its container. Pure. */
 export function explainVersion(failure: LaunchFailure): LaunchFailure {
   if (!failure.step.startsWith('decode plan')) return failure;
   const words =

@@ -5,16 +5,19 @@ import { readExit } from './answers.js';
 import { FrameConnection } from './connection.js';
 import { frameTypes, PayloadReader, type Frame } from './wire.js';
 
-/** A write larger than this goes in parts, so that one frame never holds the shim's memory. */
+/** Larger writes are split, so that a single frame never uses much of the shim's memory. */
 const stdinBytesMax = 65_536;
 const outputBytesBuffered = 65_536;
 
-/** Connection to a shim as three streams and an end. A reader that does not read slows the process down. */
+/** A connection to a shim as three streams and an exit. A reader that does not read slows the process down. */
 export class ShimStreams {
   readonly stdout = new PassThrough({ highWaterMark: outputBytesBuffered });
   readonly stderr = new PassThrough({ highWaterMark: outputBytesBuffered });
   readonly stdin: Writable;
-  /** Undefined when the connection ended before the process did. Resolves once all output was handed on. */
+  /**
+   * Resolves once all output has been passed to the streams. Undefined if the connection closed before the process
+   * exited.
+   */
   readonly ended: Promise<ContainerExit | undefined>;
 
   #connection: FrameConnection | undefined;
@@ -48,7 +51,7 @@ export class ShimStreams {
     if (this.#connection === undefined) throw new EnxameError('not-found', 'the container has exited');
   }
 
-  /** Undefined: the shim ended before it answered. */
+  /** Resolves with undefined if the shim exited before it replied. */
   request(type: number, ...payload: Buffer[]): Promise<Frame | undefined> {
     return new Promise((resolve) => {
       this.#answer = resolve;
@@ -79,7 +82,7 @@ export class ShimStreams {
   #hand(stream: PassThrough, data: Buffer): void {
     if (stream.destroyed || stream.write(data)) return;
     this.#connection?.pause();
-    // Frames that had been read already come in spite of the pause.
+    // Frames that were already read still arrive after the pause.
     if (this.#full.has(stream)) return;
     this.#full.add(stream);
     const resume = () => {

@@ -11,9 +11,9 @@ const lockedExitCode = 75;
 const lockedRetryMs = 100;
 
 /**
- * Starts a launcher that outlives this process, and connects to it. Two agents may do so at once: the launcher's own
- * lock leaves one, and both connect to that one. A launcher that is exiting can hold the lock after it has closed its
- * socket, so a start that finds the lock taken is repeated.
+ * Starts a launcher that outlives this process, and connects to it. If two agents do so at once, the launcher's lock
+ * lets only one launcher run, and both connect to it. An exiting launcher can still hold the lock after it has closed
+ * its socket, so a start that finds the lock taken is retried.
  */
 export async function startLauncher<C>(
   options: LauncherClientOptions,

@@ -1,6 +1,6 @@
 /**
- * Frames of the launcher's and the shims' sockets: u32 payload length, u16 type, u16 zero, payload; little endian.
- * The twin of native/src/wire.h.
+ * Frames of the launcher's and the shims' sockets: u32 payload length, u16 type, u16 zero, payload; little endian. Must
+ * match native/src/wire.h.
  */
 import { EnxameError } from '#libs/model';
 
@@ -49,7 +49,7 @@ export function encodeFrame(type: number, ...payload: Buffer[]): Buffer {
   return Buffer.concat([header, ...payload]);
 }
 
-/** Collects a stream's chunks and gives its whole frames. */
+/** Collects a stream's chunks and returns its complete frames. */
 export class FrameReader {
   #chunks: Buffer[] = [];
   #bytes = 0;

@@ -2,7 +2,7 @@
 import { open, stat, type FileHandle } from 'node:fs/promises';
 import { isMissing } from '../files/errno.js';
 
-/** As many as the writer ever keeps. */
+/** The most files that the writer ever keeps. */
 const filesMax = 1_000;
 const chunkBytes = 128 * 1024;
 const newline = 0x0a;
@@ -37,7 +37,7 @@ async function openIfThere(path: string): Promise<FileHandle | undefined> {
   }
 }
 
-/** The file that comes after the one with this inode, in the order they were written; undefined when it is the newest. */
+/** Opens the file that was written after the one with this inode. Returns undefined if that one is the newest. */
 export async function openNextFile(path: string, inode: number): Promise<FileHandle | undefined> {
   for (let number = 0; number < filesMax; number++) {
     const current = await inodeOf(number === 0 ? path : `${path}.${number}`);
@@ -46,7 +46,7 @@ export async function openNextFile(path: string, inode: number): Promise<FileHan
     if (number === 0) return undefined;
     return openIfThere(number === 1 ? path : `${path}.${number - 1}`);
   }
-  // Rotated away altogether: go on with the oldest there is.
+  // The file has been rotated out. Continue with the oldest remaining one.
   const [oldest, ...newer] = await openLogFiles(path);
   for (const handle of newer) await handle.close();
   return oldest;
@@ -76,8 +76,8 @@ export class LineReader {
   }
 
   /**
-   * Whole lines, without their newline, until the file's present end; empty when there is nothing new. Their bytes
-   * belong to the caller.
+   * Returns the next complete lines, without their newlines, or none if there is nothing new. The caller owns their
+   * bytes.
    */
   async next(): Promise<Buffer[]> {
     const length = Math.min(chunkBytes, this.#end - this.#position);
@@ -98,11 +98,11 @@ export class LineReader {
       from = at + 1;
     }
     this.#rest = Buffer.from(data.subarray(from));
-    // A long line has come in part: there is more to read right away.
+    // Only part of a long line has been read, so continue at once.
     return lines.length === 0 ? this.next() : lines;
   }
 
-  /** A log that keeps one file only is cut to nothing instead of rotated. */
+  /** A log that keeps only one file is truncated instead of rotated. */
   async #noticeTruncation(): Promise<void> {
     const { size } = await this.#handle.stat();
     if (size >= this.#position) return;
@@ -111,7 +111,7 @@ export class LineReader {
   }
 }
 
-/** Where the last `lines` lines of a file of this size begin, and how many they are: fewer when it has no more. */
+/** Returns the position of the last `lines` lines in a file of this size, and how many lines were found. */
 export async function findTail(
   handle: FileHandle,
   size: number,
@@ -124,7 +124,7 @@ export async function findTail(
     const from = Math.max(0, end - chunkBytes);
     const { bytesRead } = await handle.read(chunk, 0, end - from, from);
     for (let at = bytesRead - 1; at >= 0; at--) {
-      // The last byte's newline ends the last line; it begins no further one.
+      // A newline in the last byte ends the last line, and does not start another.
       if (chunk[at] !== newline || from + at === size - 1) continue;
       if (++newlines === lines) return { position: from + at + 1, found: lines };
     }

@@ -1,4 +1,4 @@
-/** Reads a container's log across rotations, from the past into what is being written now. */
+/** Reads a container's log across rotations, and optionally follows it. */
 import { watch } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -21,15 +21,15 @@ export interface LogSource {
 const lookAgainMs = 1_000;
 
 /**
- * In batches, none of them empty: what one look at the files found. The files are opened at once: clients ask for the log,
- * remove the container and read then.
+ * Yields non-empty batches of lines, one per read. The files are opened immediately, because clients request the log,
+ * remove the container, and only then read.
  */
 export function readLog(
   source: LogSource,
   query: LogQuery,
 ): AsyncGenerator<readonly LogLine[], void, undefined> {
   const opening = openLogFiles(source.path);
-  // Told to whoever reads.
+  // The reader gets the error when it starts reading.
   opening.catch(() => undefined);
   return readFiles(opening, source, query);
 }
@@ -56,12 +56,12 @@ async function* readFiles(
     }
     if (change === undefined) return;
     while (!judge.isOver) {
-      // Asked before reading: what is written until then is on disk.
+      // Check before reading, so that the read includes everything that was written before the end.
       const isWritten = source.isWritten();
       if (reader !== undefined) yield* drain(reader, judge);
       const newer = await openNewer(source.path, handles.at(-1));
       if (newer !== undefined) {
-        // The writer has let go of the old file, so its end is its end: read what came before the rotation first.
+        // The writer has closed the old file, so it is complete. Read the rest of it first.
         if (reader !== undefined) yield* drain(reader, judge);
         for (const handle of handles.splice(0)) await handle.close();
         handles.push(newer);
@@ -130,7 +130,7 @@ function isUntilPast(source: LogSource, query: LogQuery): boolean {
   return query.untilNano !== undefined && BigInt(source.clock.nowMs()) * 1_000_000n > query.untilNano;
 }
 
-/** Where to begin in each file, for the last `tail` lines of all; undefined: nothing of this file. */
+/** Returns the position in each file from which to read the log's last `tail` lines. Undefined skips the file. */
 async function tailStarts(
   handles: readonly FileHandle[],
   sizes: readonly number[],
@@ -188,7 +188,7 @@ function watchFolder(source: LogSource): FolderWatch {
   };
 }
 
-/** Out of inotify instances or watches, the log is looked at from time to time instead. */
+/** If no inotify instances or watches are left, the log is polled instead. */
 function tryWatch(folder: string, notice: () => void): () => void {
   try {
     const watcher = watch(folder, { persistent: false }, notice);

@@ -10,14 +10,14 @@ const letterN = 0x6e;
 const newline = 0x0a;
 
 /**
- * Undefined for what is no record: half a line of a shim that was killed, or damage. `line` must be the caller's own:
- * its bytes become the record's data where they need no translation, which is what makes long logs fast.
+ * Returns undefined if the line is not a valid record, such as a partial line from a killed shim. The caller must own
+ * `line`: for speed, its bytes are reused as the record's data if they need no unescaping.
  */
 export function readLogRecord(line: Buffer): LogLine | undefined {
   return readPlainRecord(line) ?? parseLogRecord(line);
 }
 
-/** Text without escapes but for the newline at its end. */
+/** The fast path for text whose only escape is the final newline. */
 function readPlainRecord(line: Buffer): LogLine | undefined {
   const textEnd = line.length - tailBytes;
   if (textEnd < head.length || line.compare(head, 0, head.length, 0, head.length) !== 0) return undefined;
@@ -46,7 +46,7 @@ function parseLogRecord(line: Buffer): LogLine | undefined {
   return aligned === undefined ? undefined : { stream, time: aligned, data: Buffer.from(log, 'utf8') };
 }
 
-/** RFC 3339 in UTC with up to nine decimals, to exactly nine: such texts compare as their times do. */
+/** Pads an RFC 3339 time in UTC to nine decimals, so that times can be compared as text. */
 function alignTime(text: string): string | undefined {
   const match = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?Z$/.exec(text);
   return match === null ? undefined : `${match[1]}.${(match[2] ?? '').padEnd(9, '0')}Z`;
@@ -55,7 +55,7 @@ function alignTime(text: string): string | undefined {
 /** The last second whose year has four digits. */
 const lastNano = BigInt(Date.UTC(9999, 11, 31, 23, 59, 59)) * 1_000_000n;
 
-/** Nanoseconds since the epoch as the log writes times; what is out of their range is the nearest end of it. */
+/** Formats nanoseconds since the epoch as a log time. Values out of range are clamped. */
 export function timeOfNano(given: bigint): string {
   const second = 1_000_000_000n;
   const nano = given < 0n ? 0n : given > lastNano ? lastNano : given;

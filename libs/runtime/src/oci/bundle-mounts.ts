@@ -1,4 +1,4 @@
-/** `mounts` of a bundle: fstab's options sorted into flags, propagation, and what is the file system's own. */
+/** The `mounts` of a bundle. Splits fstab-style options into flags, propagation and the file system's own options. */
 import { resolve } from 'node:path';
 import type { CgroupPlan } from '../cgroup/cgroup-plan.js';
 import type { BindMount, LaunchOperation, MountedPropagation } from '../launcher/launch-plan.js';
@@ -7,7 +7,7 @@ import { cgroupLinks } from '../plan/mounts.js';
 import { mapOf } from './bundle-namespaces.js';
 import type { Field } from './field.js';
 
-/** Take a flag back that came before. */
+/** Options that clear an earlier flag. */
 const inverses: Readonly<Record<string, MountFlag>> = {
   rw: 'read-only',
   suid: 'nosuid',
@@ -49,12 +49,12 @@ export const mountOptions: readonly string[] = [
   ...idle,
 ];
 
-/** Input of a bundle's mounts beside themselves. */
+/** What planning a bundle's mounts needs besides the mounts themselves. */
 export interface MountContext {
   bundle: string;
   cgroup: CgroupPlan;
   ownsCgroup: boolean;
-  /** `linux` of the bundle, where the container has users of its own with maps there. */
+  /** The bundle's `linux` field, if it has the ID maps of a new user namespace. */
   users: Field | undefined;
 }
 
@@ -113,7 +113,7 @@ function targetOf(mount: Field): string {
   return destination.startsWith('/') ? destination : `/${destination}`;
 }
 
-/** Mounts that are no binds get their propagation once they are mounted, as do unbindable ones. */
+/** Unbindable mounts, and mounts that are not binds, get their propagation after they are mounted. */
 export function planMountedPropagations(mounts: Field): MountedPropagation[] {
   return mounts.list().flatMap((mount): MountedPropagation[] => {
     const { bind, propagation, unbindable } = readMountOptions(mount.at('options'));
@@ -124,7 +124,7 @@ export function planMountedPropagations(mounts: Field): MountedPropagation[] {
   });
 }
 
-/** Maps of the mount's own, or else those of the container's users. */
+/** Returns the mount's own ID maps, or else those of the container's user namespace. */
 function ownersOf(
   mount: Field,
   { owners }: MountOptions,
@@ -184,7 +184,10 @@ function planMount(mount: Field, context: MountContext): LaunchOperation[] {
   ];
 }
 
-/** v1: one mount per controller on a small tmpfs; v2: one. Without a cgroup namespace, the container's own part of it. */
+/**
+ * v1 gets one mount per controller on a small tmpfs, and v2 a single mount. Without a cgroup namespace, only the
+ * container's own cgroup is mounted.
+ */
 function planCgroupMount(
   target: string,
   options: MountOptions,

@@ -1,4 +1,4 @@
-/** `linux.namespaces` of a bundle, and what hangs on them. */
+/** The `linux.namespaces` of a bundle, and the settings that depend on them. */
 import type {
   IdMaps,
   JoinNamespace,
@@ -50,7 +50,7 @@ export function planBundleNamespaces(set: NamespaceSet, linux: Field): LaunchOpe
   ];
 }
 
-/** For a process more: all that its first process has for itself or shares with some container. */
+/** Returns the namespaces that an exec enters: all that the first process created or joined. */
 export function enteredBundleNamespaces(set: NamespaceSet): LaunchOperation[] {
   const namespaces: Namespaces = {
     kind: 'namespaces',
@@ -97,7 +97,7 @@ function planIdMaps(set: NamespaceSet, linux: Field): IdMaps[] {
   return [{ kind: 'id-maps', uids: mapOf(uids), gids: mapOf(gids) }];
 }
 
-/** In the words of the kernel. */
+/** Formats ID mappings as the lines of the kernel's `uid_map`. */
 export function mapOf(field: Field): string {
   const lines = field.list().map((entry) => {
     const size = entry.at('size').number();

@@ -1,4 +1,4 @@
-/** `process` of a bundle, or of an exec: who the program is and what it may do. */
+/** The `process` of a bundle or an exec: the program's user and privileges. */
 import {
   rlimitNumbers,
   type AppArmor,
@@ -85,7 +85,7 @@ function checkedUmask(field: Field): number {
   return mask;
 }
 
-/** A program can count on HOME, as it can with every other runtime. */
+/** Sets HOME if it is missing, as every other runtime does. */
 function environmentOf(given: string[], uid: number, context: ProcessContext): string[] {
   return given.some((item) => item.startsWith('HOME=')) ? given : [...given, `HOME=${context.homeOf(uid)}`];
 }

@@ -1,4 +1,4 @@
-/** `linux.resources` and `linux.cgroupsPath` of a bundle, in the words of our own cgroup plans. */
+/** Translates a bundle's `linux.resources` and `linux.cgroupsPath` into a cgroup plan. */
 import { basename, dirname, normalize } from 'node:path';
 import {
   planCgroup,
@@ -15,10 +15,10 @@ export interface CgroupPlace {
   name: string;
 }
 
-/** v1: what the cgroup above has. */
+/** v1: the cpuset of the parent cgroup. */
 export type ParentCpuset = Pick<CgroupRequest, 'cpusetMems' | 'cpusetCpus'>;
 
-/** Absent: one of its own, so that nothing is left of it. */
+/** Without a path, the container gets its own top-level cgroup, so that no parent is left behind. */
 export function readCgroupsPath(linux: Field, id: string): CgroupPlace {
   const field = linux.at('cgroupsPath');
   const text = field.text('');
@@ -93,7 +93,7 @@ export function readResources(resources: Field): ContainerResources {
   const swap = memory.at('swap').numberIfAny();
   const found = {
     memoryBytes: limit,
-    // Swap without a value is unlimited in bundles; Docker's default of twice the memory is not for them.
+    // In a bundle, swap without a value is unlimited. Docker's default of twice the memory does not apply.
     memorySwapBytes: limit === undefined ? undefined : swap === undefined || swap === 0 ? -1 : swap,
     memoryReservationBytes: positive(memory.at('reservation')),
     memorySwappiness: memory.at('swappiness').numberIfAny(),
@@ -137,8 +137,8 @@ function rates(list: Field, name: string): DeviceRate[] | undefined {
 }
 
 /**
- * Devices that are allowed after the list's last rule: all, or lines of `devices.allow`. A list without a rule for all
- * devices begins with all of them allowed, as a new cgroup does.
+ * Returns the devices that are allowed after the last rule: all, or lines of `devices.allow`. Like a new cgroup, the
+ * list starts with all devices allowed.
  */
 export function readDeviceRules(devices: Field): string[] | 'all' {
   let allowed: Set<string> | 'all' = 'all';

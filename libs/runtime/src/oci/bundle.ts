@@ -1,6 +1,6 @@
 /**
- * A bundle's `config.json` (OCI runtime specification 1.0 to 1.3) becomes a launch plan: pure, everything is an
- * argument. What the plan cannot say is refused with the field that asks for it; nothing is passed over.
+ * Translates a bundle's `config.json` (OCI runtime specification 1.0 to 1.3) into a launch plan. Pure. Anything that a
+ * plan cannot express is rejected with the name of its field, never ignored.
  */
 import { isAbsolute, join } from 'node:path';
 import type { CgroupPlan } from '../cgroup/cgroup-plan.js';
@@ -68,7 +68,7 @@ export function planBundle(config: unknown, context: BundleContext): LaunchPlan 
   };
 }
 
-/** `process` is what `exec --process` brings, or the container's own with changes. */
+/** `process` comes from `exec --process`, or is the container's own with the command line's changes. */
 export function planBundleExec(config: unknown, process: Field, context: BundleContext): ExecPlan {
   const linux = new Field(config, '').at('linux');
   const cgroup = planBundleCgroup({ ...context, linux });
@@ -115,7 +115,7 @@ function readAnnotations(root: Field): string {
   return JSON.stringify(Object.fromEntries(entries));
 }
 
-/** Parts of Linux that no plan has words for. */
+/** Rejects the `linux` fields that a plan cannot express. */
 function checkLinux(linux: Field): void {
   linux.at('mountLabel').refuseIfAny((value) => value === '');
   for (const name of ['intelRdt', 'personality', 'netDevices', 'memoryPolicy'])
@@ -205,7 +205,7 @@ function planRoot(
   ];
 }
 
-/** Every container has these, unless its /dev is the node's own or that of another. */
+/** Every container gets these devices, unless its /dev is a bind mount. */
 function planDevices(
   root: Field,
   namespaces: NamespaceSet,
@@ -218,7 +218,7 @@ function planDevices(
   if (hasBoundDev) return [];
   const paths = new Set(asked.map(({ path }) => path));
   const devices = [...defaultDevices.filter(({ path }) => !paths.has(path)), ...asked];
-  // A user namespace may make no device, so it sees the node's.
+  // A user namespace cannot create devices, so the node's are bind-mounted.
   const made = namespaces.has('user')
     ? devices.map(
         ({ path }): LaunchOperation => ({
@@ -263,7 +263,7 @@ function planNames(root: Field, namespaces: NamespaceSet): LaunchOperation[] {
 
 const ipcSysctl = /^(kernel\.(msg(max|mnb|mni)|sem|shm(all|max|mni|_rmid_forced))|fs\.mqueue\..+)$/;
 
-/** Only what belongs to a namespace that is not the node's: anything else would change the node. */
+/** Allows only sysctls of the container's own namespaces. Any other would change the node. */
 function planSysctls(sysctls: Field, namespaces: NamespaceSet): LaunchOperation[] {
   return sysctls.entries().map(([name, value]) => {
     const dotted = name.replaceAll('/', '.');

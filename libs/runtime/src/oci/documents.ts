@@ -34,7 +34,7 @@ export const features = {
 
 const rights = ['CAP_AUDIT_WRITE', 'CAP_KILL', 'CAP_NET_BIND_SERVICE'];
 
-/** A configuration to begin with, that runs as it is once `rootfs` holds a root file system. */
+/** An example configuration that runs unchanged once `rootfs` holds a root file system. */
 function exampleConfig(): unknown {
   const mount = (destination: string, type: string, source: string, options: string[]): unknown => ({
     destination,
@@ -81,7 +81,7 @@ function exampleConfig(): unknown {
   };
 }
 
-/** Writes config.json into the bundle. One that is there already stays. */
+/** Writes config.json into the bundle. Throws if it already exists. */
 export function specText(args: string[]): void {
   const { values } = parseArgs({ args, options: { bundle: { type: 'string', short: 'b', default: '.' } } });
   const path = join(values.bundle, 'config.json');

@@ -1,4 +1,4 @@
-/** `exec` without `--process`: the container's own process with what the command line changes. */
+/** `exec` without `--process`: the container's own process, with the command line's changes applied. */
 import type { Field } from './field.js';
 
 export interface ExecChanges {

@@ -1,4 +1,4 @@
-/** A value of a JSON document that knows where it stands, so that whoever refuses it can say which one it is. */
+/** A value of a JSON document together with its path, so that errors can name the field. */
 import { EnxameError } from '#libs/model';
 
 const wholeNumberMax = 2 ** 64;
@@ -9,7 +9,7 @@ export class Field {
     readonly path: string,
   ) {}
 
-  /** JSON's null is as good as nothing. */
+  /** JSON's null counts as absent. */
   get isAbsent(): boolean {
     return this.value === undefined || this.value === null;
   }
@@ -44,7 +44,7 @@ export class Field {
     return this.list().map((item) => item.text());
   }
 
-  /** Absolute, as the specification asks. */
+  /** Throws unless the path is absolute, as the specification requires. */
   absolutePath(): string {
     const path = this.text();
     if (!path.startsWith('/')) throw this.invalid(`must be an absolute path: "${path}"`);
@@ -69,7 +69,6 @@ export class Field {
     return this.value;
   }
 
-  /** Absent stays absent. */
   numberIfAny(): number | undefined {
     return this.isAbsent ? undefined : this.number();
   }

@@ -1,6 +1,6 @@
 /**
- * The part of `enxame-runtime` that is not C: it prints plans, for which it is started by the C program, and does what
- * is seldom asked. It is started anew each time, so it imports little.
+ * The TypeScript part of `enxame-runtime`. The C program runs it to print plans, and for rarely used commands. It
+ * starts once per call, so it imports little.
  */
 import { readFileSync, writeSync } from 'node:fs';
 import { release } from 'node:os';

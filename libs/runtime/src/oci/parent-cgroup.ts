@@ -4,8 +4,8 @@ import { readCgroupsPath, type ParentCpuset } from './bundle-resources.js';
 import { Field } from './field.js';
 
 /**
- * Makes the cgroups above the container's, which nobody else may have made, fit for limits below them. Returns what v1
- * has to give a new cpuset, as it inherits nothing.
+ * Creates the container's parent cgroups if needed, and prepares them for limits on their children. Returns the values
+ * that a new v1 cpuset must be given, because it inherits none.
  */
 export async function prepareParentOf(
   layout: CgroupLayout,

@@ -1,4 +1,4 @@
-/** `update` and `events`: limits and figures of a container that runs. */
+/** `update` and `events`: the limits and usage of a running container. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -37,7 +37,7 @@ function find(command: string, root: string, id: string | undefined): Found {
   };
 }
 
-/** Flag, and where its number stands in `linux.resources`. */
+/** Maps each flag to its field in `linux.resources`. */
 const flags: Readonly<Record<string, readonly [string, string]>> = {
   memory: ['memory', 'limit'],
   'memory-reservation': ['memory', 'reservation'],

@@ -1,4 +1,4 @@
-/** A container's configuration becomes a launch plan, or an exec's an exec plan: pure, everything is an argument. */
+/** Translates a container's configuration into a launch plan, and an exec's into an exec plan. Pure. */
 import { anySourceSysctls, EnxameError, kernelLinksOf } from '#libs/model';
 import type { CgroupPlan } from '../cgroup/cgroup-plan.js';
 import type {
@@ -42,14 +42,14 @@ export interface PlanInput {
   node: NodeFacts;
   /** `/sys/devices/system/cpu/cpuN/thermal_throttle` of this machine. */
   thermalPaths: readonly string[];
-  /** For IPv4 routes to the container; absent: the main one. */
+  /** The routing table for IPv4 routes to the container. Defaults to the main table. */
   routeTable?: number;
   /** For namespaces of other containers. */
   pidOf: PidOf;
   /** Parts of another container, or of the node, instead of new ones. */
   shared?: SharedPlaces;
   files?: readonly ContainerFile[];
-  /** In its own network. */
+  /** The DNS resolver in the container's own network namespace. */
   resolver?: Resolver | undefined;
   /** Variables that are not in its configuration. */
   env?: readonly string[];
@@ -88,7 +88,7 @@ export function planLaunch(input: PlanInput): LaunchPlan {
       ...logOf(config, paths),
       ...(cgroup.oomFile === undefined ? [] : [{ kind: 'oom-file', path: cgroup.oomFile } as const]),
       ...planRoot(input),
-      // The shim makes them while the process mounts its root.
+      // The shim creates the interfaces while the process mounts its root.
       ...(config.network.mode === 'routed' && ownsNetwork(config)
         ? [...interfacesOf(config, input.routeTable), ...(input.resolver ? [input.resolver] : [])]
         : []),
@@ -165,7 +165,7 @@ export function planExec(input: {
   user: ResolvedUser;
   cgroup: CgroupPlan;
   node: NodeFacts;
-  /** Health probes end with the agent that asked; other processes go on. */
+  /** True for health probes, which end with the agent that started them. Other processes keep running. */
   killOnDisconnect: boolean;
 }): ExecPlan {
   const { container, exec, user, cgroup, node } = input;
@@ -212,7 +212,7 @@ function interfacesOf({ network }: ContainerConfig, routeTable?: number): (Inter
   if (routeTable === undefined) return links.map((link) => ({ kind: 'interface', ...link }));
   return [
     ...links.map((link) => ({ kind: 'interface', ...link, routeTable }) as const),
-    // A strict filter looks for the way back to the container in the main table, where there is none.
+    // A strict reverse path filter would look for the route to the container in the main table, which does not have it.
     ...links
       .filter(({ hostName }) => hostName !== '')
       .flatMap(({ hostName }) =>
@@ -223,9 +223,11 @@ function interfacesOf({ network }: ContainerConfig, routeTable?: number): (Inter
   ];
 }
 
-/** As Docker sets them: low ports and ping without extra rights, which a network of one's own makes harmless. */
+/**
+ * Docker's defaults: low ports and ping need no privileges, which is harmless in the container's own network namespace.
+ */
 function defaultSysctls({ userNamespace }: ContainerConfig): LaunchOperation[] {
-  // A user namespace takes only groups that it has.
+  // In a user namespace, the range may contain only mapped groups.
   const lastGroup = (userNamespace?.gids[0]?.count ?? 2 ** 31) - 1;
   return [
     { kind: 'sysctl', name: 'net.ipv4.ip_unprivileged_port_start', value: '0', optional: true },
@@ -250,7 +252,7 @@ const ipcSysctls = new Set([
   'kernel.shm_rmid_forced',
 ]);
 
-/** Only what belongs to the container's namespaces: anything else would change the node. */
+/** Allows only sysctls of the container's own namespaces. Any other would change the node. */
 function checkedSysctl(name: string, ownNetwork: boolean): string {
   const dotted = name.replaceAll('/', '.');
   const isOwn =
@@ -264,7 +266,7 @@ function checkedSysctl(name: string, ownNetwork: boolean): string {
   return name;
 }
 
-/** The size of the client's own terminal, when it has said it. */
+/** Returns the size of the client's terminal, if the client has sent it. */
 function consoleSizeOf(config: ContainerConfig): { rows: number; columns: number } {
   const shown = config.inspect?.hostConfig as { ConsoleSize?: [number, number] } | undefined;
   const [rows, columns] = shown?.ConsoleSize ?? [0, 0];

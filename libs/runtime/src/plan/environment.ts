@@ -1,7 +1,7 @@
 /** A process's environment: Docker's defaults, then what was asked for. */
 import { defaultPath } from '../sandbox/default-sandbox.js';
 
-/** Later entries replace earlier ones of the same name in place; a name without `=` takes it away. */
+/** A later entry replaces an earlier one of the same name in place. A name without `=` unsets the variable. */
 export function environmentOf(options: {
   hostname: string;
   home: string;

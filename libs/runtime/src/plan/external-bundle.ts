@@ -1,6 +1,7 @@
 /**
- * A launch plan as the config.json of an OCI bundle, for another runtime: pure. What stays with our launcher (the
- * cgroups with their limits, the overlay, the interfaces) stays in the plan; the rest becomes configuration.
+ * Translates a launch plan into the config.json of an OCI bundle, for an external runtime. Pure. The steps that our
+ * launcher still does (the cgroups with their limits, the overlay, the interfaces) stay in the plan, and the rest
+ * becomes configuration.
  */
 import { EnxameError } from '#libs/model';
 import type {
@@ -23,11 +24,11 @@ export interface ExternalPlace {
   /** Folder of the runtime's own state (`--root`). */
   root: string;
   bundle: string;
-  /** Our program that is process 1 where a container asks for an init. */
+  /** Our init program, for containers that ask for an init. */
   init: string;
 }
 
-/** Parts that a plan has only compiled, but a bundle needs as they were. */
+/** Settings that a plan has only in compiled form, but that a bundle needs in their original form. */
 export interface ExternalExtras {
   /** Undefined: unconfined. */
   seccomp: SeccompProfile | undefined;
@@ -122,10 +123,10 @@ export function planExternalExec(plan: ExecPlan, path: string): { plan: ExecPlan
   };
 }
 
-/** Where Docker, too, has it in containers. */
+/** The same path as in Docker's containers. */
 const initPath = '/sbin/docker-init';
 
-/** The container gets the program as a file, and starts with it. */
+/** If the plan asks for an init, binds the init program into the container and runs the command through it. */
 function withInitProgram(operations: readonly LaunchOperation[], source: string): readonly LaunchOperation[] {
   if (finderOf(operations)('init') === undefined) return operations;
   const file: BindMount = {
@@ -234,7 +235,7 @@ function bundleMountOf(operation: LaunchOperation, paths: Places['paths']): unkn
     return [{ destination: target, type, source, options: [...flags.map(optionOf), ...options] }];
   }
   if (operation.kind === 'memory-file') {
-    // Below a user namespace a runtime may take none of the flags away that the file is mounted with.
+    // In a user namespace, a runtime cannot remove any of the flags that the file is mounted with, so list them all.
     const options = ['bind', 'ro', 'nosuid', 'nodev', 'noexec'];
     return [{ destination: operation.path, type: 'bind', source: paths.get(operation), options }];
   }
@@ -263,7 +264,7 @@ function cgroupMount(operations: readonly LaunchOperation[]): unknown[] {
 const deviceLetters = { character: 'c', block: 'b', fifo: 'p' } as const;
 const defaultPaths = new Set(defaultDevices.map(({ path }) => path));
 
-/** Devices beside the default ones, which every runtime makes by itself. */
+/** Returns the devices other than the default ones, which every runtime creates itself. */
 function devicesOf(operations: readonly LaunchOperation[]): unknown[] {
   return all(operations, 'device')
     .filter(({ path }) => !defaultPaths.has(path))

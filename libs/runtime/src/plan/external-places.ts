@@ -1,6 +1,6 @@
 /**
- * Mounts that the shim makes for an external runtime, which then binds them: it could not make them by itself, or root of
- * a user namespace could not reach their source. Pure.
+ * Mounts that the shim prepares for an external runtime, which then binds them. Either the runtime could not create
+ * them itself, or the root of a user namespace could not reach their source. Pure.
  */
 import type {
   BindMount,
@@ -10,7 +10,7 @@ import type {
   MemoryFile,
 } from '../launcher/launch-plan.js';
 
-/** A folder that everybody can enter. Each shim has mounts of its own there. */
+/** A directory that every user can enter. Each shim has its own private mounts there. */
 const places = '/run/enxame-places';
 const placesMount: FilesystemMount = {
   kind: 'mount',
@@ -24,13 +24,13 @@ const placesMount: FilesystemMount = {
 export type Placed = BindMount | MemoryFile;
 
 export interface Places {
-  /** The runtime finds each of these at its path. */
+  /** The path at which the runtime finds each prepared mount. */
   paths: ReadonlyMap<LaunchOperation, string>;
-  /** Of the plan, as the shim is to carry them out. */
+  /** The operations that the shim executes. */
   operations: LaunchOperation[];
 }
 
-/** `own`: what else of the plan the shim does: the root, and files in it. */
+/** `own` has the plan's other operations that the shim executes: the root, and files in it. */
 export function placesFor(
   operations: readonly LaunchOperation[],
   own: readonly LaunchOperation[],
@@ -57,21 +57,24 @@ function isPlaced(operation: LaunchOperation, isMapped: boolean): boolean {
   return isMapped || operation.subpath !== undefined || operation.mountNamespace !== undefined;
 }
 
-/** The root has to be where root of the container can go, and files to belong to the container's users. */
+/**
+ * Adapts an operation to a user namespace: the root must be reachable by the container's root user, and files must
+ * belong to the container's users.
+ */
 function forUsers(operation: LaunchOperation, maps: IdMaps): LaunchOperation {
   if (operation.kind === 'overlay-root') return { ...operation, mountPoint: `${places}/root` };
   if (operation.kind !== 'file' && operation.kind !== 'memory-file') return operation;
   return { ...operation, uid: onNode(maps.uids, operation.uid), gid: onNode(maps.gids, operation.gid) };
 }
 
-/** An id that the container does not have becomes its root's. */
+/** Maps a container's ID to the node's. An unmapped ID becomes that of the container's root. */
 function onNode(lines: string, id: number): number {
   const mappings = mappingsOf(lines);
   const found = mappings.find(({ containerID, size }) => id >= containerID && id < containerID + size);
   return found === undefined ? (mappings[0]?.hostID ?? 0) : found.hostID + id - found.containerID;
 }
 
-/** Lines of a map, as a bundle has them. */
+/** Converts the lines of an ID map to a bundle's format. */
 export function mappingsOf(lines: string): { containerID: number; hostID: number; size: number }[] {
   return lines
     .trim()

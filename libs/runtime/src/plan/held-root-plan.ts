@@ -1,4 +1,4 @@
-/** The mounts of a container's root for somebody who only looks: pure. */
+/** Plans the mounts of a container's root for file access without running the container. Pure. */
 import type { LaunchOperation, Namespaces } from '../launcher/launch-plan.js';
 import type { ContainerConfig } from '../contract.js';
 import { containerMark } from './container-plan.js';
@@ -11,7 +11,7 @@ import {
   type NameFilePaths,
 } from './mounts.js';
 
-/** Where the held process has the root of a container that runs. */
+/** Where the held process mounts the root of a running container. */
 export const runningRoot = '/running';
 
 const namespaces: Namespaces = {
@@ -32,7 +32,7 @@ const stdio: LaunchOperation = {
   columns: 0,
 };
 
-/** Never run: the process is held before this. */
+/** The program never runs, because the process is held before the exec. */
 function heldAt(path: string, create: boolean): LaunchOperation[] {
   return [
     { kind: 'workdir', path, create },
@@ -42,8 +42,8 @@ function heldAt(path: string, create: boolean): LaunchOperation[] {
 }
 
 /**
- * The very mount that a container runs on, without what is mounted in it. Another overlay of the same folders would show
- * them as they are as well, but the kernel promises nothing for two and says so each time.
+ * Binds the root mount of a running container, without its submounts. A second overlay of the same directories would
+ * show the same files, but the kernel calls that undefined behaviour and logs a warning each time.
  */
 export function planRunningRoot(input: {
   pid: number;
@@ -69,7 +69,7 @@ export function planRunningRoot(input: {
   ];
 }
 
-/** A new root of these folders, with the namespaces that containers have. */
+/** Plans an overlay root from these directories, with the namespaces that containers have. */
 export function planProbe(folders: {
   lowerDirs: readonly string[];
   upperDir: string;
@@ -117,7 +117,8 @@ export function planHeldRoot(input: {
     ...(view === 'whole' ? [containerMark, ...nameMounts(config, nameFiles)] : []),
     ...mounts.map((mount) => mountOperationOf(mount, own)),
     { kind: 'pivot-root', readOnly: false },
-    // Clients copy into it before the first start. What the container has made of it since is its own affair.
+    // Create the working directory only before the first start, when clients copy files into it. Later the container
+    // may have changed or removed it.
     ...(view === 'whole' && isNew ? heldAt(config.workdir || '/', true) : heldAt('/', false)),
   ];
 }

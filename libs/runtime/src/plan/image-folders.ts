@@ -1,4 +1,4 @@
-/** Where a container keeps what it writes over the files of an image that is mounted in it. */
+/** The directories that hold a container's changes to an image mount. */
 import { createHash } from 'node:crypto';
 import { dirname, join } from 'node:path';
 
@@ -10,7 +10,7 @@ export interface OverlayFolders {
 
 const nameLength = 16;
 
-/** `own`: the container's. `target`: the place of the mount, of which there is one each. */
+/** `own` has the container's own upper directory. `target` is the mount's path, which is unique per mount. */
 export function imageFolders(own: Pick<OverlayFolders, 'upperDir'>, target: string): OverlayFolders {
   const name = createHash('sha256').update(target).digest('hex').slice(0, nameLength);
   const folder = join(dirname(own.upperDir), 'images', name);

@@ -1,6 +1,6 @@
 /**
- * Looks into a root file system made of layers without mounting it and without ever leaving it: each step opens one
- * name below an open folder and follows no link of the kernel's; links are resolved here, inside the root.
+ * Reads a layered root file system without mounting it, and without ever leaving it. Each step opens one name below an
+ * open directory and never lets the kernel follow a symlink. Symlinks are resolved here, inside the root.
  */
 import { EnxameError } from '#libs/model';
 import {
@@ -18,14 +18,14 @@ import { errorCode, isMissing } from '../files/errno.js';
 const linksMax = 40;
 const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = constants;
 
-/** Folder of the merged root: the same path in every layer that has it, topmost first. */
+/** A directory of the merged root: the same path in every layer that has it, topmost first. */
 interface MergedFolder {
   descriptors: number[];
   path: string;
 }
 
 export interface FoundPath {
-  /** Without links, below the root. */
+  /** Relative to the root, with all symlinks resolved. */
   path: string;
   stats: Stats;
 }
@@ -38,7 +38,10 @@ export class LayeredRoot {
     this.#layers = layers;
   }
 
-  /** The content of a regular file; undefined when there is none. `resource-exhausted` over `bytesMax`. */
+  /**
+   * Returns the content of a regular file, or undefined if there is none. Throws `resource-exhausted` if it is larger
+   * than `bytesMax`.
+   */
   readFile(path: string, bytesMax: number): Buffer | undefined {
     return this.#visit(path, (folder, name) => {
       for (const descriptor of folder.descriptors) {
@@ -51,7 +54,7 @@ export class LayeredRoot {
     });
   }
 
-  /** Where a path leads; undefined when nothing is there. */
+  /** Resolves a path. Returns undefined if it does not exist. */
   find(path: string): FoundPath | undefined {
     return this.#visit(path, (folder, name) => {
       for (const descriptor of folder.descriptors) {
@@ -118,7 +121,7 @@ function splitPath(path: string): string[] {
   return path.split('/').filter((part) => part !== '' && part !== '.');
 }
 
-/** Names below a descriptor: the kernel starts at the folder itself, whatever its path has become meanwhile. */
+/** Returns a path relative to a descriptor. The kernel starts at the open directory, even if it has been renamed. */
 function below(descriptor: number, name: string): string {
   return `/proc/self/fd/${descriptor}/${name}`;
 }
@@ -137,7 +140,7 @@ function isWhiteout(stats: Stats): boolean {
   return stats.isCharacterDevice() && stats.rdev === 0;
 }
 
-/** The text of a link that is the topmost thing of this name. */
+/** Returns the link's target if the topmost entry of this name is a symlink. */
 function linkTarget(folder: MergedFolder, name: string): string | undefined {
   for (const descriptor of folder.descriptors) {
     const stats = lookUp(descriptor, name);
@@ -154,7 +157,7 @@ function linkTarget(folder: MergedFolder, name: string): string | undefined {
   return undefined;
 }
 
-/** The folder of this name in every layer down to the first that hides what is below it. */
+/** Opens the directory of this name in every layer, down to the first layer that hides the lower ones. */
 function enter(folder: MergedFolder, name: string, opened: number[]): MergedFolder | undefined {
   const inner: MergedFolder = { descriptors: [], path: `${folder.path}/${name}` };
   for (const descriptor of folder.descriptors) {

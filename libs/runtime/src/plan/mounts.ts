@@ -18,13 +18,16 @@ export interface NameFilePaths {
 export const overlayOptions = ['index=off', 'metacopy=off', 'redirect_dir=off'];
 
 export interface SharedPlaces {
-  /** /dev/shm of the node, or of another container by its `/proc/PID/ns/mnt`. Absent: a tmpfs of its own. */
+  /**
+   * Uses the /dev/shm of the node, or that of another container through its `/proc/PID/ns/mnt`. By default the
+   * container gets its own tmpfs.
+   */
   shm?: { mountNamespace?: string };
   /** More device nodes, for privileged containers: all of the node's. */
   devices?: readonly Device[];
 }
 
-/** In the order they are made: outer folders before what lies inside them. */
+/** Returns the mounts in the order in which they are made: parents before the mounts inside them. */
 export function planMounts(
   config: ContainerConfig,
   cgroup: CgroupPlan,
@@ -34,7 +37,7 @@ export function planMounts(
   for (const mount of config.mounts) refuseInProc(mount);
   const { privileged } = config.security;
   const asked = new Set(config.mounts.map((mount) => trimmed(mount.target)));
-  // Only who belongs to the node's users may mount its message queues.
+  // A process in a user namespace may not mount the node's message queues.
   const isForbidden = (target: string): boolean =>
     config.userNamespace !== undefined && config.namespaces?.ipc === 'host' && target === '/dev/mqueue';
   const isFree = ({ target }: { target: string }): boolean => !asked.has(target) && !isForbidden(target);
@@ -51,7 +54,7 @@ export function planMounts(
       const socket = linkedSocket(mount, config);
       return socket ? planLinkedSocket(socket) : mountOperationOf(withoutDevices(mount, config), own);
     }),
-    // In whatever is mounted at /etc.
+    // After the user's mounts, so that they go on top of any mount at /etc.
     ...nameMounts(config, nameFiles),
     ...(config.tty ? [{ kind: 'console' } as const] : []),
   ];
@@ -72,7 +75,7 @@ export function nameMounts(
     .map((file) => ({ ...file, diskIds: true }));
 }
 
-/** Files that lxcfs and the like replace by a container's own view. */
+/** Files that lxcfs and similar tools replace with a container's own view. */
 const replaceableInProc = new Set([
   '/proc/cpuinfo',
   '/proc/diskstats',
@@ -87,7 +90,10 @@ const replaceableInProc = new Set([
   '/proc/uptime',
 ]);
 
-/** Programs trust what is there, and masks of the kernel's files would be below. An image may name it as a volume. */
+/**
+ * Rejects mounts in /proc, because programs trust its content and a mount would cover the masks of the kernel's files.
+ * An image can declare such a path as a volume.
+ */
 function refuseInProc(mount: ContainerMount): void {
   const path = trimmed(mount.target).replace(/\/+/g, '/');
   if (path === '/proc' && !(mount.type === 'bind' && mount.source === '/proc')) {
@@ -114,7 +120,7 @@ function deviceOf({ access: _access, ...device }: ContainerDevice): Device {
   return { kind: 'device', ...device };
 }
 
-/** Where v1 has several controllers in one mount, programs look for each by its own name all the same. */
+/** When v1 has several controllers in one mount, programs still look for each under its own name, so add symlinks. */
 export function cgroupLinks({ mounts }: CgroupPlan, folder: string): LaunchOperation[] {
   return mounts.flatMap(({ option = '', names = [] }) =>
     names
@@ -151,7 +157,7 @@ function cgroupMounts(cgroup: CgroupPlan, isWritable: boolean): LaunchOperation[
   ];
 }
 
-/** `own`: folders of the container's. */
+/** `own` has the container's own directories. */
 export function mountOperationOf(
   mount: ContainerMount,
   own: Pick<OverlayFolders, 'upperDir'>,
@@ -186,7 +192,7 @@ export function mountOperationOf(
   }
 }
 
-/** Docker's flags unless an option takes one back. Of two that contradict each other the last one counts. */
+/** Uses Docker's default flags unless an option clears one. Of two conflicting options, the last one wins. */
 function tmpfs(mount: Extract<ContainerMount, { type: 'tmpfs' }>): FilesystemMount {
   const options = mount.options ?? [];
   const flags = (['suid', 'dev', 'exec'] as const).flatMap((right): MountFlag[] =>
@@ -208,7 +214,7 @@ function tmpfs(mount: Extract<ContainerMount, { type: 'tmpfs' }>): FilesystemMou
   };
 }
 
-/** Mounts of the node that come later show in a container only when a bind asks for (r)slave. */
+/** Mounts that the node adds later are visible in a container only if a bind asks for (r)slave. */
 export function rootPropagationOf(mounts: readonly ContainerMount[]): 'private' | 'slave' {
   const slave = mounts.some(
     (mount) => mount.type === 'bind' && propagationOf(mount.propagation).endsWith('slave'),

@@ -8,7 +8,7 @@ export interface NameFiles {
   resolvConf: string;
 }
 
-/** The node's own. */
+/** The content of the node's own files. */
 export interface NodeNameFiles {
   hosts: string;
   resolver: NodeResolverFiles;
@@ -23,7 +23,7 @@ const wellKnown = [
   'ff02::2\tip6-allrouters',
 ];
 
-/** `node`: the node's own files. A container in its network shares them where nothing else is said. */
+/** A container in the node's network gets the content of the node's files, unless its configuration overrides it. */
 export function nameFilesOf(
   config: Pick<ContainerConfig, 'hostname' | 'domainName' | 'network'>,
   node: NodeNameFiles,

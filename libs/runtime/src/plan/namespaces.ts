@@ -5,10 +5,10 @@ import type { IdMaps, JoinNamespace, LaunchOperation, Namespaces } from '../laun
 import type { ContainerConfig, NamespaceMode } from '../contract.js';
 import { mapLines } from '../sandbox/user-namespace.js';
 
-/** First process of a container that runs; undefined for any other. */
+/** Returns the pid of a container's first process, or undefined if the container is not running. */
 export type PidOf = (id: ContainerId) => number | undefined;
 
-/** For a new container: what is made, and what is joined instead. Throws when the other one does not run. */
+/** Plans which namespaces a new container creates and which it joins. Throws if a container to join is not running. */
 export function planNamespaces(config: ContainerConfig, pidOf: PidOf): LaunchOperation[] {
   const { namespaces = {} } = config;
   const wanted: [keyof typeof procNames, NamespaceMode][] = [
@@ -25,7 +25,7 @@ export function planNamespaces(config: ContainerConfig, pidOf: PidOf): LaunchOpe
           'conflict',
           `cannot join network of a non running container: ${mode.container}`,
         );
-      // Docker's clients are told that the node failed.
+      // Docker's clients get a server error here.
       throw new EnxameError(
         'internal',
         `failed to join ${namespace.toUpperCase()} namespace: cannot join namespace of a non running container: container ${mode.container} is not running`,
@@ -68,12 +68,12 @@ function networkMode(config: ContainerConfig): NamespaceMode {
   return config.network.mode === 'host' ? 'host' : 'private';
 }
 
-/** In a user namespace the kernel mounts cgroups only for who has a cgroup namespace, too. */
+/** In a user namespace, the kernel mounts cgroups only for a process that also has its own cgroup namespace. */
 function ownsCgroups({ namespaces, userNamespace }: ContainerConfig): boolean {
   return namespaces?.cgroup !== 'host' || userNamespace !== undefined;
 }
 
-/** For a process more: whatever its first process is in, unless that is the node's own anyway. */
+/** Returns the namespaces that an exec enters: those of the container's first process, except the node's own. */
 export function enteredNamespaces(config: ContainerConfig): Namespaces {
   const { namespaces = {} } = config;
   return {

@@ -1,4 +1,4 @@
-/** The rights and surroundings of one process: the same for a container's first and for those that join it. */
+/** Plans the privileges and environment of a process, for a container's first process and for execs. */
 import { EnxameError } from '#libs/model';
 import type { LaunchOperation } from '../launcher/launch-plan.js';
 import type { ContainerConfig } from '../contract.js';
@@ -27,7 +27,7 @@ export function planProcess(options: {
   environment: readonly string[];
   workdir: string;
   createWorkdir: boolean;
-  /** `docker exec --privileged`: more than the container itself has. */
+  /** `docker exec --privileged`, which gives the process more privileges than the container has. */
   privileged: boolean;
   node: NodeFacts;
 }): LaunchOperation[] {
@@ -56,7 +56,7 @@ export function planProcess(options: {
   const chosen = capabilityMask(capabilities);
   // External runtimes refuse capabilities that the node lacks, which --privileged asks for: leave those out.
   const mask = config.userNamespace === undefined ? chosen & node.limits.capabilities : chosen;
-  // With all privileges, a profile is one that somebody asked for.
+  // A privileged container gets a seccomp filter only from a custom profile, and a privileged exec never.
   const isFree = options.privileged || (security.privileged && security.seccomp.mode !== 'custom');
   const program = isFree ? undefined : seccompProgram(config, capabilities, node);
   return [
@@ -78,7 +78,7 @@ function appArmorOf({ appArmorProfile }: ContainerConfig['security'], node: Node
   return [{ kind: 'app-armor', profile: appArmorProfile }];
 }
 
-/** Below its own score a node can set only what it has the right to. */
+/** Without CAP_SYS_RESOURCE, the node cannot set a score below its own. */
 function oomScore(config: ContainerConfig, limits: NodeLimits): LaunchOperation[] {
   const value = limits.mayRaise ? config.oomScoreAdj : Math.max(config.oomScoreAdj, limits.oomScoreAdj);
   return value === limits.oomScoreAdj ? [] : [{ kind: 'oom-score', value }];

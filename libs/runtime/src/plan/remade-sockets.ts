@@ -1,6 +1,6 @@
 /**
- * Sockets whose server makes a new file at each of its starts, as the node's own API does. A container that had the file
- * itself would be left with one that nobody listens at; so it has the folder, and a link into it at the place asked for.
+ * Mounts of sockets that their server recreates at each start, as the node's own API does. A container that bound the
+ * file itself would be left with a dead socket. So it binds the directory, and gets a symlink at the requested path.
  */
 import { basename, dirname } from 'node:path';
 import type { LaunchOperation } from '../launcher/launch-plan.js';
@@ -12,8 +12,8 @@ type Bind = Extract<ContainerMount, { type: 'bind' }>;
 const folder = '/run/engine';
 
 /**
- * The mount, when it is one that becomes a link: not where that would be written into somebody else's files, nor with
- * runtimes that make no links.
+ * Returns the mount if it should become a symlink. It does not if the link would be written into another mount's files,
+ * or if the container uses an external runtime, which creates no links.
  */
 export function linkedSocket(mount: ContainerMount, config: ContainerConfig): Bind | undefined {
   if (mount.type !== 'bind' || mount.isRemade !== true || config.runtime !== undefined) return undefined;

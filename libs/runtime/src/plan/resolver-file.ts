@@ -9,7 +9,7 @@ import {
 import { isIPv6 } from 'node:net';
 import type { ContainerNetwork } from '../contract.js';
 
-/** Where names are answered in a container's own network. */
+/** The address of the DNS resolver in a container's own network namespace. */
 export const containerResolver = '127.0.0.11';
 
 /** The node's resolver files as they are now. */
@@ -20,7 +20,9 @@ export interface NodeResolverFiles {
   resolved: string;
 }
 
-/** Whether the node answers the container's questions; else it asks its servers by itself. */
+/**
+ * Whether the node's resolver answers the container's queries. Otherwise the container queries its servers directly.
+ */
 export function asksNode(asked: ContainerNetwork, files: NodeResolverFiles): boolean {
   const { mode, names, nameservers, interfaces } = ofNow(asked);
   if (mode !== 'routed' || names === undefined) return false;
@@ -33,7 +35,7 @@ export function givenServers(network: ContainerNetwork): string[] {
   return ofNow(network).nameservers;
 }
 
-/** Containers of earlier versions have the node's own address as their server. */
+/** Upgrades the settings of a container from an earlier version, which has the node's own address as its server. */
 function ofNow(network: ContainerNetwork): ContainerNetwork {
   const { names, nameservers, interfaces } = network;
   const isEarlier =
@@ -41,7 +43,7 @@ function ofNow(network: ContainerNetwork): ContainerNetwork {
   return isEarlier ? { ...network, names: 'node', nameservers: [] } : network;
 }
 
-/** The node's servers that a container can ask by itself: not those on the node's loopback. */
+/** Returns the node's servers that a container can query directly, which excludes loopback and IPv6 addresses. */
 function reachable({ own, resolved }: NodeResolverFiles): string[] {
   for (const text of [own, resolved]) {
     const servers = parseResolverConfig(text).nameservers.filter(
@@ -88,7 +90,7 @@ const onNode = (server: string): string => (isLoopbackAddress(server) ? `host(${
 
 const isNdots = (option: string): boolean => /^ndots:\d+$/.test(option);
 
-/** Names of one word are tried as they are first: they are those of services. */
+/** With `ndots:0`, single-label names are tried without a search domain first, because they are service names. */
 function withNode(config: ResolverConfig): ResolverConfig {
   const options = config.options.filter((option) => !option.startsWith('ndots') || isNdots(option));
   return {

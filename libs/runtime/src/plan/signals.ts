@@ -5,7 +5,7 @@ import { constants } from 'node:os';
 const realTimeMin = 34;
 const realTimeMax = 64;
 
-/** Throws `invalid-argument` for what is no signal of Linux. */
+/** Throws `invalid-argument` if this is not a Linux signal. */
 export function signalNumber(signal: string): number {
   const text = signal.trim().toUpperCase();
   const number = /^\d{1,2}$/.test(text)

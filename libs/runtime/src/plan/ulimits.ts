@@ -1,4 +1,4 @@
-/** Limits of a container's processes, within what this node's own processes may give. */
+/** The ulimits of a container's processes, capped at what the node's own processes can grant. */
 import { EnxameError } from '#libs/model';
 import { rlimitNumbers, type Rlimit, type RlimitName } from '../launcher/launch-plan.js';
 import type { ContainerConfig } from '../contract.js';
@@ -6,7 +6,7 @@ import { sysResourceCapabilityNumber } from '../sandbox/capabilities.js';
 
 /** Limits of this process, which bound those of its containers. */
 export interface NodeLimits {
-  /** May raise hard limits over its own. */
+  /** This process may raise hard limits above its own. */
   mayRaise: boolean;
   /** Mask of the effective capabilities: containers have no others, except in a user namespace. */
   capabilities: bigint;
@@ -17,7 +17,7 @@ export interface NodeLimits {
 
 const unlimited = -1n;
 
-/** Rows of `/proc/self/limits`, as `setrlimit` knows them. */
+/** The row of `/proc/self/limits` for each `setrlimit` resource. */
 const procNames: Readonly<Record<RlimitName, string>> = {
   cpu: 'Max cpu time',
   fsize: 'Max file size',
@@ -50,7 +50,10 @@ export function parseNodeLimits(files: { limits: string; status: string; oomScor
   return { mayRaise, capabilities, hard, oomScoreAdj: Number(files.oomScoreAdj) };
 }
 
-/** Asked limits, lowered to the node's where it cannot give more. Throws `invalid-argument` for unknown names. */
+/**
+ * Returns the requested limits, lowered to the node's if it cannot grant more. Throws `invalid-argument` for unknown
+ * names.
+ */
 export function planUlimits(ulimits: ContainerConfig['ulimits'], node: NodeLimits): Rlimit[] {
   return ulimits.map(({ name, soft, hard }) => {
     const known = (Object.keys(rlimitNumbers) as RlimitName[]).find((other) => other === name.toLowerCase());

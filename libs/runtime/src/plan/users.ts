@@ -53,8 +53,8 @@ export function resolveUser(options: {
       ? groups.filter(({ members }) => members.includes(entry.name)).map((group) => group.gid)
       : [];
   const more = options.groups.map((name) => groupId(groups, name));
-  // The group of the process is among its supplementary ones, so that it cannot be shed to pass a check for "no such
-  // group" in a file's mode.
+  // The primary group is also a supplementary group, so that the process cannot drop it to bypass file permissions that
+  // deny access to that group.
   return { uid, gid, groups: [...new Set([gid, ...own, ...more])], home: entry?.home || '/' };
 }
 

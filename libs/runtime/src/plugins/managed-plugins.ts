@@ -1,4 +1,4 @@
-/** Plugins that the node itself runs (`docker plugin install`), for whoever looks for a plugin by its name. */
+/** Lookup by name of the plugins that the node itself runs (`docker plugin install`). */
 import { EnxameError } from '#libs/model';
 
 export interface ManagedPlugin {
@@ -8,11 +8,13 @@ export interface ManagedPlugin {
   /** `volumedriver`, `networkdriver`, ... */
   capabilities: readonly string[];
   socketPath: string;
-  /** Absent: the client's usual patience. */
+  /** The timeout of calls. Defaults to the client's usual timeout. */
   answerMsMax?: number;
-  /** Resolves when it listens, or has had the time for it. Absent: it does. */
+  /** Resolves when the plugin is listening, or its time to start is up. Absent if it is already listening. */
   started?: Promise<void>;
-  /** Where the node has what the plugin has at `path`. Rejects for what is not the plugin's own. */
+  /**
+   * Translates a path in the plugin's container to the node's path. Rejects if the path does not belong to the plugin.
+   */
   pathOnNode(path: string): Promise<string>;
 }
 
@@ -23,7 +25,7 @@ export interface PluginList {
   namesFor(capability: string): string[];
 }
 
-/** Made before there is a list: plugins run in containers, and the runtime of containers asks plugins. */
+/** Created before its list, to break a cycle: plugins run in containers, and the container runtime calls plugins. */
 export class ManagedPlugins {
   #list: PluginList = { find: () => undefined, namesFor: () => [] };
 
@@ -50,12 +52,12 @@ export class ManagedPlugins {
     return found;
   }
 
-  /** The name to remember a plugin by: with its tag, where the node runs it. */
+  /** Returns the name under which to store a plugin. For a managed plugin it includes the tag. */
   nameOf(plugin: string): string {
     return this.find(plugin)?.name ?? plugin;
   }
 
-  /** Where the node has what a plugin has at `path`. */
+  /** Translates a path that a plugin reports to the node's path. */
   async pathOf(plugin: string, path: string): Promise<string> {
     return (await this.find(plugin)?.pathOnNode(path)) ?? path;
   }

@@ -1,6 +1,6 @@
 /**
- * Networks of plugins: the calls of Docker's protocols for network and address plugins. A plugin makes a device for each place of a
- * container on its network, which the container takes over for as long as it runs.
+ * The client for Docker's network and IPAM plugin protocols. A plugin creates a device for each of a container's
+ * endpoints on its network, and the container owns that device while it runs.
  */
 import {
   describeError,
@@ -26,7 +26,7 @@ interface Answer extends PluginAnswer {
   LocalDefaultAddressSpace?: string;
 }
 
-/** Addresses of a network, as its plugin is told them. */
+/** A network and its addresses, as they are sent to its plugin. */
 export interface PluginNetwork {
   id: string;
   driver: string;
@@ -36,12 +36,12 @@ export interface PluginNetwork {
   ipv6?: { subnet: string; gateway: string };
 }
 
-/** Space of addresses that one machine has for itself, in the words of Docker's own address driver. */
+/** The name of the machine-local address space in Docker's own IPAM driver. */
 const localSpace = 'LocalDefault';
 /** RouteType of a destination that is on the link. */
 const connectedRoute = 1;
 
-/** `global`: a network is the same one on all nodes. */
+/** `global` means that a network is the same on all nodes. */
 export type PluginScope = 'local' | 'global';
 
 export class NetworkPlugins {
@@ -88,7 +88,7 @@ export class NetworkPlugins {
     await this.#ask(this.#drivers, driver, 'DeleteNetwork', { NetworkID: id });
   }
 
-  /** A subnet of an address plugin, with the gateway that it gives there. */
+  /** Requests a subnet and a gateway address from an IPAM plugin. */
   async requestPool(
     driver: string,
     { subnet = '', range = '', gateway = '', options = {} as Readonly<Record<string, string>> },
@@ -120,7 +120,7 @@ export class NetworkPlugins {
     await this.#ask(this.#addresses, driver, 'ReleasePool', { PoolID: poolId });
   }
 
-  /** Gets devices and addresses for a run. The same interfaces where none is of a plugin. */
+  /** Requests devices and addresses for a run. Returns the same array if no interface uses a plugin. */
   async join(config: ContainerConfig): Promise<readonly ContainerInterface[]> {
     const { interfaces } = config.network;
     if (!interfaces.some(({ plugin }) => plugin !== undefined)) return interfaces;
@@ -162,7 +162,7 @@ export class NetworkPlugins {
       const device = answer.InterfaceName?.SrcName ?? '';
       if (device === '')
         throw new EnxameError('internal', `network plugin ${driver} returned no interface name`);
-      // One network is the way out, and the way in.
+      // Ports are published only on the network that has the default route.
       const publishes = ports.arePublished && link.defaultRoute;
       if (publishes) {
         const told = { ...endpoint, Options: ports.options };
@@ -190,7 +190,7 @@ export class NetworkPlugins {
     }
   }
 
-  /** An address of the plugin's choice, or the one that the user wants. */
+  /** Requests the address that the user chose, or else one of the plugin's choice. */
   async #addressed(
     link: ContainerInterface,
     { driver, id: PoolID }: NonNullable<PluginPlace['pool']>,
@@ -204,7 +204,10 @@ export class NetworkPlugins {
     return { ...link, address: withoutLength(answer.Address ?? '') };
   }
 
-  /** The run is over: the plugins take back what they gave. `log`: what fails is nobody's to wait for. */
+  /**
+   * Called when a run has ended, to return devices and addresses to the plugins. Failures go to `log` instead of being
+   * thrown.
+   */
   async leave(
     interfaces: readonly ContainerInterface[],
     log: (error: unknown, what: string) => void,
@@ -246,7 +249,7 @@ export class NetworkPlugins {
   }
 }
 
-/** Older plugins know nothing of ports: their containers have none, as with Docker. */
+/** Ignores `not-implemented`. Older plugins do not support ports, so their containers publish none, as with Docker. */
 function unlessUnknown(error: unknown): void {
   if (!isEnxameError(error) || error.code !== 'not-implemented') throw error;
 }

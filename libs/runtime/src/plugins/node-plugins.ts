@@ -1,4 +1,4 @@
-/** All plugins that a node can ask, by what they are for. */
+/** The clients for all of a node's plugins, by type. */
 import { VolumePlugins } from '../volumes/volume-plugins.js';
 import { ManagedPlugins } from './managed-plugins.js';
 import { NetworkPlugins } from './network-plugins.js';

@@ -1,6 +1,6 @@
 /**
- * The client of Docker's plugin protocol: programs that answer JSON over HTTP. The node runs them itself, or they run beside
- * it, with a socket in `/run/docker/plugins`, or where a file of the administrator says. Source:
+ * The client for Docker's plugin protocol, which is JSON over HTTP. Either the node runs a plugin itself, or the plugin
+ * runs separately, with a socket in `/run/docker/plugins` or an address in an administrator's file. Source:
  * docs.docker.com/engine/extend/plugin_api.
  */
 import { machineCas, send } from '#libs/http';
@@ -14,7 +14,7 @@ import { ManagedPlugins } from './managed-plugins.js';
 
 const socketFolders = ['/run/docker/plugins'];
 const addressFolders = ['/etc/docker/plugins', '/usr/lib/docker/plugins'];
-/** With its ending, a name must fit a file name. */
+/** A name plus its extension must fit into a file name. */
 const namePattern = /^[\w.-]{1,250}$/;
 const answerMsMax = 120_000;
 const activateMsMax = 5_000;
@@ -22,7 +22,7 @@ const silentMs = 60_000;
 /** Status for a method that a plugin does not have; its body may be anything. */
 const unknownMethod = 404;
 
-/** Where plugins are found: first among those that the node runs. */
+/** Where to look for plugins. Managed plugins come first. */
 export interface PluginPlaces {
   managed?: ManagedPlugins;
   sockets?: readonly string[];
@@ -39,13 +39,13 @@ export class PluginClient {
   readonly #managed: ManagedPlugins;
   readonly #sockets: readonly string[];
   readonly #addresses: readonly string[];
-  /** Plugins that have said what they are. */
+  /** Plugins that have been activated and implement this kind. */
   readonly #active = new Set<string>();
-  /** Those that are of other kinds, as far as they were asked for a list. */
+  /** Plugins that `names` has found to be of other kinds. */
   readonly #others = new Set<string>();
   readonly #silentUntilMs = new Map<string, number>();
 
-  /** `kind`: `VolumeDriver` or `LogDriver`. */
+  /** `kind` is the plugin interface, such as `VolumeDriver` or `LogDriver`. */
   constructor(
     kind: string,
     {
@@ -78,7 +78,7 @@ export class PluginClient {
     return (await ask(plugin, place, `${this.#kind}.${method}`, body)) as Answer;
   }
 
-  /** Plugins of this kind that are there and answer, in order. */
+  /** Returns the sorted names of the plugins of this kind that respond. */
   async names(): Promise<string[]> {
     const names = new Set<string>();
     for (const folder of [...this.#sockets, ...this.#addresses]) {
@@ -87,7 +87,7 @@ export class PluginClient {
       for (const file of await readdir(folder).catch(() => [])) names.add(parse(file).name);
     }
     const found = await Promise.all(
-      // A file that names no address is no plugin.
+      // A file without a valid address is not a plugin.
       [...names].map(async (name) => ((await this.#answers(name).catch(() => false)) ? [name] : [])),
     );
     return [...new Set([...this.#managed.names(this.#kind), ...found.flat()])].sort();
@@ -97,7 +97,7 @@ export class PluginClient {
     const place = this.#find(plugin);
     if (place === undefined || this.#others.has(plugin)) return false;
     if (this.#active.has(plugin)) return true;
-    // Another machine is not asked every moment.
+    // A remote plugin that did not respond is skipped for a while.
     const isFar = place.socketPath === undefined;
     if (isFar && performance.now() < (this.#silentUntilMs.get(plugin) ?? 0)) return false;
     try {
@@ -110,7 +110,7 @@ export class PluginClient {
     }
   }
 
-  /** Whether something is there under this name, of whatever kind. */
+  /** Whether a plugin of any kind exists under this name. */
   isThere(plugin: string): boolean {
     return this.#managed.find(plugin)?.isEnabled ?? this.#find(plugin) !== undefined;
   }

@@ -1,4 +1,4 @@
-/** Published ports in the words of Docker's network plugins, which lead to them by their own means. */
+/** Converts published ports to the format of Docker's network plugins, which forward them themselves. */
 import type { ContainerConfig } from '../contract.js';
 
 /** IANA's numbers, as in IP headers. */
@@ -6,11 +6,14 @@ const protocolNumbers: Readonly<Record<string, number>> = { tcp: 6, udp: 17, sct
 
 export interface PluginPorts {
   options: Record<string, unknown>;
-  /** Whether any port of the node is to lead to the container. */
+  /** Whether any of the node's ports is forwarded to the container. */
   arePublished: boolean;
 }
 
-/** What plugins are told of a container's ports. Where it is on a network of the node's as well, the node publishes them. */
+/**
+ * Returns the port options to send to plugins. If the container is also on one of the node's own networks, the node
+ * publishes the ports instead.
+ */
 export function portsForPlugins({ network, inspect }: ContainerConfig): PluginPorts {
   const isOfPluginsAlone = network.interfaces.every(({ plugin }) => plugin !== undefined);
   const published = isOfPluginsAlone ? (network.ports ?? []) : [];

@@ -1,31 +1,31 @@
-/** When a container that has ended is run again: Docker's restart policies and its back-off. Pure. */
+/** Docker's restart policies and their backoff: whether and when an exited container is restarted. Pure. */
 import type { RestartPolicy } from '../contract.js';
 
 const firstDelayMs = 100;
 const delayMsMax = 60_000;
-/** A run of this length is no failure to start: waiting begins anew. */
+/** A run of this length counts as a successful start, and resets the backoff. */
 const settledMs = 10_000;
 
 export interface EndedRun {
   policy: RestartPolicy;
-  /** How often the policy has run it again since somebody last started it. */
+  /** How often the policy has restarted the container since it was last started manually. */
   restartCount: number;
   exitCode: number;
   ranMs: number;
-  /** Before the run that has ended; undefined when it was started by hand. */
+  /** The delay before the run that has ended. Undefined if that run was started manually. */
   lastDelayMs: number | undefined;
   /** `docker stop` or `docker kill` ended it. */
   stoppedByUser: boolean;
 }
 
-/** How long to wait before the next run; undefined: it stays down. */
+/** Returns the delay before the restart, or undefined if there is no restart. */
 export function restartDelayMs(run: EndedRun): number | undefined {
   if (run.stoppedByUser || !isWanted(run)) return undefined;
   if (run.lastDelayMs === undefined || run.ranMs >= settledMs) return firstDelayMs;
   return Math.min(run.lastDelayMs * 2, delayMsMax);
 }
 
-/** Whether a node that comes up runs a container that has been down: only `always` overrules the user's stop. */
+/** Whether a stopped container is started when the node starts. Only `always` overrides the user's stop. */
 export function isWantedAtStart(run: Omit<EndedRun, 'ranMs' | 'lastDelayMs'>): boolean {
   if (run.policy.name === 'always') return true;
   return !run.stoppedByUser && isWanted(run);

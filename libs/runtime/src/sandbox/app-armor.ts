@@ -1,4 +1,6 @@
-/** AppArmor, where the kernel has it: every container gets a profile, Docker's by name, unless it asks for another. */
+/**
+ * AppArmor, if the kernel has it. Every container gets the profile named `docker-default` unless it asks for another.
+ */
 import { EnxameError } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -124,7 +126,7 @@ export function refreshAppArmor(onError: (error: unknown) => void): void {
     .catch(onError);
 }
 
-/** Loads the default profile unless the kernel has it: an administrator's tools may take it away at any time. */
+/** Loads the default profile unless the kernel has it. An administrator's tools may unload it at any time. */
 export async function prepareAppArmor({ security }: ContainerConfig): Promise<void> {
   if (security.appArmorProfile !== defaultAppArmorProfile) return;
   await refreshing;

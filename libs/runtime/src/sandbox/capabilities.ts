@@ -46,7 +46,7 @@ const names = [
   'CHECKPOINT_RESTORE',
 ] as const;
 
-/** Docker's 14. */
+/** Docker's 14 default capabilities. */
 export const defaultCapabilities: readonly string[] = [
   'CHOWN',
   'DAC_OVERRIDE',

@@ -1,6 +1,6 @@
 /**
- * Docker's default profile (github.com/moby/profiles, `seccomp/default.json`), as data: what is not named is refused
- * with EPERM. io_uring is not named; AF_ALG (38) and AF_VSOCK (40) sockets are left out.
+ * Docker's default profile (github.com/moby/profiles, `seccomp/default.json`), as data. Calls that are not listed fail
+ * with EPERM. io_uring is not listed, and AF_ALG (38) and AF_VSOCK (40) sockets are excluded.
  */
 import type { SeccompCondition, SeccompOperator, SeccompProfile, SeccompRule } from './seccomp-profile.js';
 

@@ -97,7 +97,7 @@ export const defaultDevices: readonly Device[] = deviceNumbers.map((device) => (
 
 /** `type major:minor access` lines of cgroup v1's devices.allow, after everything was denied. */
 export const allowedDevices: readonly string[] = [
-  // Making a node is allowed, opening it is not.
+  // Creating a device node is allowed, but opening it is not.
   'c *:* m',
   'b *:* m',
   ...deviceNumbers.map(({ major, minor }) => `c ${major}:${minor} rwm`),

@@ -1,4 +1,4 @@
-/** Ids of the node for the users of one container alone: pure. */
+/** Allocates a range of the node's IDs for the exclusive use of one container. Pure. */
 import { EnxameError } from '#libs/model';
 import { checkedRange, type IdRange, type UserNamespace } from './user-namespace.js';
 
@@ -11,7 +11,7 @@ export interface IdMapping {
 
 /** Options of a container that asks for ids of its own. */
 export interface OwnUsers {
-  /** Absent: as many as images usually have, `nobody` among them. */
+  /** Defaults to 65,536, which covers the IDs that images usually have, including `nobody`. */
   count?: number;
   uids?: readonly IdMapping[];
   gids?: readonly IdMapping[];
@@ -20,13 +20,15 @@ export interface OwnUsers {
 const countDefault = 65_536;
 
 /**
- * Where nobody says which ids containers may have: above all that systems give to users, and no negative number even for
- * programs that take ids for signed ones only in part.
+ * The default pool. It is above all IDs that systems assign to users, and ends below the IDs that stand for small
+ * negative numbers in programs that sometimes treat IDs as signed.
  */
 const defaultRange: IdRange = { first: 2 ** 31, count: 2 ** 31 - 65_536 };
 export const defaultUserPool: UserNamespace = { uids: [defaultRange], gids: [defaultRange] };
 
-/** Throws `resource-exhausted` when so many ids in a row are not free, `invalid-argument` for what cannot be mapped. */
+/**
+ * Throws `resource-exhausted` if no contiguous range of that size is free, and `invalid-argument` for invalid mappings.
+ */
 export function ownUsers(
   asked: OwnUsers,
   pool: UserNamespace,
@@ -59,7 +61,7 @@ function checkedMappings(mappings: readonly IdMapping[], count: number): IdMappi
   return sorted;
 }
 
-/** The lowest that fits. */
+/** Returns the lowest free range that is large enough. */
 function freeRange(pool: readonly IdRange[], taken: readonly IdRange[], count: number): IdRange {
   const sorted = [...taken].sort((a, b) => a.first - b.first);
   for (const range of pool) {
@@ -76,7 +78,9 @@ function freeRange(pool: readonly IdRange[], taken: readonly IdRange[], count: n
   );
 }
 
-/** The container's ids in turn: those of `own`, with the mapped ones at their places. */
+/**
+ * Returns the container's ID ranges in order: those of `own`, with the explicit mappings inserted at their positions.
+ */
 function withMappings(own: IdRange, mappings: readonly IdMapping[]): IdRange[] {
   const ranges: IdRange[] = [];
   let inside = 0;

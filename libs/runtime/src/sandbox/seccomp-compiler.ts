@@ -1,6 +1,7 @@
 /**
- * A seccomp profile becomes a filter. Each architecture has a balanced tree over runs of numbers with one verdict, so
- * that a call is judged in some eight comparisons; calls with conditions on arguments get their own block at a leaf.
+ * Compiles a seccomp profile into a filter. Each architecture gets a balanced tree over ranges of call numbers with the
+ * same verdict, so that a call takes about eight comparisons. Calls with conditions on arguments get their own block at
+ * a leaf.
  */
 import { EnxameError } from '#libs/model';
 import {
@@ -24,7 +25,7 @@ import type {
 } from './seccomp-profile.js';
 import { syscallNumbers, type SyscallArch } from './syscall-numbers.js';
 
-/** The machine a filter is for, and what decides about conditional rules. */
+/** The machine that a filter is for, and the facts that conditional rules depend on. */
 export interface SeccompTarget {
   /** Go's name of the architecture, as profiles use it. */
   architecture: 'amd64' | 'arm64';
@@ -91,7 +92,7 @@ function sectionX32(profile: SeccompProfile, rules: readonly SeccompRule[]): Ins
   return treeOf(profile, rules, 'x32', x32Bit);
 }
 
-/** Whether a rule's conditions hold for this machine and these rights. */
+/** Whether a rule's conditions hold for this machine and these capabilities. */
 export function counts(rule: SeccompRule, target: SeccompTarget): boolean {
   const holds = (capability: string): boolean => target.capabilities.includes(capability);
   const { includes, excludes } = rule;
@@ -119,7 +120,7 @@ function treeOf(
   const plans = plansOf(rules, arch, fallback);
   const numbers = [...syscallNumbers[arch].values()];
   const newest = Math.max(...numbers);
-  // As runc does: a call newer than this table does not exist, so that programs fall back instead of failing.
+  // As in runc, a call newer than this table fails with ENOSYS, so that programs fall back instead of failing.
   const beyond =
     profile.defaultAction === 'SCMP_ACT_ERRNO' && fallback !== (verdict.errno | enosys)
       ? (verdict.errno | enosys) >>> 0
@@ -159,13 +160,13 @@ function balanced(runs: readonly { from: number; block: Instruction[] }[]): Inst
   );
 }
 
-/** A rule without arguments decides whatever else is said about its calls; the first such rule counts. */
+/** A rule without argument conditions overrides all other rules for its calls. The first such rule wins. */
 function plansOf(rules: readonly SeccompRule[], arch: SyscallArch, fallback: number): Map<number, CallPlan> {
   const plans = new Map<number, CallPlan>();
   const settled = new Set<number>();
   for (const rule of rules) {
     const outcome = verdictOf(rule.action, rule.errno);
-    // libseccomp refuses or ignores what repeats the default, and so does this.
+    // Skip rules that repeat the default action, which libseccomp also refuses or ignores.
     if (outcome === fallback) continue;
     for (const name of rule.names) {
       const number = syscallNumbers[arch].get(name);
@@ -194,7 +195,7 @@ function conditionalBlock(plan: CallPlan): Instruction[] {
   const block: Instruction[] = [];
   for (const rule of plan.conditional) {
     const steps = rule.args.map((argument) => comparison(argument));
-    // Each step's `pass` falls through to the next; `fail` leaves for the instruction after this rule's return.
+    // A step that passes falls through to the next. One that fails jumps to the instruction after this rule's return.
     let after = 1;
     const placed: Instruction[][] = [];
     for (const step of steps.reverse()) {
@@ -207,8 +208,8 @@ function conditionalBlock(plan: CallPlan): Instruction[] {
 }
 
 /**
- * A 64-bit comparison in two 32-bit halves. Given how many instructions follow until the place to go on failing,
- * returns instructions that fall through when the argument passes.
+ * A 64-bit comparison in two 32-bit halves. The returned function takes the distance to the failure target, and returns
+ * instructions that fall through if the argument passes.
  */
 function comparison(argument: SeccompArgument): (toFail: number) => Instruction[] {
   const { op, index } = argument;

@@ -27,17 +27,19 @@ export interface SeccompArgument {
   /** 0 to 5. */
   index: number;
   value: bigint;
-  /** With MASKED_EQ: `value` is the mask, this what remains. */
+  /** With MASKED_EQ, `value` is the mask and this is the expected result. */
   valueTwo: bigint;
   op: SeccompOperator;
 }
 
-/** When a rule counts: every capability held (includes) or any of them (excludes); one of the architectures. */
+/**
+ * When a rule applies. `includes` needs all of `caps`, and `excludes` matches any of them. Both match any of `arches`.
+ */
 export interface SeccompCondition {
   caps: readonly string[];
   /** Go's names: amd64, arm64, ... */
   arches: readonly string[];
-  /** `4.8`: the oldest kernel. */
+  /** The oldest kernel version, such as `4.8`. */
   minKernel?: string;
 }
 

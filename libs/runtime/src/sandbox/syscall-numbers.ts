@@ -3,7 +3,7 @@ import * as ofHeaders from './generated/syscalls.js';
 
 export type SyscallArch = 'x86_64' | 'x86' | 'x32' | 'aarch64';
 
-/** Since 424 a new system call has the same number on every architecture. */
+/** From number 424 on, a new system call has the same number on every architecture. */
 const newer = `
 cachestat:451 fchmodat2:452 map_shadow_stack:453 futex_wake:454 futex_wait:455 futex_requeue:456 statmount:457
 listmount:458 lsm_get_self_attr:459 lsm_set_self_attr:460 lsm_list_modules:461 mseal:462 setxattrat:463

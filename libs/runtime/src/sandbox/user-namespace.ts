@@ -1,7 +1,7 @@
 /** Maps between ids of a container and ids of the node. Pure. */
 import { EnxameError } from '#libs/model';
 
-/** Ids of the node, one after another. */
+/** A contiguous range of the node's IDs. */
 export interface IdRange {
   first: number;
   count: number;
@@ -48,8 +48,8 @@ export function idInContainer(ranges: readonly IdRange[], id: number): number | 
 }
 
 /**
- * The ranges that `/etc/subuid` or `/etc/subgid` gives to a user, by name or number. Throws `failed-precondition` when
- * there is none, and for ids that no user can have or that are the node's own root.
+ * Returns the ranges that `/etc/subuid` or `/etc/subgid` gives to a user, by name or number. Throws
+ * `failed-precondition` if there are none, or if a range is invalid or includes the node's root.
  */
 export function subordinateIds(text: string, owner: { file: string; names: readonly string[] }): IdRange[] {
   const ranges = text

@@ -6,14 +6,14 @@ import { join } from 'node:path';
 
 const busybox = '/bin/busybox';
 
-/** From its `dist` as well. */
+/** Also works from the compiled file in `dist`. */
 export function repositoryRoot(): string {
   let folder = import.meta.dirname;
   while (!existsSync(join(folder, 'package.json'))) folder = join(folder, '..');
   return folder;
 }
 
-/** Debian's static busybox with all its names, and these folders beside `bin`. */
+/** Creates a root with Debian's static busybox and all its applet links in `bin`, plus these directories. */
 export async function makeBusyboxRoot(folder: string, names: readonly string[]): Promise<void> {
   for (const name of ['bin', ...names]) await mkdir(join(folder, name), { recursive: true });
   await copyFile(busybox, join(folder, 'bin/busybox'));

@@ -1,6 +1,6 @@
 /**
- * For this library's tests: a runtime on a real launcher in a network namespace of its own, with a root that is the
- * static busybox. Everything lives in one temporary folder and one cgroup, and is gone afterwards.
+ * For this library's tests: a runtime with a real launcher in its own network namespace, and a static busybox root.
+ * Everything is in one temporary directory and one cgroup, which are removed afterwards.
  */
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
@@ -36,8 +36,8 @@ function isLeaving(error: unknown): boolean {
 export const launcherPath = join(repositoryRoot(), 'libs/runtime/native/build/enxame-launcher');
 
 /**
- * For a suite of tests: there before the first, without containers after each, gone after the last. In a suite that may be
- * skipped, called after the hook that does so.
+ * A fixture for a test suite. It starts before the first test, removes all containers after each, and stops after the
+ * last. In a suite that may be skipped, call this after the hook that skips it.
  */
 export function runtimeOfSuite(): RuntimeFixture {
   const fixture = new RuntimeFixture();
@@ -51,14 +51,14 @@ export function runtimeOfSuite(): RuntimeFixture {
 }
 
 export class RuntimeFixture {
-  /** Empty until it has begun. */
+  /** Empty until `begin` is called. */
   folder = '';
   readonly errors: string[] = [];
   readonly events: RuntimeEvent[] = [];
   readonly netns = `enxame-r${process.pid}`;
   readonly cgroupParent = `/enxame-test-${process.pid}`;
   runtime!: ContainerRuntime;
-  /** Of the next start. */
+  /** The clock that the next `restart` uses. */
   clock = systemClock;
   faults: FaultDomains | undefined;
   #count = 0;
@@ -89,7 +89,7 @@ export class RuntimeFixture {
     return join(this.folder, 'layer');
   }
 
-  /** As after `kill -9` of the agent: a new one finds what the old one left. */
+  /** Starts a new runtime on the old one's state, as after `kill -9` of the agent. */
   async restart(): Promise<void> {
     await this.runtime?.close();
     this.runtime = createContainerRuntime({
@@ -162,7 +162,7 @@ export class RuntimeFixture {
     return config.id;
   }
 
-  /** Runs a script to its end: exit code and everything it said. */
+  /** Runs a container until it exits. Returns its exit code and output. */
   async result(config: ContainerConfig): Promise<{ exitCode: number; output: string }> {
     const id = await this.start(config);
     const { exitCode } = await this.runtime.wait(id);
@@ -219,7 +219,7 @@ export class RuntimeFixture {
     }).shutdown();
     await run('ip', ['netns', 'del', this.netns]);
     const layout = detectCgroups(await readFile('/proc/self/mountinfo', 'utf8'));
-    // The launcher may still be on its way out of them.
+    // The launcher may not have left these cgroups yet.
     for (const folder of cgroupDirectories(layout, this.cgroupParent, ''))
       await eventually(`${folder} to be empty`, () => rmdir(folder).then(() => true, isLeaving));
     await rm(this.folder, { recursive: true, force: true });

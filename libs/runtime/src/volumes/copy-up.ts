@@ -1,7 +1,7 @@
 /**
- * A new volume begins with what the image has at its mount point, as in Docker. The image's layers are merged in a
- * mount namespace that ends with the copy, so that overlay's own rules (deleted names, opaque folders) and every
- * attribute hold, and nothing stays mounted whenever this is killed.
+ * Fills a new volume with the image's files at its mount point, as Docker does. The layers are mounted as an overlay,
+ * so that overlay's own rules (whiteouts, opaque directories) apply and every attribute is kept. That happens in a
+ * temporary mount namespace, so nothing stays mounted if the copy is killed.
  */
 import { EnxameError } from '#libs/model';
 import { execFile } from 'node:child_process';
@@ -14,7 +14,10 @@ import { LayeredRoot } from '../plan/layered-root.js';
 const run = promisify(execFile);
 const copyMsMax = 600_000;
 
-/** Short names keep the option text under the page that mount(2) takes. `$1`: path, `$2`: lower dirs, `$3`: to. */
+/**
+ * Short layer names keep the options within the one page that mount(2) accepts. `$1` is the path in the image, `$2` the
+ * lower dirs, `$3` the destination, and `$4` is 1 if there is only one layer.
+ */
 const script = `
 set -eu
 if [ "$4" = 1 ]; then mount --bind 0 root; else mount -t overlay -o "ro,lowerdir=$2" overlay root; fi
@@ -22,8 +25,8 @@ cp -a -- "root$1/." "$3/"
 `;
 
 /**
- * Fills `dataDir` when it is empty and the image has a folder at `target`. `stagingDir` is on the same file system;
- * the names move in one by one, so a container that writes to the volume meanwhile loses nothing.
+ * Fills `dataDir` if it is empty and the image has a directory at `target`. `stagingDir` must be on the same file
+ * system. Entries are moved in one by one, so a container that writes to the volume meanwhile loses nothing.
  */
 export async function copyUp(options: {
   rootLayers: readonly string[];
@@ -69,8 +72,8 @@ export async function copyUp(options: {
 const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW } = constants;
 
 /**
- * Calls `use` with a path of the folder that `subpath` leads to in a volume, if there is one. It stays that folder,
- * whatever a container makes of the names on the way meanwhile.
+ * Calls `use` with a path to the directory at `subpath` in a volume, if there is one. The path keeps referring to that
+ * directory even if a container renames or replaces its parents meanwhile.
  */
 export async function withFolderInside(
   volume: string,
@@ -86,7 +89,7 @@ export async function withFolderInside(
       closeSync(folder);
       folder = next;
     }
-    // The dot makes it the folder's own path, not that of the kernel's link to it.
+    // The dot makes the path refer to the directory itself, not to the kernel's link to it.
     await use(`/proc/self/fd/${folder}/.`);
   } finally {
     closeSync(folder);

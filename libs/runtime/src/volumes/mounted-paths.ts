@@ -1,4 +1,4 @@
-/** Where something is mounted on this node. */
+/** The node's mount points. */
 import { readFile } from 'node:fs/promises';
 
 /** In the order they were mounted. */

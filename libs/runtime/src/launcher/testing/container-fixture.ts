@@ -1,6 +1,7 @@
 /**
- * For the tests of this folder: a real launcher in a network namespace of its own, and plans of a small container whose
- * root is Debian's static busybox. Everything lives in one temporary folder and one cgroup, and is gone afterwards.
+ * For the tests in this directory: a real launcher in its own network namespace, and plans for a small container whose
+ * root is Debian's static busybox. Everything is in one temporary directory and one cgroup, which are removed
+ * afterwards.
  */
 import { eventually } from '#libs/concurrency/testing';
 import { execFile } from 'node:child_process';
@@ -149,7 +150,7 @@ export class Fixture {
     return { id: plan.id, pid: outcome.pid, shim: this.shim(plan.id) };
   }
 
-  /** Runs to the end: its exit and everything it wrote to stdout. */
+  /** Runs a container until it exits. Returns its exit code and stdout. */
   async runToEnd(options: ContainerOptions): Promise<{ exitCode: number; output: string; id: string }> {
     const { id, shim } = await this.launch(options);
     const exit = await shim.wait();

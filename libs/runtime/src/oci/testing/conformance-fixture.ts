@@ -1,4 +1,7 @@
-/** For the conformance tests: runtimes as commands, a root file system of busybox, and bundles made of changes. */
+/**
+ * For the conformance tests: the runtimes' commands, a busybox root file system, and bundles built by changing a
+ * default configuration.
+ */
 import { eventually } from '#libs/concurrency/testing';
 import { execFile, spawn } from 'node:child_process';
 import { existsSync, openSync, closeSync, readFileSync } from 'node:fs';
@@ -40,8 +43,8 @@ const own: Runtime = {
 };
 
 /**
- * The peer that shows that the cases ask for what the specification says. On a machine with cgroup v1 controllers and
- * an idle cgroup2 beside them it wants not to see the latter.
+ * The reference runtime, which confirms that the tests match the specification. It refuses a machine that has an unused
+ * cgroup2 mount next to cgroup v1 controllers, so that mount is hidden.
  */
 const crun: Runtime = {
   name: 'crun',
@@ -156,7 +159,7 @@ export class Bench {
     return id;
   }
 
-  /** A command whose output goes to a file: what it starts may keep it open. */
+  /** Runs a command with its output in a file, because the processes that it starts may keep the output open. */
   spawn(file: string, args: readonly string[]): Promise<number> {
     const [command = '', ...before] = this.runtime.command;
     const output = openSync(file, 'a');
@@ -168,7 +171,7 @@ export class Bench {
     return new Promise((resolve) => child.on('exit', (status) => resolve(status ?? -1)));
   }
 
-  /** Creates it with its output in a file, and gives its id. */
+  /** Creates a container with its output in a file, and returns its ID. */
   async create(bundle: string, options: string[] = []): Promise<{ id: string; outcome: Outcome }> {
     const id = this.newId();
     const file = join(bundle, 'output');
