@@ -1,6 +1,6 @@
 /**
- * File systems of other machines (`addr=nas.example.com`, `//nas/share`): the kernel asks no name server, so it gets
- * addresses for their names, as Docker's local driver gives it.
+ * Network file systems (`addr=nas.example.com`, `//nas/share`). The kernel does not resolve host names, so they are
+ * replaced with addresses, as in Docker's local driver.
  */
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
@@ -17,7 +17,7 @@ const withServerInDevice = new Set(['cifs', 'smb3']);
 const addressOption = /^addr=(.+)$/;
 const share = /^(\/\/|\\\\)([^/\\]+)(.*)$/s;
 
-/** `failed-precondition`: a name that nobody knows. */
+/** Throws `failed-precondition` if a name cannot be resolved. */
 export async function withAddresses<T extends RemoteFilesystem>(
   filesystem: T,
   resolve: (name: string) => Promise<string> = async (name) =>

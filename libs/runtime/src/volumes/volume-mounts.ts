@@ -1,7 +1,7 @@
 /**
- * Volumes with a file system of their own (`type`, `device`, `o`): mounted over the volume's folder on the node while a
- * container uses them, so that all containers see the same one. The mount is the kernel's: it outlives the agent. Those of
- * plugins are mounted there from where the plugin has them.
+ * Volumes with their own file system (`type`, `device`, `o`). It is mounted over the volume's directory on the node
+ * while a container uses it, so that all containers see the same one. The mount outlives the agent. A plugin's volume
+ * is mounted there from the plugin's path.
  */
 import { describeError, EnxameError } from '#libs/model';
 import { execFile } from 'node:child_process';
@@ -39,7 +39,10 @@ export class VolumeMounts {
     this.#plugins = plugins;
   }
 
-  /** `user` is about to use them. `failed-precondition` in the kernel's words: then it uses none. */
+  /**
+   * Mounts the volumes for `user`. If one fails, releases them all and throws `failed-precondition` with the kernel's
+   * message.
+   */
   async take(user: string, mounts: readonly ContainerMount[]): Promise<void> {
     try {
       for (const volume of filesystemsOf(mounts)) {
@@ -55,12 +58,12 @@ export class VolumeMounts {
     }
   }
 
-  /** `user` was found using them. */
+  /** Records that `user` already uses these volumes, as an adopted container does. */
   keep(user: string, mounts: readonly ContainerMount[]): void {
     for (const volume of filesystemsOf(mounts)) this.#place(volume).users.add(user);
   }
 
-  /** Unmounts what nobody else uses. */
+  /** Releases the volumes of `user`, and unmounts those that no other user has. */
   async leave(user: string): Promise<void> {
     for (const { turns, users, volume } of this.#places.values()) {
       if (!users.has(user)) continue;
@@ -111,7 +114,7 @@ export class VolumeMounts {
   async #unmount(volume: MountedVolume): Promise<void> {
     const { source } = volume;
     try {
-      // Lazily, as Docker does it: whoever still looks at a file of it keeps that until it lets go.
+      // A lazy unmount, as in Docker. Files that are still open stay usable until they are closed.
       if ((await mountedPaths()).has(source)) await run('umount', ['--lazy', '--', source]);
       if ('plugin' in volume) await this.#plugins.unmount(volume.plugin, volume.name, pluginUser);
     } catch (error) {
@@ -138,7 +141,7 @@ async function mount(source: string, filesystem: Filesystem): Promise<void> {
   const all = [...flags.map(optionOf), ...options];
   const given = all.length === 0 ? [] : ['-o', all.join(',')];
   try {
-    // The kernel's own mount, without the helpers and tables of other programs, as Docker's local driver does it.
+    // Mount without helper programs and without updating mtab, as Docker's local driver does.
     await run('mount', ['-i', '-n', '-t', type, ...given, '--', device, source], { timeout: mountMsMax });
   } catch (error) {
     // The error's own message has the whole command, and with it the password.

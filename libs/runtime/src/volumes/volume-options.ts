@@ -24,7 +24,10 @@ export function checkVolumeOptions(options: Readonly<Record<string, string>>): v
     throw new EnxameError('invalid-argument', 'missing required option: "device"');
 }
 
-/** The volume there is, when it was made of the same options or nobody asks for any. */
+/**
+ * Returns the existing volume if the request has the same driver and options, or specifies none. Throws `conflict`
+ * otherwise.
+ */
 export function sameOrConflict(
   volume: LocalVolume,
   options: Readonly<Record<string, string>>,
@@ -74,11 +77,11 @@ export interface LocalVolume {
   source: string;
   labels: Record<string, string>;
   createdAtMs: number;
-  /** Made without a name of its own, for one container. */
+  /** Created without a user-chosen name, for one container. */
   anonymous: boolean;
-  /** `type`, `o`, `device`: what is mounted there. Absent: the folder itself is the volume. */
+  /** `type`, `o` and `device` of the file system to mount. If absent, the directory itself is the volume. */
   options?: Record<string, string>;
-  /** Plugin that has it, and whether all nodes have the same there. Absent: the node's own. */
+  /** The volume's plugin, and whether all nodes see the same volume. Absent for a local volume. */
   driver?: string;
   scope?: 'global' | 'local';
   /** The move that copied it here from another node. */
@@ -98,6 +101,6 @@ export interface VolumeNotes {
   leftBy?: string;
   /** The host name of that move's target. Absent once the user has chosen this copy again. */
   movedTo?: string | undefined;
-  /** No container may mount the old copy. Moves before version 0.6.0 kept only the tasks of pinned volumes away. */
+  /** No container may mount the old copy. Moves before version 0.6.0 blocked only the tasks of pinned volumes. */
   isClosed?: boolean;
 }

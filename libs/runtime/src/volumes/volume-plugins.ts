@@ -26,12 +26,12 @@ export class VolumePlugins {
     this.#client = new PluginClient('VolumeDriver', { managed, ...folders });
   }
 
-  /** Those of the node that answer. */
+  /** Returns the names of the node's volume plugins that respond. */
   names(): Promise<string[]> {
     return this.#client.names();
   }
 
-  /** The name to remember a plugin by. */
+  /** Returns the name under which to store a plugin. */
   nameOf(plugin: string): string {
     return this.#managed.nameOf(plugin);
   }
@@ -44,10 +44,10 @@ export class VolumePlugins {
     await this.#call(plugin, 'Remove', { Name: name });
   }
 
-  /** Folder of the node with the volume's files. `user` tells mounts of one volume apart. */
+  /** Returns the directory on the node that has the volume's files. `user` distinguishes mounts of the same volume. */
   async mount(plugin: string, name: string, user: string): Promise<string> {
     const { Mountpoint = '' } = await this.#call(plugin, 'Mount', { Name: name, ID: user });
-    // A plugin may know it only when it is asked for the path.
+    // Some plugins return the path only from the `Path` call.
     const folder = Mountpoint || ((await this.#call(plugin, 'Path', { Name: name })).Mountpoint ?? '');
     return folder === '' ? '' : this.#managed.pathOf(plugin, folder);
   }
@@ -56,7 +56,7 @@ export class VolumePlugins {
     await this.#call(plugin, 'Unmount', { Name: name, ID: user });
   }
 
-  /** Undefined: it does not know the volume. */
+  /** Returns undefined if the plugin does not know the volume. */
   async get(plugin: string, name: string): Promise<PluginVolume | undefined> {
     const { Volume: volume } = await this.#call(plugin, 'Get', { Name: name });
     if (!volume?.Mountpoint) return volume;
@@ -67,7 +67,7 @@ export class VolumePlugins {
     return (await this.#call(plugin, 'List', {})).Volumes ?? [];
   }
 
-  /** `global`: all nodes have the same volumes. Plugins of before there were capabilities say nothing. */
+  /** `global` means that all nodes have the same volumes. Plugins that predate capabilities count as local. */
   async scope(plugin: string): Promise<'local' | 'global'> {
     const answer = await this.#call(plugin, 'Capabilities', {}).catch((): Answer => ({}));
     return answer.Capabilities?.Scope?.toLowerCase() === 'global' ? 'global' : 'local';

@@ -1,6 +1,6 @@
 /**
- * Volumes: a folder each, `<stateDir>/volumes/<name>/_data`, with what was said about it beside. Those of a plugin are
- * mounted there.
+ * Stores each volume as a directory, `<stateDir>/volumes/<name>/_data`, with its record next to it. A plugin's volume
+ * is mounted on that directory.
  */
 import { makeFolderSync, replaceDurably, replaceWhole, syncFolder } from '#libs/files';
 import { EnxameError } from '#libs/model';
@@ -24,17 +24,20 @@ export interface VolumeRequest {
 
 export interface VolumeStore {
   start(): Promise<void>;
-  /** Makes it, or gives the one there is. `invalid-argument` for a bad name. */
+  /** Creates the volume, or returns the existing one. Throws `invalid-argument` for an invalid name. */
   create(request: VolumeRequest): Promise<LocalVolume>;
   get(name: string): LocalVolume | undefined;
   list(): LocalVolume[];
   /** Adds to the volume's notes, durably. Does nothing if the volume is gone. */
   note(name: string, notes: VolumeNotes): Promise<void>;
-  /** Volumes of other nodes that the plugins of this node's volumes know as well. */
+  /**
+   * Returns the volumes that the plugins in use on this node list but that this node has no record of, such as those of
+   * other nodes.
+   */
   others(): Promise<LocalVolume[]>;
   /** The plugin's description of a volume; `{}` for the local driver. */
   statusOf(volume: LocalVolume): Promise<Pick<PluginVolume, 'Mountpoint' | 'Status'>>;
-  /** Bytes of what is in it. */
+  /** Returns the size of the volume's files in bytes. */
   sizeOf(name: string): Promise<number>;
   /** A directory on the volumes' disk for temporary copies. Its user creates it, and clears it after a restart. */
   scratchOf(use: (typeof scratchUses)[number]): string;
@@ -43,16 +46,16 @@ export interface VolumeStore {
   /** The directory in which a copy from another node is assembled. Its parent is removed at the next start. */
   stagingOf(name: string): string;
   /**
-   * Makes the staged copy the volume of this name, durably. Call it while no container runs on the volume. A volume with files is never
-   * deleted for it, but renamed: then the result is its new name.
+   * Durably turns the staged copy into the volume of this name. Call it while no container runs on the volume. An
+   * existing volume with files is renamed, never deleted, and its new name is returned.
    */
   adoptStaged(volume: Required<Pick<LocalVolume, 'name' | 'labels' | 'moveId'>>): Promise<string | undefined>;
-  /** `not-found`, or `conflict` when a container uses it. */
+  /** Throws `not-found`, or `conflict` if a container uses the volume. */
   remove(name: string): Promise<void>;
 }
 
 const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
-/** A name with a prefix must still be a file name. */
+/** A name plus a prefix must still fit into a file name. */
 const nameLengthMax = 200;
 const scratchUses = ['snapshots', 'drills'] as const;
 const recordFile = 'volume.json';
@@ -75,7 +78,7 @@ class FolderVolumeStore implements VolumeStore {
   readonly #volumes = new Map<string, LocalVolume>();
   /** Volumes whose record is being written. */
   readonly #making = new Map<string, Promise<LocalVolume>>();
-  /** Removals under way: a volume of the same name is made only after that. */
+  /** Removals in progress. Creating a volume of the same name waits for them. */
   readonly #removing = new Map<string, Promise<void>>();
 
   constructor(options: Parameters<typeof createVolumeStore>[0]) {
@@ -86,7 +89,7 @@ class FolderVolumeStore implements VolumeStore {
   }
 
   async start(): Promise<void> {
-    // Programs in there may run with their owner's rights, which are for containers alone.
+    // The directory must be private, because volumes may contain setuid programs that are meant only for containers.
     makeFolderSync(this.#folder);
     for (const entry of await readdir(this.#folder, { withFileTypes: true })) {
       if (!entry.isDirectory() || scratchUses.some((use) => entry.name === `.${use}`)) continue;
@@ -103,7 +106,7 @@ class FolderVolumeStore implements VolumeStore {
     try {
       record = JSON.parse(await readFile(join(folder, recordFile), 'utf8')) as Partial<LocalVolume>;
     } catch (error) {
-      // The data is what counts: without its record a volume has no labels.
+      // The data matters more than the record. Without its record, a volume only loses its metadata.
       if (!isMissing(error) && !(error instanceof SyntaxError)) throw error;
     }
     this.#volumes.set(name, {
@@ -164,8 +167,9 @@ class FolderVolumeStore implements VolumeStore {
   }
 
   /**
-   * Without its record a volume has neither labels nor options, and a share of NFS would become a folder of this node. An
-   * anonymous one, made with each container of many images, has none of them.
+   * Writes the record durably: without it a volume has neither labels nor options, and an NFS share would become a
+   * local directory. A plain anonymous volume, which many images create with each container, has none of these and
+   * skips the sync.
    */
   async #keep(volume: LocalVolume): Promise<void> {
     const file = join(this.#folder, volume.name, recordFile);
@@ -208,7 +212,7 @@ class FolderVolumeStore implements VolumeStore {
   async others(): Promise<LocalVolume[]> {
     const drivers = new Set(this.list().flatMap(({ driver }) => driver ?? []));
     const lists = [...drivers].map(async (driver) => {
-      // A plugin that is away must not hide the other volumes.
+      // An unavailable plugin must not hide the other volumes.
       const volumes = await this.#plugins.list(driver).catch(() => []);
       return volumes
         .filter(({ Name }) => !this.#volumes.has(Name))
@@ -301,7 +305,7 @@ class FolderVolumeStore implements VolumeStore {
     await rm(leaving, { recursive: true, force: true });
   }
 
-  /** Removing the folder would remove what is in the file system that is mounted there. */
+  /** Throws if a file system is mounted on the volume, because removing the directory would delete its contents. */
   async #refuseMounted(name: string): Promise<void> {
     const [folder, data] = await Promise.all(
       [join(this.#folder, name), this.sourceOf(name)].map((path) => stat(path).catch(unlessMissing)),
