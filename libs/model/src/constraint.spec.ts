@@ -48,12 +48,12 @@ describe('placement constraints', () => {
     });
   }
 
-  it('holds only when every one holds', () => {
+  it('are satisfied only if all of them hold', () => {
     expect(satisfiesConstraints(node, [])).to.equal(true);
     expect(satisfiesConstraints(node, ['node.role==manager', 'node.id==other'])).to.equal(false);
   });
 
-  it('says what is wrong', () => {
+  it('explain syntax errors', () => {
     expect(parseConstraint('node.role=manager')).to.deep.equal({
       error: 'constraint expected one operator from ==, !=',
     });
@@ -66,7 +66,7 @@ describe('placement constraints', () => {
     });
   });
 
-  it('warns of a key that no node has', () => {
+  it('warn about a key that no node has', () => {
     expect(constraintWarning('node.rolle == manager')).to.equal(
       "constraint 'node.rolle == manager' can never match: 'node.rolle' is not one of node.id, node.hostname, node.ip, " +
         'node.role, node.platform.os, node.platform.arch, node.labels.* and engine.labels.*',

@@ -23,7 +23,7 @@ describe('generic resources', () => {
     });
   }
 
-  it('are shown as Docker has them, to clients and to programs', () => {
+  it('use the Docker format in the API and in environment variables', () => {
     const resources = { 'nvidia-gpu': ['a', 'b'], ssd: 2 };
     expect(shownGenericResources(resources)).to.deep.equal([
       { NamedResourceSpec: { Kind: 'nvidia-gpu', Value: 'a' } },

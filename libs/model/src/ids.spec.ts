@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { objectIdFromBytes } from './ids.js';
 
 describe('ids of cluster objects', () => {
-  it('are the bytes as one number in base 36, of 25 characters', () => {
+  it('encode the bytes as one base-36 number of 25 characters', () => {
     const given: Uint8Array[] = [Buffer.alloc(16), Buffer.alloc(16, 0xff), Buffer.alloc(16, '\u0001')];
     for (let i = 0; i < 200; i++) given.push(randomBytes(16));
     for (const bytes of given) {

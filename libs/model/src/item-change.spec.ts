@@ -36,8 +36,8 @@ function network(nodes: readonly number[], part = 1): NetworkItem {
   return { kind: 'network', id: 'x', name: 'x', subnet: '10.0.0.0/16', blocks } as unknown as NetworkItem;
 }
 
-describe('what changed of an item', () => {
-  it('makes the earlier item the later one, also when it is told twice', () => {
+describe('item changes', () => {
+  it('turn the earlier item into the later one, also when applied twice', () => {
     let told = 0;
     fc.assert(
       fc.property(taskIds, taskIds, fc.nat({ max: 2 }), (before, after, part) => {
@@ -59,12 +59,12 @@ describe('what changed of an item', () => {
     expect(told).to.be.above(100);
   });
 
-  it('is not told where most of the list changed, or something else', () => {
+  it('are not produced if most of the list or another field changed', () => {
     expect(changeOf(balance([1, 2]), balance([3, 4]))).to.equal(undefined);
     expect(changeOf(balance([1, 2, 3]), { ...balance([1, 2, 3, 4]), name: 'other' })).to.equal(undefined);
   });
 
-  it('of an unknown item is refused', () => {
+  it('are rejected for an unknown item', () => {
     const change = changeOf(balance([1, 2, 3]), balance([1, 2, 3, 4]))!;
     expect(() => withChange(undefined, change)).to.throw('received a change for unknown service s');
   });

@@ -14,7 +14,7 @@ const link: ContainerInterface = {
 const ipv6 = { address: 'fd07::5', gateway: 'fe80::1', subnet: 'fd07::/64', defaultRoute: true };
 
 describe('links of a container', () => {
-  it('are a pair with the way out of each family where it is', () => {
+  it('are a veth pair with the routes of each address family', () => {
     expect(kernelLinksOf({ ...link, ipv6 })).to.deep.equal([
       {
         hostName: 'veth7',
@@ -30,14 +30,14 @@ describe('links of a container', () => {
     ]);
   });
 
-  it('reach the node and their neighbours on an internal network, and nobody else', () => {
+  it('reach only the node and their own subnet on an internal network', () => {
     expect(kernelLinksOf({ ...link, isInternal: true })[0]?.routes).to.deep.equal([
       { destination: '169.254.1.1/32' },
       { destination: '10.7.0.0/24', gateway: '169.254.1.1' },
     ]);
   });
 
-  it('have addresses of the user beside those of the network', () => {
+  it('have link-local addresses in addition to the network address', () => {
     const own = { ...link, linkLocalAddresses: ['169.254.20.5', '169.254.20.6'] };
     const [pair] = kernelLinksOf(own);
     expect(pair?.addresses).to.deep.equal(['10.7.0.5/24', '169.254.20.5', '169.254.20.6']);
@@ -45,13 +45,13 @@ describe('links of a container', () => {
       { destination: '10.7.0.0/24', gateway: '169.254.1.1' },
       { destination: '169.254.0.0/16', gateway: '169.254.1.1' },
     ]);
-    // The way out leads there as well.
+    // The default route already covers the link-local range.
     expect(kernelLinksOf({ ...own, defaultRoute: true })[0]?.routes).to.have.lengthOf(1);
     const parent = { device: 'eth9', nameserver: '169.254.1.1', kind: 'macvlan bridge' } as const;
     expect(kernelLinksOf({ ...own, parent })[0]?.addresses).to.include('169.254.20.5/16');
   });
 
-  it('are a pair without addresses on the node where its end is a port of a bridge', () => {
+  it('have no host addresses if the host end is a bridge port', () => {
     const [pair] = kernelLinksOf({ ...link, ipv6, bridge: 'br7' });
     expect(pair).to.include({ hostName: 'veth7', bridge: 'br7' }).and.not.have.property('hostAddresses');
   });
@@ -79,7 +79,7 @@ describe('links of a container', () => {
     ]);
   });
 
-  it('are a child of a device, and a pair for names alone', () => {
+  it('are a child of a parent device, plus a veth pair only for DNS', () => {
     const parent = { device: 'eth9', nameserver: '169.254.1.1' };
     const beyond = { ...link, gateway: '10.7.0.1', defaultRoute: true, mtu: 0 };
     const routes = (

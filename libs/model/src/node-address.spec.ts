@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { joinHostPort, splitHostPort } from './node-address.js';
 
 describe('host and port', () => {
-  it('are one text, with brackets around IPv6 addresses', () => {
+  it('are joined with brackets around IPv6 addresses', () => {
     for (const [host, text] of [
       ['10.0.0.1', '10.0.0.1:2377'],
       ['2001:db8::1', '[2001:db8::1]:2377'],

@@ -10,19 +10,19 @@ import { runtimeOfSuite } from './testing/runtime-fixture.js';
 import { createVolumeStore } from './volumes/volume-store.js';
 
 const someUser = 1_000;
-/** The id on disk of what the node's root makes in a container with other users. */
+/** The on-disk ID of files that the node's root creates in a container with remapped IDs. */
 const diskIdOfNode = 4_294_967_294;
 
-describe('attacks by way of ids, users and other runtimes', function () {
+describe('attacks through IDs, user namespaces and external runtimes', function () {
   this.timeout(60_000);
   const fixture = runtimeOfSuite();
 
-  it('programs with their owner’s rights in images and volumes are no way up for the node’s users (CVE-2021-41091)', async () => {
+  it('setuid programs in images and volumes give the node’s users no privileges (CVE-2021-41091)', async () => {
     const id = await fixture.start(
       fixture.shell('cp /bin/busybox /tmp/busybox && chmod 4755 /tmp/busybox && echo ready; exec sleep 60'),
     );
     await eventually('its program', async () => (await fixture.output(id)) === 'ready\n');
-    // An administrator may have made the folder of the state, and let everybody in.
+    // An administrator may have created the state directory with access for everybody.
     for (const folder of [fixture.folder, join(fixture.folder, 'state')]) await chmod(folder, 0o755);
     const volumes = createVolumeStore({
       stateDir: join(fixture.folder, 'state'),
@@ -45,7 +45,7 @@ describe('attacks by way of ids, users and other runtimes', function () {
     }
   });
 
-  it('an image’s files with the id that stands for the node’s root give nobody its rights', async () => {
+  it('image files owned by the ID that maps to the node’s root grant no root privileges', async () => {
     const folder = join(fixture.folder, 'of-the-node');
     await mkdir(join(folder, 'tmp'), { recursive: true });
     await copyFile('/bin/busybox', join(folder, 'tmp/busybox'));

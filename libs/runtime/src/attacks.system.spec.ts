@@ -1,6 +1,6 @@
 /**
- * Known attacks of hostile images and containers on other runtimes, tried on this one. Each test names the class; the
- * container is given what it would need, and the node must not have changed.
+ * Known attacks by hostile images and containers on other runtimes, tried on this one. Each test names the class of
+ * attack. The container gets what the attack needs, and the node must stay unchanged.
  */
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
@@ -18,7 +18,7 @@ describe('attacks on the runtime', function () {
   this.timeout(60_000);
   const fixture = runtimeOfSuite();
 
-  /** A layer over the usual one, as an image would bring it. */
+  /** Creates a layer on top of the usual one, as an image would supply it. */
   async function hostileLayer(name: string, fill: (folder: string) => Promise<void>): Promise<string[]> {
     const folder = join(fixture.folder, name);
     await mkdir(folder);
@@ -26,7 +26,7 @@ describe('attacks on the runtime', function () {
     return [folder, fixture.layer];
   }
 
-  /** Runs it if it can be run at all; the words of the refusal otherwise. */
+  /** Returns the container's output, or the error message if it cannot be started. */
   async function attempt(config: ContainerConfig): Promise<string> {
     try {
       return (await fixture.result(config)).output;
@@ -77,7 +77,7 @@ describe('attacks on the runtime', function () {
     expect(digest(launcherPath)).to.equal(before);
   });
 
-  it('no descriptor of the node leaks, and none serves as a working folder (CVE-2024-21626)', async () => {
+  it('no descriptor of the node leaks or can serve as a working directory (CVE-2024-21626)', async () => {
     const list = 'for fd in /proc/self/fd/*; do readlink $fd; done | grep -v -e pipe: -e /dev/null; true';
     expect(await attempt(fixture.shell(list))).to.match(/^(\/proc\/\d+\/fd\n)?$/);
     const id = await fixture.start(fixture.shell('sleep 60'));
@@ -108,7 +108,7 @@ describe('attacks on the runtime', function () {
     expect(mountsOfNode()).to.deep.equal(before);
   });
 
-  it('devices that an image brings are not the devices of the container (CVE-2025-31133)', async () => {
+  it('an image’s /dev entries do not replace the container’s devices (CVE-2025-31133)', async () => {
     const rootLayers = await hostileLayer('evil-null', async (folder) => {
       await mkdir(join(folder, 'dev'));
       await symlink('/proc/sys/kernel/core_pattern', join(folder, 'dev/null'));
@@ -121,7 +121,7 @@ describe('attacks on the runtime', function () {
         { rootLayers },
       ),
     );
-    // No link to read; what is masked is empty; what is dangerous is read-only; null is null.
+    // The links are gone, masked files are empty, dangerous paths are read-only, and /dev/null is the real device.
     expect(output).to.match(/^0\n[\s\S]*0\n$/);
     expect(output).to.match(/Read-only|denied|not permitted/);
   });
@@ -132,7 +132,7 @@ describe('attacks on the runtime', function () {
     for (const folder of [volume, outside, join(volume, 'real')]) await mkdir(folder);
     await symlink(`../../../../../../../..${outside}`, join(volume, 'link'));
     const before = mountsOfNode();
-    // `target` is by turns a folder and a link out of the container, as fast as a shell can rename.
+    // `target` alternates between a directory and a link out of the container, as fast as a shell can rename.
     const swapper = spawn('/bin/sh', [
       '-c',
       'cd "$0" && while true; do mv -T real target; mv -T target real; mv -T link target; mv -T target link; done',
@@ -163,7 +163,7 @@ describe('attacks on the runtime', function () {
     expect(output).to.equal('0\n');
   });
 
-  it('output without end fills no more than the log may have', async () => {
+  it('endless output stays within the log size limit', async () => {
     const log = { fileBytesMax: 256 * 1024, filesMax: 3 };
     const config = fixture.shell('head -c 20m /dev/zero | tr "\\\\0" x | fold -w 80', { log });
     const { exitCode } = await fixture.result(config);
@@ -173,11 +173,11 @@ describe('attacks on the runtime', function () {
       .filter((name) => /log(\.\d+)?$/.test(name))
       .map((name) => statSync(join(folder, name)).size);
     expect(logs.length).to.equal(3);
-    // A line may be begun where there is room for its start only.
+    // A file may exceed the limit by the rest of a line that started below it.
     for (const size of logs) expect(size).to.be.at.most(log.fileBytesMax + 1024);
   });
 
-  it('a hundred thousand small files go with their container', async function () {
+  it('removes a container with a hundred thousand small files', async function () {
     this.timeout(240_000);
     const config = fixture.shell('mkdir /many && cd /many && seq 100000 | xargs touch && ls | wc -l');
     expect(await fixture.result(config)).to.deep.equal({ exitCode: 0, output: '100000\n' });
@@ -185,7 +185,7 @@ describe('attacks on the runtime', function () {
     expect(existsSync(join(fixture.folder, 'state/containers', config.id))).to.equal(false);
   });
 
-  it('an environment of any size is refused in words, and the runtime goes on', async () => {
+  it('an oversized environment is rejected with a message, and the runtime keeps working', async () => {
     for (const bytes of [200_000, 8_000_000]) {
       const config = fixture.shell('echo unexpected', { env: [`BIG=${'x'.repeat(bytes)}`] });
       const output = await attempt(config);
@@ -196,7 +196,7 @@ describe('attacks on the runtime', function () {
     expect(await attempt(fixture.shell('echo well'))).to.equal('well\n');
   });
 
-  it('a process of the container shows the node no way out through its own links', async () => {
+  it('a container cannot escape its root through the /proc links of its processes', async () => {
     const id = await fixture.start(fixture.shell('sleep 60'));
     const pid = fixture.runtime.get(id)?.pid ?? 0;
     expect(readlinkSync(`/proc/${pid}/cwd`)).to.equal('/');

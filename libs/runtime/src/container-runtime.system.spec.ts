@@ -30,14 +30,14 @@ describe('container runtime on the real kernel', function () {
     const config = fixture.shell('echo out; echo err >&2; exit 7');
     const { exitCode, output } = await fixture.result(config);
     expect(exitCode).to.equal(7);
-    // Two pipes have no order between them.
+    // The order of lines from two pipes is not defined.
     expect(output).to.be.oneOf(['out\nerr\n', 'err\nout\n']);
     const events = fixture.events.filter(({ id }) => id === config.id).map(({ type }) => type);
     expect(events).to.deep.equal(['create', 'start', 'die']);
     expect(fixture.runtime.get(config.id)).to.deep.include({ phase: 'exited', pid: 0 });
   });
 
-  it('runs plugins in their own folder, where nobody sees them among the containers', async () => {
+  it('runs plugins directly in their root directory, and hides them from the container list', async () => {
     const root = join(fixture.folder, 'plugin');
     await run('cp', ['-a', fixture.layer, root]);
     const config = fixture.shell('echo kept > /data/file', { rootLayers: [root], isPlugin: true });
@@ -99,7 +99,7 @@ describe('container runtime on the real kernel', function () {
     expect(fixture.runtime.get(config.id)?.exit?.error).to.contain('unable to find user nobody-there');
   });
 
-  it('says what could not be executed, with a shell exit code', async () => {
+  it('reports a program that cannot be executed, with a shell exit code', async () => {
     const config = fixture.config({ argv: ['/no/such/program'] });
     await fixture.runtime.create(config);
     expect(await codeOf(fixture.runtime.run(config.id))).to.equal('failed-precondition');
@@ -107,7 +107,7 @@ describe('container runtime on the real kernel', function () {
     expect(fixture.runtime.get(config.id)?.exit?.exitCode).to.equal(127);
   });
 
-  it('keeps to limits of memory, processes and cpu, and reports being killed for memory', async () => {
+  it('enforces memory, process and CPU limits, and reports an OOM kill', async () => {
     const config = fixture.shell('head -c 60m /dev/zero | tail | wc -c; echo alive', {
       resources: { memoryBytes: 16 << 20, pids: 20, nanoCpus: 500_000_000 },
     });
@@ -151,14 +151,14 @@ describe('container runtime on the real kernel', function () {
     expect(await codeOf(fixture.runtime.kill(polite, 'KILL'))).to.equal('conflict');
   });
 
-  it('tells a program that was stopped before it could hear of it again', async () => {
+  it('resends the stop signal to a program that had no handler yet', async () => {
     const id = await fixture.start(
       fixture.shell('sleep 0.2; trap "exit 3" TERM; while true; do sleep 0.01; done'),
     );
     expect(await fixture.runtime.stop(id, { graceMs: 60_000 })).to.deep.include({ exitCode: 3 });
   });
 
-  it('executes more processes, with and without a terminal', async () => {
+  it('runs execs with and without a terminal', async () => {
     const id = await fixture.start(fixture.shell('sleep 60', { env: ['A=1'] }));
     expect(await fixture.exec(id, ['/bin/sh', '-c', 'echo $A $B; exit 4'], { env: ['B=2'] })).to.equal(
       '1 2\n[4]',
@@ -187,7 +187,7 @@ describe('container runtime on the real kernel', function () {
     expect(await codeOf(fixture.exec(id, ['/nope']))).to.equal('failed-precondition');
   });
 
-  it('shows whoever attached before the start the first byte', async () => {
+  it('gives a client that attached before the start all output from the first byte', async () => {
     const config = fixture.shell('echo first; cat', {
       openStdin: true,
       inspect: { config: { StdinOnce: true } },
@@ -203,7 +203,7 @@ describe('container runtime on the real kernel', function () {
     expect(Buffer.concat(chunks).toString()).to.equal('first\nsecond\n');
   });
 
-  it('shows clients a working directory before the first start, and later what the container made of it', async () => {
+  it('shows clients the working directory before the first start, and the container’s changes to it later', async () => {
     const script = 'cd / && rmdir /work && ln -s /nowhere /work';
     const config = fixture.shell(script, { workdir: '/work' });
     await fixture.runtime.create(config);
@@ -217,7 +217,7 @@ describe('container runtime on the real kernel', function () {
     expect(await isFolder()).to.equal(false);
   });
 
-  it('lets clients write before the first start into binds that are made for it and volumes as the image fills them', async () => {
+  it('lets clients write to auto-created binds and image-filled volumes before the first start', async () => {
     const folders = { made: join(fixture.folder, 'made/for-it'), volume: join(fixture.folder, 'early/data') };
     await mkdir(folders.volume, { recursive: true });
     const config = fixture.shell('cat /bound/new /data/new /data/file', {
@@ -249,17 +249,17 @@ describe('container runtime on the real kernel', function () {
     expect(await text((await attaching).stdout)).to.equal('bound\ndata\nfrom the image\n');
   });
 
-  it('shows clients the files of a container whose end nobody has heard of yet', async () => {
+  it('shows clients the files of a container whose exit has not been reported yet', async () => {
     const id = await fixture.start(fixture.shell('exec sleep 60'));
     const { pid = 0 } = fixture.runtime.get(id) ?? {};
     process.kill(pid, 'SIGKILL');
-    // Without a turn for the news.
+    // Busy-wait, so that the event loop cannot deliver the exit.
     while (existsSync(`/proc/${pid}/root/`)) continue;
     const read = (root: string): Promise<string> => readFile(join(root, 'data/file'), 'utf8');
     expect(await fixture.runtime.withRoot(id, 'whole', read)).to.equal('from the image\n');
   });
 
-  it('mounts binds, volumes filled from the image, and memory', async () => {
+  it('mounts binds, volumes filled from the image, and tmpfs', async () => {
     const source = join(fixture.folder, 'bound');
     await mkdir(source);
     await writeFile(join(source, 'here'), 'bound\n');
@@ -295,7 +295,7 @@ describe('container runtime on the real kernel', function () {
     expect(existsSync(volume.source)).to.equal(false);
   });
 
-  it('checks health and says when it changes', async () => {
+  it('runs health checks and reports status changes', async () => {
     // A file of the image: the first probe may come before the program has done anything.
     const id = await fixture.start(
       fixture.shell('sleep 60', {
@@ -317,7 +317,7 @@ describe('container runtime on the real kernel', function () {
     expect(fixture.events.filter((event) => event.id === id && event.type === 'health')).to.have.length(2);
   });
 
-  it('takes over running containers after its agent was killed, and tells of those that ended', async () => {
+  it('adopts running containers after the agent was killed, and reports those that exited', async () => {
     const running = await fixture.start(fixture.shell('echo before; sleep 60'));
     await eventually('output', async () => (await fixture.output(running)) !== '');
     const ending = await fixture.start(fixture.shell('echo x; read line', { openStdin: true }));
@@ -343,7 +343,7 @@ describe('container runtime on the real kernel', function () {
     );
   });
 
-  it('knows a container whose shim was killed to be dead', async () => {
+  it('reports a container as exited if its shim was killed', async () => {
     const id = await fixture.start(fixture.shell('sleep 60'));
     const pid = fixture.runtime.get(id)?.pid ?? 0;
     const parent = Number(/^PPid:\s+(\d+)$/m.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1]);
@@ -351,7 +351,7 @@ describe('container runtime on the real kernel', function () {
     expect(await fixture.runtime.wait(id)).to.deep.include({ exitCode: 137 });
   });
 
-  it('runs again after an end, with what it wrote', async () => {
+  it('starts an exited container again, with the files that it wrote', async () => {
     const id = await fixture.start(fixture.shell('echo run >> /count; cat /count'));
     await fixture.runtime.wait(id);
     await fixture.runtime.run(id);
@@ -376,7 +376,7 @@ describe('container runtime on the real kernel', function () {
     attached.close();
   });
 
-  it('makes everything ready meanwhile, and begins the program when it may', async () => {
+  it('sets up the container in advance, and starts the program when `until` resolves', async () => {
     let begin: () => void = () => undefined;
     const until = new Promise<void>((resolve) => {
       begin = resolve;
@@ -404,12 +404,12 @@ describe('container runtime on the real kernel', function () {
     expect(fixture.runtime.list()).to.have.length(0);
   });
 
-  it('tells of an end also when the disk is full, and refuses what it cannot write down', async () => {
+  it('reports an exit on a full disk, and refuses a start that it cannot record', async () => {
     const state = join(fixture.folder, 'state/containers');
     const id = await fixture.start(fixture.shell('sleep 60'));
     const idle = fixture.shell('true');
     await fixture.runtime.create(idle);
-    // A mount of their own for the two containers, as small as they are.
+    // A small tmpfs over the container's directory stands in for a full disk.
     await run('mount', ['-t', 'tmpfs', '-o', 'size=64k', 'tmpfs', join(state, idle.id)]);
     try {
       await writeFile(join(state, idle.id, 'filler'), Buffer.alloc(64 << 10)).catch(() => undefined);
@@ -424,7 +424,7 @@ describe('container runtime on the real kernel', function () {
     expect(await fixture.runtime.wait(idle.id)).to.deep.include({ exitCode: 0 });
   });
 
-  it('knows an exit record that cannot be read for an end', async () => {
+  it('treats an unreadable exit record as an exit', async () => {
     const id = await fixture.start(fixture.shell('sleep 60'));
     const pid = fixture.runtime.get(id)?.pid ?? 0;
     const file = join(fixture.folder, 'state/containers', id, 'exit.json');

@@ -1,4 +1,4 @@
-/** The same sentences about the port, with the containers made by other runtimes. */
+/** The same tests of the runtime contract, with containers that external runtimes create. */
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { spawnSync } from 'node:child_process';
@@ -13,7 +13,7 @@ import { RuntimeFixture } from './testing/runtime-fixture.js';
 
 const trap = 'trap "exit 3" TERM; echo up; while :; do sleep 0.05; done';
 
-it('runtimes of the configuration are found by the names of their programs, too', () => {
+it('configured runtimes are also found by program name', () => {
   nameRuntimes({ own: '/opt/own', found: 'sh', missing: 'not-there' });
   const found = externalRuntimes();
   nameRuntimes();
@@ -47,7 +47,7 @@ for (const runtime of ['crun', 'runc']) {
     const untilUp = (id: ContainerId): Promise<boolean> =>
       eventually('its handler', async () => (await fixture.output(id)).includes('up\n'));
 
-    it('run a program: output in the log, exit code, and nothing left', async () => {
+    it('run a program, log its output, report its exit code and leave nothing behind', async () => {
       const id = await running({
         argv: ['sh', '-c', 'echo out; echo err >&2; exit 7'],
         env: ['A=b'],
@@ -61,7 +61,7 @@ for (const runtime of ['crun', 'runc']) {
       expect(existsSync(join(fixture.folder, 'run/oci', id))).to.equal(false);
     });
 
-    it('say what a program that is not there would have ended with', async () => {
+    it('report exit code 127 for a missing program', async () => {
       const config = fixture.config({ runtime, argv: ['nothing-of-this-name'] });
       await fixture.runtime.create(config);
       const failure = await fixture.runtime.run(config.id).catch((error: unknown) => error);
@@ -70,7 +70,7 @@ for (const runtime of ['crun', 'runc']) {
       await fixture.runtime.remove(config.id);
     });
 
-    it('have their limits, rights and names, and processes that join them', async () => {
+    it('have their limits, privileges and hostname, and support exec', async () => {
       const id = await running({
         argv: ['sh', '-c', trap],
         hostname: 'far',
@@ -110,7 +110,7 @@ for (const runtime of ['crun', 'runc']) {
       await fixture.runtime.remove(id);
     });
 
-    it('have users, folders and shared memory as those of our own', async () => {
+    it('have the same users, mounts and shared memory as containers of our own runtime', async () => {
       const folder = join(fixture.folder, 'shared');
       await mkdir(join(folder, 'inner'), { recursive: true });
       await chown(join(folder, 'inner'), 1_000, 1_000);
@@ -126,7 +126,7 @@ for (const runtime of ['crun', 'runc']) {
           copyUp: false,
         },
         { type: 'bind', source: fixture.layer, target: '/bound', readOnly: true, recursive: true },
-        // Mounted with flags that nobody below a user namespace may take away.
+        // Mounted with flags that cannot be removed in a user namespace.
         { type: 'bind', source: '/sys/module', target: '/modules', readOnly: true, recursive: true },
       ];
       const script =
@@ -156,7 +156,7 @@ for (const runtime of ['crun', 'runc']) {
       }
     });
 
-    it('have secrets, each its reader alone', async () => {
+    it('have secrets that only their owner can read', async () => {
       const path = '/run/secrets/word';
       for (const namespaces of [{}, { user: { count: 2_000 } }]) {
         const config = fixture.config({

@@ -35,7 +35,7 @@ describe('limits of the real kernel', function () {
 
   const hungry = ['/bin/sh', '-c', 'x=a; while true; do x=$x$x; done'];
 
-  it('memory: whoever outgrows it is killed, which is told, and its neighbour is not', async () => {
+  it('memory: a container that exceeds its limit is killed and reported, and its neighbour is not', async () => {
     const resources = { memoryBytes: 8 * mebibyte, memorySwapBytes: 8 * mebibyte };
     const neighbour = await fixture.start(fixture.config({ argv: ['/bin/sleep', '100'], resources }));
     const id = await fixture.start(fixture.config({ argv: hungry, resources }));
@@ -44,7 +44,7 @@ describe('limits of the real kernel', function () {
     expect(await control(neighbour, 'memory.limit_in_bytes', 'memory.max')).to.equal(String(8 * mebibyte));
   });
 
-  it('memory: a file system in memory counts, too', async () => {
+  it('memory: files in a tmpfs count too', async () => {
     const { exitCode } = await fixture.result(
       fixture.shell('dd if=/dev/zero of=/dev/shm/big bs=1M count=40; echo unexpected', {
         resources: { memoryBytes: 16 * mebibyte, memorySwapBytes: 16 * mebibyte },
@@ -56,7 +56,7 @@ describe('limits of the real kernel', function () {
     expect(container?.exit?.oomKilled === true || exitCode !== 0).to.equal(true);
   });
 
-  it('are there to see for the container, of every controller that programs ask for', async () => {
+  it('are visible in the container for every controller that programs look for', async () => {
     const { output } = await fixture.result(
       fixture.shell(
         'cd /sys/fs/cgroup; for c in cpu cpuacct cpuset memory; do ls $c/cgroup.procs; done; cat cpuset*/cpuset.cpus; ls cpuset*/release_agent 2>&1',
@@ -91,12 +91,12 @@ describe('limits of the real kernel', function () {
     expect((await fixture.runtime.stats(id)).cpuNanoseconds).to.be.greaterThan(0);
   });
 
-  it('processor: only the ones that were given', async () => {
+  it('processor: the container sees only the CPUs in its cpuset', async () => {
     const { output } = await fixture.result(fixture.shell('nproc', { resources: { cpusetCpus: '0' } }));
     expect(output).to.equal('1\n');
   });
 
-  it('block devices: rates, and weights where a scheduler keeps them', async () => {
+  it('block devices: rates are applied, and weights if the scheduler supports them', async () => {
     const names = (await readdir('/sys/block')).sort();
     const schedulerOf = (name: string): string => {
       const file = `/sys/block/${name}/queue/scheduler`;
@@ -126,7 +126,7 @@ describe('limits of the real kernel', function () {
     expect(await control(id, 'blkio.bfq.weight_device', 'io.bfq.weight')).to.equal(`default 300\n${own} 400`);
   });
 
-  it('block devices: what a container without limits reads and writes counts as its own', async () => {
+  it('block devices: I/O is counted for a container without limits', async () => {
     const write = 'dd if=/dev/zero of=/file bs=1M count=3 oflag=direct; sleep 100';
     const id = await fixture.start(fixture.shell(write));
     await eventually('bytes written', async () => {
@@ -136,7 +136,7 @@ describe('limits of the real kernel', function () {
     });
   });
 
-  it('a cgroup of the user’s own: what is below it has its limits, too', async () => {
+  it('a user-specified parent cgroup: its limits apply to the container', async () => {
     const cgroupParent = `/enxame-given-${process.pid}`;
     const folders = cgroupDirectories(layout, cgroupParent, '');
     for (const folder of folders) {
@@ -159,7 +159,7 @@ describe('limits of the real kernel', function () {
     for (const folder of folders) await rmdir(folder);
   });
 
-  it('cgroups of the container’s own: exec and health checks join its first process', async function () {
+  it('nested cgroups in the container: execs and health checks join its first process', async function () {
     if (layout.version !== 2) this.skip();
     const security = { ...fixture.config({ argv: [] }).security, privileged: true };
     // As docker:dind and systemd do. The kernel refuses while a health check is still in the top cgroup.
@@ -182,7 +182,7 @@ describe('limits of the real kernel', function () {
     expect(cgroupDirectories(layout, fixture.cgroupParent, id).filter(existsSync)).to.deep.equal([]);
   });
 
-  it('devices: the usual ones work, others can be made but not opened', async () => {
+  it('devices: the default ones work, and others can be created but not opened', async () => {
     const { output } = await fixture.result(
       fixture.shell(`exec 2>&1
         head -c 4 /dev/zero | wc -c; echo x > /dev/null; head -c 1 /dev/urandom | wc -c
@@ -214,7 +214,7 @@ describe('limits of the real kernel', function () {
     expect(output).to.equal('opened\n');
   });
 
-  it('an end takes every process along, also those that left their parents', async () => {
+  it('stopping a container kills every process, including detached ones', async () => {
     const id = await fixture.start(
       fixture.shell('for i in 1 2 3 4 5; do (setsid sleep 1000 &) ; done; exec sleep 1000', { init: true }),
     );

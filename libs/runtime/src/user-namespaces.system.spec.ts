@@ -1,6 +1,6 @@
 /**
- * Containers whose users are other users of the node: they notice nothing of it, and the node is safe from their root.
- * The same file runs on cgroup v2 alone and on an older kernel, in a virtual machine.
+ * Containers with remapped IDs: they notice no difference, and the node is safe from their root. The same file also
+ * runs in a virtual machine, on cgroup v2 alone and an older kernel.
  */
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
@@ -49,7 +49,7 @@ describe('user namespaces', function () {
     copyUp: false,
   });
 
-  it('root inside is nobody of the node, and sees a root that is its own', async () => {
+  it('root in the container is unprivileged on the node, and owns the container’s files', async () => {
     const id = await fixture.start(
       mapped(`id -u; id -g; cat /proc/self/uid_map | tr -s " "
         stat -c %u:%g:%a / /etc/passwd /etc/hosts /dev /dev/null /dev/pts/ptmx /dev/shm /tmp
@@ -80,12 +80,12 @@ describe('user namespaces', function () {
     const status = readFileSync(`/proc/${pidOf(id)}/status`, 'utf8');
     expect(/^Uid:\t(\d+)/m.exec(status)?.[1]).to.equal(String(firstUid));
     expect(/^Gid:\t(\d+)/m.exec(status)?.[1]).to.equal(String(firstGid));
-    // On disk are the container's own ids, whoever it is on the node.
+    // Files on disk have the container's own IDs, whatever its IDs on the node are.
     await eventually('a file', () => Promise.resolve(existsSync(join(fixture.runtime.upperDir(id), 'made'))));
     expect(statSync(join(fixture.runtime.upperDir(id), 'made')).uid).to.equal(0);
   });
 
-  it('a user has home, groups, output, terminal and devices as without', async () => {
+  it('a user has the same home, groups, output, terminal and devices as without remapping', async () => {
     const script = `id -u; id -G; touch ~/made 2>&1; echo by name > /dev/stdout; echo x > /dev/null; tty
       head -c 3 /dev/zero | wc -c; test -r /dev/tty && echo terminal; ulimit -n`;
     const user = { user: 'ana', env: ['HOME=/tmp'], ulimits: [{ name: 'nofile', soft: 2_000, hard: 3_000 }] };
@@ -99,7 +99,7 @@ describe('user namespaces', function () {
     expect(both[1]).to.contain('/dev/pts/0');
   });
 
-  it('further processes are the same users, with a terminal, too', async () => {
+  it('execs use the same ID mapping, also with a terminal', async () => {
     const id = await fixture.start(mapped('exec sleep 60'));
     const script = ['/bin/sh', '-c', 'id -u; echo by name > /dev/stdout; touch /tmp/x && stat -c %u /tmp/x'];
     expect(await fixture.exec(id, script)).to.equal('0\nby name\n0\n[0]');
@@ -110,7 +110,7 @@ describe('user namespaces', function () {
     expect(await fixture.exec(id, onTerminal, { user: 'ana', tty: true })).to.equal('1000\r\n1000\r\n[0]');
   });
 
-  it('a volume has the same owners for everybody, a folder of the node its own', async () => {
+  it('a volume shows the same owners to every container, while a bind keeps the node’s owners', async () => {
     const shared = await folder('shared', 1_000);
     const write = 'stat -c %u /v; touch /v/$(id -u)-$NAME; stat -c %u /v/*';
     const mounts = [volume(shared)];
@@ -125,7 +125,7 @@ describe('user namespaces', function () {
     expect(statSync(join(own, 'c')).uid).to.equal(firstUid);
   });
 
-  it('what it leaves on disk starts again, also without, and is seen with the ids that it gave', async () => {
+  it('a container restarts on its own files, also without remapping, and they keep the IDs that it set', async () => {
     const config = mapped(
       'test -e /made && stat -c %u:%g /made; touch /made; chown 5:6 /made; chmod 4755 /made',
     );
@@ -140,7 +140,7 @@ describe('user namespaces', function () {
     expect(await fixture.output(config.id)).to.equal('5:6\n');
   });
 
-  it('shares namespaces with others of its kind', async () => {
+  it('shares namespaces with other remapped containers', async () => {
     const first = await fixture.start(mapped('touch /dev/shm/mine; hostname first; exec sleep 60'));
     await eventually('its last command', async () =>
       readFileSync(`/proc/${pidOf(first)}/cmdline`, 'utf8').startsWith('sleep'),
@@ -161,7 +161,7 @@ describe('user namespaces', function () {
     expect(await inside({ ipc: { container: first } })).to.equal(`mine\n0\n${maps}`);
   });
 
-  it('host root files and programs with their owner’s rights stay out of reach', async () => {
+  it('files of the node’s root and setuid programs stay out of reach', async () => {
     const secrets = await folder('secrets');
     await writeFile(join(secrets, 'secret'), 'of root', { mode: 0o600 });
     await copyFile('/bin/busybox', join(secrets, 'crontab'));
@@ -186,7 +186,7 @@ describe('user namespaces', function () {
     expect(await outputOf(mapped('/v/crontab -l 2>&1', asUser))).to.contain('must be suid');
   });
 
-  it('ids of one container alone stay its own until it is removed, whoever looks after it', async () => {
+  it('a container keeps its exclusive IDs until it is removed, across agent restarts', async () => {
     const shared = await folder('of-many');
     const own = (script: string): ContainerConfig =>
       fixture.shell(`${script}; exec sleep 60`, {

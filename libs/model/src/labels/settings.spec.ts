@@ -5,7 +5,7 @@ import { declaredLabels, labelErrors, serviceLabels, settingsOf, withRevisionLab
 describe('the label library', () => {
   const names = declaredLabels.map(({ name }) => name);
 
-  it('leaves an earlier revision only the labels that describe its program', () => {
+  it('keeps only the revision-scoped labels of an earlier revision', () => {
     const Labels = Object.fromEntries([...names, 'traefik.enable'].map((name) => [name, '']));
     const { sites, port, protocol } = serviceLabels.http;
     const kept = withRevisionLabels({ Name: 'web', Labels, TaskTemplate: {} }).Labels;

@@ -53,7 +53,7 @@ function writes(layout: CgroupLayout, resources: CgroupRequest['resources']): st
 }
 
 describe('cgroup detection', () => {
-  it('takes v1 where it has controllers, whatever is beside it', () => {
+  it('uses v1 if it has controllers, even if v2 is mounted too', () => {
     expect(detectCgroups(hybrid)).to.deep.equal({
       version: 1,
       mounts: {
@@ -64,12 +64,12 @@ describe('cgroup detection', () => {
       },
     });
   });
-  it('takes v2 where there is nothing else', () => {
+  it('uses v2 if it is the only version', () => {
     expect(
       detectCgroups('31 30 0:27 / /sys/fs/cgroup rw,nosuid shared:9 - cgroup2 cgroup2 rw\n'),
     ).to.deep.equal(v2);
   });
-  it('says so when there is neither', () => {
+  it('throws if neither version is mounted', () => {
     expect(() => detectCgroups('1 1 0:1 / / rw - ext4 /dev/vda rw\n')).to.throw('no cgroups');
   });
 });
@@ -82,7 +82,7 @@ describe('cgroup plans', () => {
     pids: 50,
     cpusetCpus: '0-1',
   };
-  it('limits by v1 files', () => {
+  it('writes limits to v1 files', () => {
     expect(writes(v1, all)).to.deep.equal([
       'cpuset.cpus 0-1',
       'cpuset.mems 0',
@@ -118,7 +118,7 @@ describe('cgroup plans', () => {
     expect(targets({ sharesOthers: true })).to.have.members([...joined, 'cpuset cpuset']);
     expect(sharedCgroups(v1, '/enxame/c/n')).to.deep.equal(['/cg/cpuset/enxame/c/n']);
   });
-  it('limits by v2 files', () => {
+  it('writes limits to v2 files', () => {
     expect(writes(v2, all)).to.deep.equal([
       'cpuset.cpus 0-1',
       'cpu.weight 59',
@@ -133,17 +133,17 @@ describe('cgroup plans', () => {
       oomFile: '/sys/fs/cgroup/enxame/c/n/ID/memory.events',
     });
   });
-  it('knows swap without limit, and swap that is counted with memory', () => {
+  it('supports unlimited swap, and a swap limit that includes memory', () => {
     expect(writes(v2, { memoryBytes: 100, memorySwapBytes: -1 })[1]).to.equal('memory.swap.max max ?');
     expect(writes(v1, { memoryBytes: 100, memorySwapBytes: 150 })[1]).to.equal(
       'memory.memsw.limit_in_bytes 150 ?',
     );
     expect(() => writes(v1, { memoryBytes: 100, memorySwapBytes: 50 })).to.throw('MemorySwap');
   });
-  it('takes a limit of processes away that there was', () => {
+  it('removes an earlier process limit', () => {
     for (const layout of [v1, v2]) expect(writes(layout, { pids: -1 })).to.include('pids.max max');
   });
-  it('denies devices but the default ones', () => {
+  it('denies all devices except the default ones', () => {
     const lines = plan(v1, { privileged: false })
       .writes.filter(({ path }) => path.startsWith('/cg/devices'))
       .map(({ path, value }) => `${path.split('.').at(-1)} ${value}`);
@@ -158,7 +158,7 @@ describe('cgroup plans', () => {
     const bare: CgroupLayout = { version: 1, mounts: { memory: '/cg/memory' } };
     expect(() => writes(bare, { pids: 5 })).to.throw('pids cgroup controller is not available');
   });
-  it('reads what block devices have done', () => {
+  it('parses block I/O counters', () => {
     const counts = (list: BlockCount[]): string[] =>
       list.map(({ major, minor, operation, value }) => `${major}:${minor} ${operation} ${value}`);
     expect(counts(blockCountsV1('8:0 Read 4096\n8:0 Write 0\nTotal 4096\n'))).to.deep.equal([
@@ -174,7 +174,7 @@ describe('cgroup plans', () => {
     ]);
   });
 
-  it('turns shares and fractions of a processor into what the kernel takes', () => {
+  it('converts CPU shares and fractions to kernel values', () => {
     expect([2, 512, 1024, 2048, 262_144, 1].map(cpuWeight)).to.deep.equal([1, 59, 100, 174, 10_000, 1]);
     expect(cpuQuota(1_000_000)).to.deep.equal({ periodUs: 1_000_000, quotaUs: 1_000 });
     expect(cpuQuota(10_000_000)).to.deep.equal({ periodUs: 100_000, quotaUs: 1_000 });
@@ -189,7 +189,7 @@ describe('cgroups of the kernel', function () {
 
   async function story(layout: CgroupLayout, roots: string[]): Promise<void> {
     await prepareParent(layout, parent);
-    // A new cpuset has no processors, and takes nobody in.
+    // A new cpuset has no processors, so no process can join it.
     const joined = roots.filter((root) => layout.version === 2 || root !== layout.mounts.cpuset);
     const folders = joined.map((root) => join(root, parent, id));
     for (const folder of folders) await mkdir(folder);
@@ -210,18 +210,18 @@ describe('cgroups of the kernel', function () {
       }
     }
     for (const folder of folders) expect(existsSync(folder)).to.equal(false);
-    // Again, when there is nothing: as after a kill in the middle.
+    // Repeat when the cgroups are already gone, as after an agent was killed halfway.
     await killAll(layout, parent, id);
     await removeCgroups(layout, parent, id, wait);
   }
 
-  it('takes v1 processes in, counts, kills and lets go', async function () {
+  it('list, measure and kill processes, and are removed (v1)', async function () {
     const layout = detectCgroups(await readFile('/proc/self/mountinfo', 'utf8'));
     if (layout.version !== 1) this.skip();
     await story(layout, [...new Set(Object.values(layout.mounts))]);
   });
 
-  it('are not frozen once they are gone, whenever that is seen', async () => {
+  it('are not reported as frozen while they are being removed', async () => {
     const layout = detectCgroups(await readFile('/proc/self/mountinfo', 'utf8'));
     const parent = `/enxame-gone-${process.pid}`;
     const root = layout.version === 2 ? layout.root : (layout.mounts.freezer ?? '');
@@ -235,7 +235,7 @@ describe('cgroups of the kernel', function () {
     await rmdir(join(root, parent));
   });
 
-  it('takes v2 processes in, counts, kills and lets go', async function () {
+  it('list, measure and kill processes, and are removed (v2)', async function () {
     const root = ['/sys/fs/cgroup/unified', '/sys/fs/cgroup'].find((path) =>
       existsSync(join(path, 'cgroup.controllers')),
     );

@@ -85,7 +85,7 @@ describe('device program of cgroup v2', () => {
     });
   }
 
-  it('refuses what is no device rule, in words', () => {
+  it('rejects an invalid device rule', () => {
     for (const line of ['', 'c 1:3', 'd 1:3 r', 'c 1:3 x', 'c 1 r', 'c -1:3 r', 'c 1:3 rwmr']) {
       let refused = false;
       try {

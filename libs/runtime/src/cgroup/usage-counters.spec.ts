@@ -38,7 +38,7 @@ const common = {
 };
 
 describe('counters for metrics', () => {
-  it('are read from v1, and files about limits only where there are some', () => {
+  it('are read from v1, skipping the files of limits that are not set', () => {
     const asked: string[] = [];
     const read = (_controller: string, file: string): string => {
       asked.push(file);
@@ -63,7 +63,7 @@ describe('counters for metrics', () => {
     });
   });
 
-  it('are the same from v2, but for what it does not count', () => {
+  it('are the same on v2, except for those that v2 lacks', () => {
     const counters = countersV2((file) => v2[file] ?? '', { hasCpuQuota: true, hasMemoryLimit: true });
     expect(counters).to.deep.equal({
       ...common,
@@ -74,7 +74,7 @@ describe('counters for metrics', () => {
     });
   });
 
-  it('are 0 of a cgroup that has gone', () => {
+  it('are 0 for a cgroup that is gone', () => {
     const counters = countersV1(() => '', { hasCpuQuota: false, hasMemoryLimit: false });
     expect(Object.values(counters).every((value) => value === 0)).to.equal(true);
   });

@@ -7,7 +7,7 @@ import { noHealth } from '../health/health-state.js';
 import type { ContainerConfig } from '../contract.js';
 import { ContainerDisk, type ContainerRecord } from './container-record.js';
 
-describe('what is left of a container', () => {
+describe('a container on disk', () => {
   let stateDir: string;
   beforeEach(() => {
     stateDir = mkdtempSync(join(tmpdir(), 'enxame-records-'));
@@ -27,7 +27,7 @@ describe('what is left of a container', () => {
     health: noHealth,
   });
 
-  it('is what a program wrote, also where the record of its container is gone', async () => {
+  it('keeps the data that its program wrote, even if its record is gone', async () => {
     const disk = diskIn(stateDir);
     await disk.prepare();
     const { config } = recordOf('a');

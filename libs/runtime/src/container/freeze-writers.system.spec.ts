@@ -34,7 +34,7 @@ describe('freezing the writers of a directory', function () {
   ): Promise<{ pauseMs: number }> =>
     fixture.runtime.freezeWriters({ directories: [source], maxPauseMs }, work);
 
-  it('holds back every kind of writer but no reader, and shows nothing as paused', async () => {
+  it('blocks every kind of writer but no reader, and reports nothing as paused', async () => {
     const { runtime } = fixture;
     const id = await startWriter();
     await startWriter({
@@ -60,7 +60,7 @@ describe('freezing the writers of a directory', function () {
     expect(fixture.events.filter((event) => event.id === id && event.type === 'pause')).to.deep.equal([]);
   });
 
-  it('waits for a copy that is under way', async () => {
+  it('waits for a copy in progress', async () => {
     const id = await startWriter();
     const order: string[] = [];
     await Promise.all([

@@ -5,10 +5,10 @@ import { KeptRecord } from './kept-record.js';
 
 type Phase = ContainerRecord['phase'];
 
-/** A disk whose writes end when they are told to. */
+/** A disk whose writes finish only when the test ends them. */
 class SlowDisk {
   readonly written: Phase[] = [];
-  /** How much had been written at each. */
+  /** The number of finished writes at each `markLaunch`. */
   readonly marks: number[] = [];
   readonly #waiting: { phase: Phase; end: (error?: Error) => void }[] = [];
 
@@ -51,7 +51,7 @@ describe('a kept record', () => {
     kept = new KeptRecord(disk, { format: 1, config, phase: 'created', launching: false, health: noHealth });
   });
 
-  it('is written once at a time, and a write that waited takes the newest along', async () => {
+  it('does one write at a time, and a queued write saves the newest state', async () => {
     const first = kept.save({ launching: true });
     await turn();
     const second = kept.save({ phase: 'running' });
@@ -67,7 +67,7 @@ describe('a kept record', () => {
     expect(disk.written).to.deep.equal(['created', 'exited']);
   });
 
-  it('tells its caller of a failed write, and is written again after it', async () => {
+  it('reports a failed write to its caller, and can be written again afterwards', async () => {
     const failed = kept.save({ phase: 'running' }).catch((error: Error) => error.message);
     await turn();
     const next = kept.save();
@@ -78,7 +78,7 @@ describe('a kept record', () => {
     expect(disk.written).to.deep.equal(['running']);
   });
 
-  it('tells the disk of a launch once all from before is written, and writes nothing for it', async () => {
+  it('marks a launch after earlier writes have finished, without writing the record', async () => {
     const before = kept.save({ phase: 'exited' });
     await turn();
     const launched = kept.launch({ phase: 'created' });
@@ -91,7 +91,7 @@ describe('a kept record', () => {
     expect(kept.now.launching).to.equal(true);
   });
 
-  it('is not written while it leaves, but again when it stays after all', async () => {
+  it('is not written during its removal, but is again if the removal fails', async () => {
     await kept.leave(async () => {
       await kept.save({ phase: 'exited' });
       expect(disk.underWay).to.deep.equal([]);

@@ -28,7 +28,7 @@ describe('the life of a container on the real kernel', function () {
     await fixture.runtime.resume();
   });
 
-  it('pauses without a signal, across an agent, and stops what is paused', async () => {
+  it('pauses without a signal, stays paused across an agent restart, and stops a paused container', async () => {
     const id = await fixture.start(fixture.shell('while true; do echo x; sleep 0.01; done'));
     await eventually('output', async () => (await fixture.output(id)) !== '');
     await fixture.runtime.pause(id);
@@ -55,7 +55,7 @@ describe('the life of a container on the real kernel', function () {
     expect(fixture.runtime.get(id)).to.deep.include({ phase: 'exited', paused: false });
   });
 
-  it('runs a failing container again, up to its limit', async () => {
+  it('restarts a failing container up to its retry limit', async () => {
     const id = await fixture.start(
       fixture.shell('echo run; exit 3', { restart: { name: 'on-failure', retriesMax: 2 } }),
     );
@@ -67,7 +67,7 @@ describe('the life of a container on the real kernel', function () {
     expect(fixture.runtime.get(id)?.exit).to.deep.include({ exitCode: 3 });
   });
 
-  it('keeps down what the user stopped, also over agents; `always` comes back with its node', async () => {
+  it('keeps a container that the user stopped down across agent restarts, except with `always`', async () => {
     const unless = await fixture.start(
       fixture.shell('sleep 60', { restart: { name: 'unless-stopped', retriesMax: 0 } }),
     );
@@ -79,7 +79,7 @@ describe('the life of a container on the real kernel', function () {
     expect(fixture.runtime.get(unless)).to.deep.include({ phase: 'exited', restarting: false });
   });
 
-  it('brings back what went down with its node', async () => {
+  it('restarts containers that were stopped by a node shutdown', async () => {
     const id = await fixture.start(
       fixture.shell('sleep 60', { restart: { name: 'unless-stopped', retriesMax: 0 } }),
     );
@@ -90,7 +90,7 @@ describe('the life of a container on the real kernel', function () {
     await eventually('the container', async () => fixture.runtime.get(id)?.phase === 'running');
   });
 
-  it('runs again what was killed from outside, and ends a wait for the next run', async () => {
+  it('keeps restarting an exiting container until it is stopped', async () => {
     const id = await fixture.start(fixture.shell('echo up; exit 1', { restart: always }));
     await eventually('three runs', async () => (await fixture.output(id)).split('\n').length > 3);
     await fixture.runtime.stop(id, { graceMs: 0 });
@@ -98,7 +98,7 @@ describe('the life of a container on the real kernel', function () {
     expect({ phase, restarting }).to.deep.equal({ phase: 'exited', restarting: false });
   });
 
-  it('renames, frees the old name, and says who has a name', async () => {
+  it('renames, frees the old name, and reports which container has a name', async () => {
     const a = fixture.shell('true');
     const b = fixture.shell('true');
     await fixture.runtime.create(a);
@@ -114,7 +114,7 @@ describe('the life of a container on the real kernel', function () {
     expect(fixture.runtime.get(b.id)?.config.name).to.equal(old);
   });
 
-  it('changes the limits of a container that runs, upwards and downwards', async () => {
+  it('raises and lowers the limits of a running container', async () => {
     const id = await fixture.start(fixture.shell('sleep 60', { resources: { memoryBytes: 32 << 20 } }));
     const limit = async (): Promise<number> => (await fixture.runtime.stats(id)).memoryLimitBytes;
     expect(await limit()).to.equal(32 << 20);
@@ -127,7 +127,7 @@ describe('the life of a container on the real kernel', function () {
     expect(await readFile(`/proc/${pid}/status`, 'utf8')).to.match(/^Cpus_allowed_list:\s+0$/m);
   });
 
-  it('tells a program again what it could not hear right after its start', async () => {
+  it('resends a signal that a program missed right after its start', async () => {
     // The signal is sent again only in the program's first second. This clock extends that second for slow machines.
     const nowMs = Date.now();
     fixture.clock = {
@@ -150,7 +150,7 @@ describe('the life of a container on the real kernel', function () {
     }
   });
 
-  it('tells of memory that is used up where no process may be killed for it', async function () {
+  it('reports exhausted memory when the OOM killer is disabled', async function () {
     if (!existsSync('/sys/fs/cgroup/memory')) this.skip();
     const resources = { memoryBytes: 16 << 20, memorySwapBytes: 16 << 20, oomKillDisable: true };
     const id = await fixture.start(fixture.shell('x=a; while true; do x=$x$x$x$x; done', { resources }));
@@ -160,7 +160,7 @@ describe('the life of a container on the real kernel', function () {
     expect(fixture.runtime.get(id)?.phase).to.equal('running');
   });
 
-  it('goes on watching one container where a callback for it throws, and does not notice with the others', async () => {
+  it('keeps watching a container after one of its callbacks throws, without affecting the others', async () => {
     const last = new LastResort();
     let isFaulty = false;
     const fail = (): void => {

@@ -5,17 +5,17 @@ import { describeError } from '#libs/model';
 import { runtimeOfSuite } from '../testing/runtime-fixture.js';
 import { probeStart } from './probe-start.js';
 
-describe('a start of nothing', function () {
+describe('the start probe', function () {
   this.timeout(20_000);
   const fixture = runtimeOfSuite();
 
-  it('works where containers start, and leaves nothing', async () => {
+  it('succeeds on a working node, and leaves no files', async () => {
     await fixture.runtime.probeStart();
     await fixture.runtime.probeStart();
     expect(existsSync(join(fixture.folder, 'state', 'start-probe'))).to.equal(false);
   });
 
-  it('says what the kernel refuses', async () => {
+  it('reports the kernel error', async () => {
     const message = 'mount overlay: no space left on device';
     const launcher = {
       launch: async () => ({ ok: false, step: 'mount overlay', errno: 28, message, exitCode: 128 }) as const,

@@ -51,7 +51,7 @@ describe('health', () => {
       ]),
     ).to.deep.include({ status: 'unhealthy' });
   });
-  it('comes back with one success and keeps five results', () => {
+  it('recovers after one success and keeps five results', () => {
     const state = run([
       [1, 0],
       [2, 1],
@@ -70,7 +70,7 @@ describe('health', () => {
     expect(delay(startingHealth, 60_000)).to.equal(30_000);
     expect(delay({ ...startingHealth, status: 'healthy' }, 1)).to.equal(30_000);
   });
-  it('looks at a young container whenever its age has doubled, when a failure costs nothing', () => {
+  it('probes a new container whenever its age has doubled, during the start period', () => {
     const probesAtMs = (within: ContainerHealth): number[] => {
       const times: number[] = [];
       for (let nowMs = 0; nowMs < 16_000; times.push(nowMs))
@@ -83,7 +83,7 @@ describe('health', () => {
     expect(probesAtMs({ ...health, startPeriodMs: 0 })).to.deep.equal([30_000]);
     expect(probesAtMs({ ...health, startIntervalMs: 5 }).slice(0, 3)).to.deep.equal([5, 10, 15]);
   });
-  it('knows what to run', () => {
+  it('derives the command from the test', () => {
     expect(probeCommand(['CMD-SHELL', 'a && b'])).to.deep.equal(['/bin/sh', '-c', 'a && b']);
     expect(probeCommand(['CMD', 'a', 'b'])).to.deep.equal(['a', 'b']);
     expect(probeCommand(['NONE'])).to.equal(undefined);

@@ -8,7 +8,10 @@ import { eventually, Fixture, hasV1 } from './testing/container-fixture.js';
 const sigkill = 9;
 const cgroupV1Magic = 0x27e0eb;
 
-/** By its descriptors: `/proc/PID/cgroup` also lists a hierarchy that others hold, or that is going away. */
+/**
+ * Checks the descriptors, because `/proc/PID/cgroup` also lists a hierarchy that others hold or that is being
+ * destroyed.
+ */
 async function holdsV1Hierarchy(pid: number): Promise<boolean> {
   for (const fd of await readdir(`/proc/${pid}/fd`)) {
     // A connection may close meanwhile.
@@ -37,21 +40,21 @@ describe('launcher with cgroups v1', () => {
 
   after(() => fixture?.remove());
 
-  it('keeps joins quick, by a hierarchy of its own', async function () {
+  it('keeps cgroup joins fast by mounting its own hierarchy', async function () {
     skipWithoutFavordynmods(this);
     expect(await holdsV1Hierarchy((await fixture.client.connect()).pid)).to.equal(true);
     expect(await readFile('/proc/self/cgroup', 'utf8')).to.match(/^\d+:name=enxame:/m);
   });
 
-  it('has that hierarchy also right after the end of the last launcher', async function () {
+  it('mounts that hierarchy even right after the previous launcher has exited', async function () {
     skipWithoutFavordynmods(this);
-    // The kernel takes some tens of milliseconds to remove the old one, and tells nobody when it begins.
+    // The kernel takes tens of milliseconds to remove the old hierarchy, and does not signal when it begins.
     for (const pauseMs of [0, 2, 5, 10, 15, 20, 30, 40]) {
       const { pid } = await fixture.client.connect();
       process.kill(pid, 'SIGKILL');
       await sleep(pauseMs);
       const next = await eventually('the next launcher', async () => {
-        // The dying one may still take the connection.
+        // The dying launcher may still accept the connection.
         const launcher = await fixture.client.connect().catch(() => undefined);
         return launcher?.pid === pid ? undefined : launcher;
       });
@@ -59,7 +62,7 @@ describe('launcher with cgroups v1', () => {
     }
   });
 
-  it('ends a container that outgrows its memory, and says so', async () => {
+  it('kills a container that exceeds its memory limit, and reports it', async () => {
     const folder = `/sys/fs/cgroup/memory/${fixture.cgroupName}/oom`;
     const { shim } = await fixture.launch({
       argv: ['sh', '-c', 'cat /dev/zero | head -c 200m | tail -c 150m > /dev/null; sleep 0; exit 3'],
@@ -79,7 +82,7 @@ describe('launcher with cgroups v1', () => {
     expect((await shim.wait()).oomKilled).to.equal(true);
   });
 
-  it('holds the limit of processes, and puts execs into the same cgroup', async () => {
+  it('enforces the process limit, and puts execs into the same cgroup', async () => {
     const folder = `/sys/fs/cgroup/pids/${fixture.cgroupName}/pids`;
     const join1 = { kind: 'cgroup-join', path: folder, version: 1 } as const;
     const { id, shim } = await fixture.launch({

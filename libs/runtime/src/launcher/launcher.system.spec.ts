@@ -16,7 +16,7 @@ const run = promisify(execFile);
 const sigterm = 15;
 const sigkill = 9;
 
-/** The child of a launcher that has no container yet. */
+/** Finds the launcher's preforked shim. */
 async function waitingShim(launcher: number): Promise<number | undefined> {
   for (const name of (await readdir('/proc')).filter((entry) => /^\d+$/.test(entry))) {
     // Any process may end meanwhile.
@@ -46,7 +46,7 @@ describe('launcher', () => {
     expect(await shim.status()).to.deep.equal({ phase: 'exited', exit });
   });
 
-  it('says which step failed, in the words of docker, and records it', async () => {
+  it('reports and records the failed step, in the wording of Docker', async () => {
     const table = [
       { argv: ['nonsense'], message: 'exec: "nonsense": executable file not found in $PATH', exitCode: 127 },
       {
@@ -83,7 +83,7 @@ describe('launcher', () => {
     expect(pid).to.equal('1');
     expect(hostname).to.match(/^c\d+$/);
     expect(rest.slice(0, 7)).to.deep.equal(['bin', 'dev', 'etc', 'proc', 'root', 'sys', 'tmp']);
-    /* 0, 1, 2 and the one `ls` reads the folder with: nothing leaked. */
+    /* 0, 1, 2 and the descriptor that `ls` reads the directory with, so nothing has leaked. */
     expect(rest[7]?.trim()).to.equal('4');
     expect(rest[8]).to.match(/^overlay \/ overlay /);
   });
@@ -139,7 +139,7 @@ describe('launcher', () => {
     await shim.wait();
   });
 
-  it("has an address of its own choice on the node's end, and IPv4 routes in another table", async () => {
+  it('sets a fixed MAC address on the host end, and puts IPv4 routes in another table', async () => {
     const { shim } = await fixture.launch({
       argv: ['sleep', '100'],
       inside: [
@@ -198,7 +198,7 @@ describe('launcher', () => {
     it(`gives an interface that is a child of a device of the node: ${kind}`, async function () {
       await fixture.ip('link', 'add', 'vparent', 'up', 'type', 'veth', 'peer', 'name', 'vbeyond');
       try {
-        // Few kernels lack one; `e2e/cgroup-v2` boots one that has both.
+        // A few kernels lack one of these drivers. `e2e/virtual-machine/cgroup-v2.e2e.ts` boots a kernel that has both.
         const [driver = ''] = kind.split(' ');
         const tried = fixture.ip('link', 'add', 'link', 'vparent', 'name', 'vtried', 'type', driver);
         const refusal = await tried.then(() => '', describeError);
@@ -229,7 +229,7 @@ describe('launcher', () => {
     });
   }
 
-  it('hands over a device of the node whole, with another name and MAC address', async () => {
+  it('moves a device of the node into the container, with another name and MAC address', async () => {
     await fixture.ip('link', 'add', 'vours', 'up', 'type', 'veth', 'peer', 'name', 'vtheirs');
     const { output } = await fixture.runToEnd({
       argv: ['sh', '-c', 'ip addr show eth0; ip route'],
@@ -252,7 +252,7 @@ describe('launcher', () => {
       .and.include('default via 10.93.0.1 dev eth0');
   });
 
-  it('covers masked paths, keeps read-only paths, and refuses nothing that is absent', async () => {
+  it('masks paths, makes paths read-only, and ignores missing ones', async () => {
     const { output } = await fixture.runToEnd({
       argv: [
         'sh',
@@ -316,7 +316,7 @@ describe('launcher', () => {
     for (const name of ['file', 'link', 'dev']) expect(existsSync(join(outside, name))).to.equal(false);
   });
 
-  it('gives files that are in memory alone, and that nobody can write', async () => {
+  it('provides read-only files that exist only in memory', async () => {
     const file = { kind: 'memory-file', uid: 7, gid: 8 } as const;
     const { id, output } = await fixture.runToEnd({
       argv: [
@@ -395,7 +395,7 @@ describe('launcher', () => {
     ]);
   });
 
-  it('loads seccomp without no_new_privs and still leaves no right behind', async () => {
+  it('loads seccomp without no_new_privs and still drops all extra capabilities', async () => {
     const chown = 1n;
     const { output } = await fixture.runToEnd({
       argv: ['grep', '-E', '^(CapPrm|CapEff|NoNewPrivs|Seccomp:)', '/proc/self/status'],
@@ -432,7 +432,7 @@ describe('launcher', () => {
     expect(await shim.wait()).to.deep.include({ exitCode: 127 });
   });
 
-  it('runs an init that reaps, forwards signals and ends as the program does', async () => {
+  it('runs an init that reaps, forwards signals and exits with the program’s code', async () => {
     const { id, shim } = await fixture.launch({
       argv: ['sh', '-c', 'trap "echo term; exit 5" TERM; echo $$; while true; do sleep 0.05; done'],
       after: [{ kind: 'init' }],
@@ -443,20 +443,20 @@ describe('launcher', () => {
     expect((await fixture.log(id)).map((line) => line.log)).to.deep.equal(['2\n', 'term\n']);
   });
 
-  it('removes what a container has left, whatever that is, and nothing else', async () => {
+  it('removes any tree that a container has left, and nothing else', async () => {
     const outside = fixture.path('left', 'outside');
     const tree = fixture.path('left', 'tree');
     await mkdir(join(outside, 'kept'), { recursive: true });
     await mkdir(join(tree, 'moved-0/moved-1'), { recursive: true });
     await writeFile(join(tree, 'moved-0/moved-1/moved-2'), 'x');
     await symlink(outside, join(tree, 'moved-0/link'));
-    // Deeper than any path may be long, and closed to everybody.
+    // Deeper than the longest allowed path, and without any permissions.
     const name = 'x'.repeat(200);
     await run('sh', ['-c', `for i in $(seq 30); do mkdir -m 0 ${name}; cd -P ${name}; done`], { cwd: tree });
     await fixture.client.remove(tree);
     expect(existsSync(tree)).to.equal(false);
     expect(existsSync(join(outside, 'kept'))).to.equal(true);
-    // Again, when there is nothing.
+    // Removing a missing directory succeeds.
     await fixture.client.remove(tree);
     await fixture.client.remove(outside);
     const file = fixture.path('left', 'a-file');
@@ -465,7 +465,7 @@ describe('launcher', () => {
     expect(message).to.equal(`cannot remove ${file}: open ${file}: not a directory`);
   });
 
-  it('has the next shim waiting, which ends with the launcher however that ends', async () => {
+  it('preforks the next shim, which exits with the launcher even after SIGKILL', async () => {
     const launcher = await fixture.client.connect();
     const first = await eventually('a preforked shim', () => waitingShim(launcher.pid));
     const { shim } = await fixture.launch({ argv: ['sleep', '60'] });
@@ -478,7 +478,7 @@ describe('launcher', () => {
     await shim.wait();
   });
 
-  it('of another build makes way for this one; its containers go on', async () => {
+  it('replaces a launcher of another build, whose containers keep running', async () => {
     const other = join(fixture.folder, 'other-build');
     await copyFile(fixture.program, other);
     await appendFile(other, 'another');
@@ -498,14 +498,14 @@ describe('launcher', () => {
     );
     expect(await client.launch(await fixture.plan({ argv: ['true'] }))).to.deep.include({ ok: true });
     expect(await shim.status()).to.deep.include({ phase: 'running' });
-    // The same build finds it, and leaves it.
+    // A client of the same build reuses the launcher.
     expect(await fixture.newClient(other).connect()).to.deep.equal(after);
     await shim.signal(sigkill);
     await shim.wait();
     client.close();
   });
 
-  it('ends when an agent says hello that tells no build: the first ones start their own', async () => {
+  it('exits when an agent sends no build, so that the earliest agents start their own launcher', async () => {
     const { pid } = await fixture.client.connect();
     let isClosed = false;
     const connection = await FrameConnection.open(fixture.socketPath, {
@@ -516,7 +516,7 @@ describe('launcher', () => {
     });
     connection?.send(frameTypes.hello, u32(1));
     await eventually('its end', async () => isClosed && !existsSync(`/proc/${pid}`));
-    // The client names the old one until it has seen its own connection close.
+    // The client returns the old launcher's pid until it has seen its own connection close.
     await eventually('the next launcher', async () => (await fixture.client.connect()).pid !== pid);
   });
 
@@ -546,7 +546,7 @@ describe('launcher', () => {
   });
 
   (unifiedCgroupRoot === undefined ? describe.skip : describe)('with cgroup v2', () => {
-    it('is born in its cgroup', async () => {
+    it('creates the process directly in its cgroup', async () => {
       const folder = join(unifiedCgroupRoot ?? '', fixture.cgroupName, 'born');
       const { pid, shim } = await fixture.launch({
         argv: ['sleep', '100'],

@@ -138,7 +138,7 @@ describe('plan codec', () => {
   });
 
   /** Shims live as long as their containers, over many versions of the agent: `docker exec` has to reach them. */
-  it('tells shims of the first version what they know', () => {
+  it('keeps the encoding that shims of the first version understand', () => {
     const known = {
       'cgroup-join': '3 STRING NUMBER',
       namespaces: '4 NUMBER NUMBER NUMBER NUMBER NUMBER NUMBER',
@@ -172,7 +172,7 @@ describe('plan codec', () => {
     expect(() => encode({ kind: 'oom-score', value: 0.5 })).to.throw('0.5 is not an integer');
   });
 
-  it('reads frames however they are cut, and refuses one that is too long', () => {
+  it('reads frames however they are split, and rejects one that is too long', () => {
     const whole = Buffer.concat([
       encodeFrame(1, Buffer.from('abc')),
       encodeFrame(2),

@@ -11,7 +11,7 @@ const run = promisify(execFile);
 const types = { asker: 64, question: 65, answer: 66, streamAsker: 70 };
 const placeBytes = 8;
 
-/** Says no such name to everybody: a question with two bits set. */
+/** Builds an NXDOMAIN reply by changing the query's flags. */
 function refusalOf(question: Buffer): Buffer {
   const answer = Buffer.from(question);
   answer.writeUInt16BE(0x8183, 2);
@@ -40,7 +40,7 @@ describe("names in a container's network", () => {
     asker: '{"container":"c"}',
   });
 
-  /** The node's end, where every name is unknown. */
+  /** Starts a fake node resolver that knows no names. */
   async function listen(): Promise<void> {
     const server = createServer((socket) => {
       const reader = new FrameReader();
@@ -59,7 +59,7 @@ describe("names in a container's network", () => {
     node = server;
   }
 
-  /** nslookup's words, also where it finds nothing. */
+  /** Returns nslookup's output, even if the lookup fails. */
   async function lookUp(pid: number): Promise<string> {
     const inside = ['-t', String(pid), '-n', 'busybox', 'nslookup', 'db.example', '127.0.0.11'];
     return run('nsenter', inside).then(
@@ -68,7 +68,7 @@ describe("names in a container's network", () => {
     );
   }
 
-  it('are asked of the node, and wait for it while it is away', async () => {
+  it('are resolved by the node, and queries wait while its resolver is down', async () => {
     const { shim, pid } = await fixture.launch({ argv: ['sleep', '100'], parent: [resolver()] });
     const answered = lookUp(pid);
     await listen();
@@ -87,7 +87,7 @@ describe("names in a container's network", () => {
     expect(output).to.equal('bound\n');
   });
 
-  it('come to a running container that was started without', async () => {
+  it('can be enabled in a running container that was started without a resolver', async () => {
     const { shim, pid } = await fixture.launch({ argv: ['sleep', '100'] });
     expect(await lookUp(pid)).to.include('refused');
     const operation = resolver();

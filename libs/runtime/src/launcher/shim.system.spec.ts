@@ -27,7 +27,7 @@ describe('shim', () => {
 
   after(() => fixture.remove());
 
-  it('runs further processes with their own ends and exit codes', async () => {
+  it('runs execs with their own stdio and exit codes', async () => {
     const { shim } = await fixture.launch({ argv: ['sleep', '100'] });
     const session = await execIn(
       shim,
@@ -92,7 +92,7 @@ describe('shim', () => {
     expect(log).to.include('end\r\n');
   });
 
-  it('feeds stdin to the end when it is asked to close it once', async () => {
+  it('delivers all input and then closes stdin with stdinOnce', async () => {
     const { id, shim } = await fixture.launch({ argv: ['wc', '-c'], stdin: true, stdinOnce: true });
     const session = await shim.attach({ stdin: true });
     session.stdout.resume();
@@ -101,7 +101,7 @@ describe('shim', () => {
     expect((await fixture.log(id)).map((line) => line.log.trim())).to.deep.equal(['1048576']);
   });
 
-  it('delivers an output of any size to a reader that takes its time', async () => {
+  it('delivers large output to a slow reader', async () => {
     const { shim } = await fixture.launch({ argv: ['sleep', '100'] });
     const session = await execIn(shim, fixture.execPlan(['sh', '-c', 'head -c 20000000 /dev/zero; exit 3']));
     session.stderr.resume();
@@ -116,7 +116,7 @@ describe('shim', () => {
     await shim.wait();
   });
 
-  it('delivers all of the container’s own output to one that stops reading for a while', async () => {
+  it('delivers all of the container’s output to a client that stops reading for a while', async () => {
     const { shim } = await fixture.launch({
       argv: ['sh', '-c', 'read x; head -c 20000000 /dev/zero'],
       stdin: true,
@@ -149,7 +149,7 @@ describe('shim', () => {
     await shim.wait();
   });
 
-  it('keeps a container running that nobody reads, and cuts lines as docker does', async () => {
+  it('keeps a container running without readers, and splits long lines as Docker does', async () => {
     const { output, id } = await fixture.runToEnd({
       argv: ['sh', '-c', 'head -c 40000 /dev/zero | tr "\\0" x; echo; printf \'\\377"\\\\\\001é\''],
     });
@@ -161,7 +161,7 @@ describe('shim', () => {
     }
   });
 
-  it('rotates the log without losing or halving a line', async () => {
+  it('rotates the log without losing or splitting a line', async () => {
     const { id, shim } = await fixture.launch({
       argv: ['sh', '-c', 'i=0; while [ $i -lt 3000 ]; do echo line $i; i=$((i+1)); done'],
       log: { fileBytesMax: 100_000, filesMax: 4 },
@@ -208,7 +208,7 @@ describe('shim', () => {
         () => true,
       ),
     );
-    // The client names the old one until it has seen its connection close.
+    // The client returns the old launcher's pid until it has seen its connection close.
     await eventually('the next launcher', async () => (await fixture.client.connect()).pid !== before.pid);
     expect(await shim.status()).to.deep.include({ phase: 'running', pid });
     const plan = await fixture.plan({ argv: ['true'] });
@@ -225,7 +225,7 @@ describe('shim', () => {
     expect(numbers).to.deep.equal(numbers.map((_, index) => index));
   });
 
-  it('takes its container with it when it is killed, and the loss is told', async () => {
+  it('kills its container when it is killed, and the loss is reported', async () => {
     const { pid, shim } = await fixture.launch({ argv: ['sleep', '100'] });
     const status = await shim.status();
     if (status.phase !== 'running') throw new Error(status.phase);
@@ -256,7 +256,7 @@ describe('shim', () => {
     await shim.wait();
   });
 
-  it('loses log lines on a full disk, but never the container, its exit or half a line', async () => {
+  it('loses log lines on a full disk, but keeps the container and its exit, and writes no partial line', async () => {
     const small = join(fixture.folder, 'small-disk');
     await mkdir(small);
     await run('mount', ['-t', 'tmpfs', '-o', 'size=64k', 'tmpfs', small]);
@@ -279,7 +279,7 @@ describe('shim', () => {
     }
   });
 
-  it('tells the exit only once it is on disk, however long the disk is full', async () => {
+  it('reports the exit only once it is on disk, however long the disk is full', async () => {
     const small = join(fixture.folder, 'full-disk');
     await mkdir(small);
     await run('mount', ['-t', 'tmpfs', '-o', 'size=8k', 'tmpfs', small]);
@@ -300,7 +300,7 @@ describe('shim', () => {
     }
   });
 
-  it('is not hurt by clients that send nonsense or leave in the middle', async () => {
+  it('survives clients that send invalid frames or disconnect halfway', async () => {
     const { id, shim } = await fixture.launch({ argv: ['sleep', '100'] });
     const frame = (type: number, payload: string) => {
       const bytes = Buffer.from(payload, 'hex');

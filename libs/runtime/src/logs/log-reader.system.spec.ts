@@ -62,7 +62,7 @@ describe('reading a log', () => {
     renameSync(path, `${path}.1`);
   };
 
-  it('is nothing where there is none', async () => expect(await all()).to.equal(''));
+  it('returns nothing if there is no log', async () => expect(await all()).to.equal(''));
 
   it('goes through rotated files in the order they were written', async () => {
     writeFileSync(`${path}.2`, record('a\n', 1));
@@ -82,7 +82,7 @@ describe('reading a log', () => {
     }
   });
 
-  it('is read whole when its container is removed before the first line is taken', async () => {
+  it('returns the whole log if the container is removed before the first line is read', async () => {
     for (const follow of [false, true]) {
       writeFileSync(path, record('a\n', 1) + record('b\n', 2));
       isWritten = false;
@@ -96,7 +96,7 @@ describe('reading a log', () => {
     }
   });
 
-  it('ends where the log ended when it was asked for, however fast it grows', async () => {
+  it('stops at the size that the log had when it was requested, however fast it grows', async () => {
     writeFileSync(path, record('a\n', 1) + record('b\n', 2));
     for (const query of [{}, { tail: 1 }]) {
       let count = 0;
@@ -114,7 +114,7 @@ describe('reading a log', () => {
     expect(await all({ tail: 2 })).to.equal(`${long}c\n`);
   });
 
-  it('skips what is no record: torn, foreign, damaged', async () => {
+  it('skips partial, foreign and damaged records', async () => {
     writeFileSync(
       path,
       `${record('a\n', 1)}{"log":"half\n\n{"log":1}\nnull\n${record('b\n', 2)}{"log":"no end`,
@@ -122,7 +122,7 @@ describe('reading a log', () => {
     expect(await all()).to.equal('a\nb\n');
   });
 
-  it('reads text of every kind back as it was written, fast ways and slow', async () => {
+  it('reads all kinds of text back unchanged, on both the fast and the slow path', async () => {
     const texts = [
       'plain\n',
       'no newline',
@@ -149,7 +149,7 @@ describe('reading a log', () => {
     );
   });
 
-  it('compares times with fewer decimals, and bounds beyond any log', async () => {
+  it('compares times with fewer decimals, and handles out-of-range bounds', async () => {
     writeFileSync(
       path,
       `{"log":"a\\n","stream":"stdout","time":"2026-01-01T00:00:01.5Z"}\n${record('b\n', 2)}`,
@@ -186,7 +186,7 @@ describe('reading a log', () => {
     expect(seen).to.deep.equal(['a\n', 'b\n', 'c\n', 'd\n', 'e\n', 'f\n', 'g\n']);
   });
 
-  it('follows a file that is cut instead of rotated, and one that does not exist yet', async () => {
+  it('follows a file that is truncated instead of rotated, and one that does not exist yet', async () => {
     const seen: string[] = [];
     setImmediate(() => writeFileSync(path, record('first\n', 1)));
     for await (const { data } of each(read({ follow: true, tail: 5 }))) {
@@ -200,7 +200,7 @@ describe('reading a log', () => {
     expect(seen).to.deep.equal(['first\n', '2\n']);
   });
 
-  it('stops when nobody reads any more', async () => {
+  it('stops when the reader aborts', async () => {
     writeFileSync(path, record('a\n', 1));
     const abort = new AbortController();
     for await (const { data } of each(read({ follow: true, signal: abort.signal }))) {

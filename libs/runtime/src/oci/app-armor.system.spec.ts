@@ -15,7 +15,7 @@ describe('AppArmor for enxame-runtime', function () {
   });
   after(() => bench?.close());
 
-  it('confines the program of a bundle, and who joins it unless that asks for another profile', async () => {
+  it('confines the program of a bundle, and execs unless they ask for another profile', async () => {
     for (const name of ['one', 'two']) {
       const profile = `profile enxame-oci-${name} { file, network, capability, signal, ptrace, }`;
       execFileSync('apparmor_parser', ['--replace', '--skip-cache'], { input: profile });

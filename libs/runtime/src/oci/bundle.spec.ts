@@ -232,7 +232,7 @@ describe('bundle', () => {
     });
   }
 
-  it('sorts mount options into flags, propagation and what is the file system’s own', () => {
+  it('splits mount options into flags, propagation and file system options', () => {
     const read = (...options: string[]) => readMountOptions(new Field(options, 'o'));
     const plain = {
       bind: false,
@@ -263,7 +263,7 @@ describe('bundle', () => {
     });
   });
 
-  it('reads device rules as what is allowed after the last', () => {
+  it('reduces device rules to the devices allowed after the last rule', () => {
     const rules = (...list: Json[]) => readDeviceRules(new Field(list, 'd'));
     const nothing = { allow: false, access: 'rwm' };
     expect(rules()).to.equal('all');
@@ -280,14 +280,14 @@ describe('bundle', () => {
     );
   });
 
-  it('limits memory without swap only when swap is named', () => {
+  it('limits swap only if the bundle specifies it', () => {
     const read = (memory: Json) => readResources(new Field({ memory }, 'r'));
     expect(read({ limit: 100 })).to.deep.equal({ memoryBytes: 100, memorySwapBytes: -1 });
     expect(read({ limit: 100, swap: 150 })).to.deep.equal({ memoryBytes: 100, memorySwapBytes: 150 });
     expect(read({})).to.deep.equal({});
   });
 
-  it('gives a user namespace the node’s devices, since it may make none', () => {
+  it('binds the node’s devices in a user namespace, which cannot create any', () => {
     const operations = operationsOf({
       linux: {
         namespaces: [{ type: 'mount' }, { type: 'user' }],
@@ -302,7 +302,7 @@ describe('bundle', () => {
     expect(ofKind(operations, 'bind').map(({ source }) => source)).to.include('/dev/null');
   });
 
-  it('limits huge pages by version 2, and kernel memory by version 1', () => {
+  it('limits huge pages on cgroup v2, and kernel memory on v1', () => {
     const writes = (linux: Json, layout: BundleContext['layout']): string[] =>
       ofKind(operationsOf({ linux: { ...linux, cgroupsPath: '/c' } }, { layout }), 'cgroup-write').map(
         ({ path, value }) => `${path} ${value}`,
@@ -315,7 +315,7 @@ describe('bundle', () => {
     ]);
   });
 
-  it('gives mounts their propagation where they end up, and binds from where they come', () => {
+  it('sets propagation after pivot_root, except for binds that propagate from their source', () => {
     const operations = operationsOf({
       mounts: [
         { destination: '/a', type: 'tmpfs', options: ['shared'] },
@@ -334,7 +334,7 @@ describe('bundle', () => {
     ]);
   });
 
-  it('joins what has a path and makes the rest', () => {
+  it('joins the namespaces that have a path, and creates the others', () => {
     const inside = operationsOf({
       linux: {
         namespaces: [

@@ -49,7 +49,7 @@ for (const runtime of runtimes) {
       await bench.call('delete', '--force', id);
     });
 
-    it('lets a program open the devices that it may, whatever there is', async () => {
+    it('lets a program open only the allowed devices, even if others exist', async () => {
       const text = await bench.print('head -c 1 /dev/kmsg 2>&1; head -c 3 /dev/zero | wc -c', {
         linux: {
           namespaces: [{ type: 'mount' }, { type: 'uts' }],

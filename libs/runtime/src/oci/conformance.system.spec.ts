@@ -1,6 +1,6 @@
 /**
- * The lifecycle of the OCI runtime specification, rule by rule, as programs that drive runtimes meet it. Every case
- * runs on enxame-runtime and, where it is there, on crun: what both do is what the specification says.
+ * The lifecycle of the OCI runtime specification, rule by rule, as programs that drive runtimes see it. Every case runs
+ * on enxame-runtime and, if it is installed, on crun, which confirms that the case matches the specification.
  */
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
@@ -21,7 +21,7 @@ for (const runtime of runtimes) {
     });
     after(() => bench.close());
 
-    it('create makes the container and runs nothing; start runs its program; the state says so', async () => {
+    it('create runs nothing, start runs the program, and state reports both', async () => {
       const bundle = await bench.bundle({
         process: { args: ['sh', '-c', 'echo ran; sleep 100'] },
         annotations: { 'org.example.key': 'a "value"' },
@@ -54,7 +54,7 @@ for (const runtime of runtimes) {
       expect((await bench.stateOf(id)).status).to.equal('running');
     });
 
-    it('refuses a start that is not of a created container', async () => {
+    it('refuses to start a container that is not in the created state', async () => {
       const { id } = await bench.running();
       expect((await bench.call('start', id)).code).not.to.equal(0);
       expect((await bench.stateOf(id)).status).to.equal('running');
@@ -63,7 +63,7 @@ for (const runtime of runtimes) {
       expect((await bench.call('start', id)).code).not.to.equal(0);
     });
 
-    it('kills the created and the running, never the stopped', async () => {
+    it('kills created and running containers, but not stopped ones', async () => {
       const { id } = await bench.create(await bench.bundle());
       expect((await bench.call('kill', id, 'SIGKILL')).code).to.equal(0);
       await bench.until(id, 'stopped');
@@ -80,7 +80,7 @@ for (const runtime of runtimes) {
       expect(await bench.output(bundle)).to.equal('ready\nusr1\n');
     });
 
-    it('deletes what has stopped; what has not only by force', async () => {
+    it('deletes a stopped container, and a running one only with --force', async () => {
       const { id } = await bench.running();
       expect((await bench.call('delete', id)).code).not.to.equal(0);
       expect((await bench.stateOf(id)).status).to.equal('running');
@@ -90,7 +90,7 @@ for (const runtime of runtimes) {
       expect((await bench.call('delete', id)).code).not.to.equal(0);
     });
 
-    it('runs hooks in order, each where it belongs, and tells them the state', async () => {
+    it('runs hooks in order and in the right namespaces, and passes them the state', async () => {
       const bundle = await bench.bundle();
       const log = join(bundle, 'log');
       const hook = (name: string) => [
@@ -118,7 +118,7 @@ for (const runtime of runtimes) {
       const ours = readlinkSync('/proc/self/ns/net');
       await bench.call('start', id);
       const inside = await bench.call('exec', id, 'cat', '/dev/hook');
-      // crun has a word of its own for it, as the specification lets it.
+      // crun reports its own status here, which the specification allows.
       expect((JSON.parse(inside.stdout) as State).status).to.be.oneOf(['created', 'starting']);
       await bench.call('delete', '--force', id);
       const lines = readFileSync(log, 'utf8').trim().split('\n');
@@ -138,14 +138,14 @@ for (const runtime of runtimes) {
       ]);
     });
 
-    it('gives a container up whose hook fails before it is created', async () => {
+    it('removes a container whose hook fails during create', async () => {
       const hooks = { createRuntime: [{ path: '/bin/false' }] };
       const { id, outcome } = await bench.create(await bench.bundle({ hooks }));
       expect(outcome.code).not.to.equal(0);
       expect((await bench.call('state', id)).code).not.to.equal(0);
     });
 
-    it('kills a hook that takes longer than it may', async () => {
+    it('kills a hook that exceeds its timeout', async () => {
       const hooks = { prestart: [{ path: '/bin/sleep', args: ['sleep', '100'], timeout: 1 }] };
       const { outcome } = await bench.create(await bench.bundle({ hooks }));
       expect(outcome.code).not.to.equal(0);
@@ -181,7 +181,7 @@ for (const runtime of runtimes) {
       await bench.call('delete', '--force', joining.id);
     });
 
-    it('gives the program its user, groups, umask, limits, rights, environment and folder', async () => {
+    it('gives the program its user, groups, umask, limits, capabilities, environment and working directory', async () => {
       const script =
         'id -u; id -g; id -G; umask; ulimit -n; grep -E "^(CapBnd|CapEff|CapAmb|NoNewPrivs)" /proc/self/status; echo $A; pwd; cat /proc/self/oom_score_adj; hostname';
       const text = await bench.print(script, {
@@ -219,7 +219,7 @@ for (const runtime of runtimes) {
       ]);
     });
 
-    it('has the default devices, those asked for, and the links every program counts on', async () => {
+    it('has the default devices, the requested ones, and the standard symlinks', async () => {
       const script =
         'for d in null zero full random urandom tty fuse; do stat -c "%n %t:%T %a" /dev/$d; done; readlink /dev/fd; readlink /dev/stdout; test -e /dev/ptmx && echo ptmx';
       const text = await bench.print(script, {
@@ -299,7 +299,7 @@ for (const runtime of runtimes) {
       expect(text).to.include('Permission denied').and.include('done');
     });
 
-    it('execs in a running container: by arguments, by a process file, left alone', async () => {
+    it('execs in a running container: with arguments, with a process file, and detached', async () => {
       const { id, bundle } = await bench.running();
       const script = 'echo $X; pwd; hostname; exit 7';
       const plain = await bench.call('exec', '--env', 'X=y', '--cwd', '/bin', id, '/bin/sh', '-c', script);
@@ -334,7 +334,7 @@ for (const runtime of runtimes) {
       expect((await bench.call('exec', id, 'true')).code).not.to.equal(0);
     });
 
-    it('hears at creation of a program that is not there, and in JSON if asked', async () => {
+    it('reports a missing program at create, in JSON if requested', async () => {
       const bundle = await bench.bundle({ process: { args: ['nothing-of-this-name'] } });
       const log = join(bundle, 'log.json');
       const outcome = await bench.call(

@@ -12,7 +12,7 @@ for (const runtime of runtimes) {
 
     before(async () => {
       bench = await Bench.make(runtime);
-      // For root of a user namespace, too.
+      // The root of a user namespace needs access too.
       await chmod(bench.folder, 0o755);
       source = join(bench.folder, 'source');
       await mkdir(source);
@@ -49,8 +49,8 @@ for (const runtime of runtimes) {
       expect(await ownerOf({ options, ...both }, users)).to.equal('5:6');
     });
 
-    it('sets the clocks of a container, also for who joins it', async function () {
-      // crun 1.8 ends at any time namespace.
+    it('sets the clocks of a container, also for execs', async function () {
+      // crun 1.8 exits on any time namespace.
       if (runtime.name === 'crun') this.skip();
       const seconds = 1_000_000_000;
       const { id } = await bench.running({

@@ -68,7 +68,7 @@ describe('a root made of layers', () => {
     expect(root('top', 'base').find('/')?.path).to.equal('/');
   });
 
-  it('reads no pipe, no device and nothing too long', () => {
+  it('does not read pipes, devices or oversized files', () => {
     mkdirSync(join(folder, 'base'));
     execFileSync('mkfifo', [join(folder, 'base/pipe')]);
     write('base/long', 'x'.repeat(2_000));

@@ -34,7 +34,7 @@ describe('users of a container', () => {
 });
 
 describe('the environment', () => {
-  it('has defaults, later entries win, a bare name takes away', () => {
+  it('has defaults, lets later entries win, and unsets a variable given without a value', () => {
     expect(
       environmentOf({
         hostname: 'box',
@@ -48,7 +48,7 @@ describe('the environment', () => {
     ).to.deep.equal(['PATH=/x', 'HOSTNAME=box', 'A=1', 'B=3=4', 'HOME=/h']);
   });
 
-  it('has a home, also where that is given as nothing', () => {
+  it('sets HOME even if it is given as empty', () => {
     const given = [['HOME=']];
     expect(environmentOf({ hostname: 'box', home: '/root', tty: false, given })).to.include('HOME=/root');
   });
@@ -84,7 +84,7 @@ describe('name files', () => {
       expect(files.hosts).to.contain('10.0.0.5\tbox.a.b box\n');
     }
   });
-  it('are the node`s own in its network', () => {
+  it('come from the node for a container in the host network', () => {
     const files = nameFilesOf(
       {
         hostname: 'box',
@@ -106,14 +106,14 @@ describe('name files', () => {
       resolvConf: 'nameserver 1.1.1.1\n',
     });
   });
-  it('are read-only with the root they are in', () => {
+  it('are read-only if the root is', () => {
     const paths = { hosts: '/h', hostname: '/n', resolvConf: '/r' };
     const flags = (readOnlyRootfs: boolean): unknown[] =>
       nameMounts({ mounts: [], readOnlyRootfs }, paths).map((mount) => mount.flags);
     expect(flags(true)).to.deep.equal([['read-only'], ['read-only'], ['read-only']]);
     expect(flags(false)).to.deep.equal([[], [], []]);
   });
-  it('take no second line', () => {
+  it('reject line breaks', () => {
     expect(() =>
       nameFilesOf({ hostname: 'box', network: { ...network, hosts: ['1.1.1.1 a\n2.2.2.2 b'] } }, node),
     ).to.throw('line break');
@@ -142,7 +142,7 @@ describe('ulimits', () => {
     status: 'CapEff:\t000001fffeffffff\n',
     oomScoreAdj: '0\n',
   });
-  it('are lowered to what the node may give', () => {
+  it('are lowered to what the node can grant', () => {
     expect(limits.mayRaise).to.equal(false);
     expect(
       planUlimits(
@@ -157,7 +157,7 @@ describe('ulimits', () => {
       { kind: 'rlimit', name: 'nproc', soft: -1n, hard: -1n },
     ]);
   });
-  it('are refused when they make no sense', () => {
+  it('are rejected if they are invalid', () => {
     expect(() => planUlimits([{ name: 'nofile', soft: 10, hard: 5 }], limits)).to.throw('soft limit');
     expect(() => planUlimits([{ name: 'speed', soft: 1, hard: 1 }], limits)).to.throw('invalid ulimit type');
   });
@@ -170,7 +170,7 @@ describe('a tmpfs', () => {
     const operation = mountOperationOf({ type: 'tmpfs', target: '/t', readOnly: false, options }, own);
     return operation.kind === 'mount' ? operation.flags : undefined;
   };
-  it('runs no programs unless it is asked to, and the last word counts', () => {
+  it('is noexec by default, and the last option wins', () => {
     expect(flagsOf()).to.deep.equal(['nosuid', 'nodev', 'noexec']);
     expect(flagsOf('exec')).to.deep.equal(['nosuid', 'nodev']);
     expect(flagsOf('exec', 'noexec')).to.deep.equal(['nosuid', 'nodev', 'noexec']);
@@ -178,7 +178,7 @@ describe('a tmpfs', () => {
 });
 
 describe('binds', () => {
-  it('are read-only with what is mounted below them, or alone', () => {
+  it('are read-only with or without their submounts', () => {
     const bind = { type: 'bind', source: '/s', target: '/t', readOnly: true, recursive: true } as const;
     expect(mountOperationOf(bind, own)).to.deep.include({ flags: ['read-only'], recursive: true });
     expect(mountOperationOf(bind, own)).to.not.include.keys('flagsRecursive');
@@ -189,7 +189,7 @@ describe('binds', () => {
 });
 
 describe('images as mounts', () => {
-  it('have a place of their own for what the container changes, the same at each start', () => {
+  it('have their own upper directory, which is the same at each start', () => {
     const image = { type: 'image' as const, reference: 'i', imageId: 'sha256:1', layers: ['/l'] };
     const [a, again, b] = ['/a', '/a', '/b'].map((target) =>
       mountOperationOf({ ...image, target, readOnly: true }, own),

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { ContainerConfig, ContainerMount } from '../contract.js';
 import { linkedSocket, planLinkedSocket } from './remade-sockets.js';
 
-describe('sockets that are made anew', () => {
+describe('sockets that their server recreates', () => {
   const place = { type: 'bind', readOnly: false, recursive: true } as const;
   const socket = {
     ...place,
@@ -13,7 +13,7 @@ describe('sockets that are made anew', () => {
   const isLinked = (others: ContainerMount[], config: Partial<ContainerConfig> = {}): boolean =>
     linkedSocket(socket, { ...config, mounts: [...others, socket] } as ContainerConfig) !== undefined;
 
-  it('are links into their folder', () => {
+  it('become symlinks into their bound directory', () => {
     expect(planLinkedSocket(socket)).to.deep.equal([
       {
         kind: 'bind',

@@ -14,7 +14,7 @@ const link: ContainerInterface = {
 };
 const place = { id: 'n1', name: 'front', aliases: [], isAddressAsked: false };
 
-/** Lines of the file: keywords and values, then the comment on servers. */
+/** Returns the file's settings, followed by its comments about servers. */
 function told(change: Partial<ContainerNetwork>, own: string, resolved = ''): string[] {
   const network: ContainerNetwork = {
     mode: 'routed',
@@ -52,7 +52,7 @@ describe('/etc/resolv.conf of a container', () => {
     );
   });
 
-  it('has what was asked for instead', () => {
+  it('uses the requested settings instead', () => {
     const asked = { nameservers: ['10.9.0.1'], searchDomains: ['a.b'], resolverOptions: ['ndots:2'] };
     expect(told({ ...onNetwork, ...asked }, node)).to.deep.equal([
       'nameserver 127.0.0.11',
@@ -66,26 +66,26 @@ describe('/etc/resolv.conf of a container', () => {
     expect(told({ searchDomains: ['.'] }, node)).not.to.include('search corp.internal');
   });
 
-  it("names the node's servers on `bridge`, where no names are", () => {
+  it('lists the node’s servers on `bridge`, which has no container names', () => {
     const servers = (...args: Parameters<typeof told>): string[] =>
       told(...args).filter((line) => line.startsWith('nameserver'));
     expect(servers({}, node)).to.deep.equal(['nameserver 10.0.0.2']);
     expect(servers({ nameservers: ['9.9.9.9'] }, node)).to.deep.equal(['nameserver 9.9.9.9']);
     const stub = 'nameserver 127.0.0.53\n';
     expect(servers({}, stub, 'nameserver 10.0.0.3\n')).to.deep.equal(['nameserver 10.0.0.3']);
-    // The node asks when its server is a loopback address, or when it has none yet.
+    // The node's resolver is used if the node's server is a loopback address, or if it has none yet.
     expect(servers({}, stub)).to.deep.equal(['nameserver 127.0.0.11']);
     expect(servers({}, '')).to.deep.equal(['nameserver 127.0.0.11']);
     expect(told({}, stub)).to.include('# ExtServers: [host(127.0.0.53)]');
   });
 
-  it("is the node's own in its network, unless something else is said", () => {
+  it('is the node’s own file in the host network, unless it is overridden', () => {
     const host = { mode: 'host', names: undefined, interfaces: [] } as unknown as Partial<ContainerNetwork>;
     expect(told(host, node)).to.deep.equal(node.trim().split('\n'));
     expect(told({ ...host, nameservers: ['9.9.9.9'] }, node)).to.include('nameserver 9.9.9.9');
   });
 
-  it('takes no second line', () => {
+  it('rejects line breaks', () => {
     expect(() => told({ searchDomains: ['a\nnameserver 6.6.6.6'] }, node)).to.throw('line break');
   });
 });

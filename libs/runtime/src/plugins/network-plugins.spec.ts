@@ -84,7 +84,7 @@ describe('network plugins', () => {
     ]);
   });
 
-  it('publish ports by their own means, where the node has no way to the container', async () => {
+  it('publish ports themselves if the container is on none of the node’s networks', async () => {
     const ports = [{ protocol: 'udp', containerPort: 53, hostPort: 5353 }];
     const publishing = { ...config, network: { ...config.network, ports } } as ContainerConfig;
     const joined = await plugins.join(publishing);
@@ -102,12 +102,12 @@ describe('network plugins', () => {
     expect(asked[0]).to.equal('NetworkDriver.RevokeExternalConnectivity');
     unknown = 'NetworkDriver.ProgramExternalConnectivity';
     expect(await plugins.join(publishing)).to.have.lengthOf(1);
-    // The next run publishes none, and has forgotten that this one did.
+    // The next run publishes no ports, and must not keep the flag from this one.
     const again = { ...config, network: { ...config.network, interfaces: joined } } as ContainerConfig;
     expect((await plugins.join(again))[0]?.plugin).to.not.have.property('publishes');
   });
 
-  it('leave nothing behind where one of them refuses', async () => {
+  it('release everything if one of them fails', async () => {
     const { 'NetworkDriver.Join': before } = answers;
     answers['NetworkDriver.Join'] = { Err: 'no room' };
     const words = await plugins.join(config).catch((error: Error) => error.message);
@@ -120,7 +120,7 @@ describe('network plugins', () => {
     ]);
   });
 
-  it('are for a node or for a cluster, or not there', async () => {
+  it('report their scope, or fail if they do not exist', async () => {
     expect(await plugins.scopeOf('wire')).to.equal('local');
     answers['NetworkDriver.GetCapabilities'] = { Scope: 'global' };
     expect(await plugins.scopeOf('wire')).to.equal('global');

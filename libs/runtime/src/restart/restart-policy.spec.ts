@@ -33,7 +33,7 @@ describe('restart policies', () => {
     });
   }
 
-  it('waits twice as long after each short run, at most a minute, and anew after a long one', () => {
+  it('doubles the delay after each short run up to a minute, and resets it after a long run', () => {
     const delays: (number | undefined)[] = [];
     let lastDelayMs: number | undefined;
     for (let count = 0; count < 12; count++) {

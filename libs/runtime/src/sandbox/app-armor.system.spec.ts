@@ -1,4 +1,4 @@
-/** Needs a kernel with AppArmor: there is one in the virtual machine that the container tests run in once more. */
+/** Needs a kernel with AppArmor. The virtual machine that repeats the container tests has one. */
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -27,7 +27,7 @@ describe('AppArmor', function () {
     fixture.shell(script, { security: { ...fixture.config({ argv: [] }).security, ...security }, ...change });
   const outputOf = async (config: ContainerConfig): Promise<string> => (await fixture.result(config)).output;
 
-  it('confines every process of a container, its init and those that join, too', async () => {
+  it('confines every process of a container, including its init and execs', async () => {
     const id = await fixture.start(fixture.shell('exec sleep 60', { init: true }));
     expect(fixture.runtime.get(id)?.config.security.appArmorProfile).to.equal('docker-default');
     expect(await fixture.exec(id, ['/bin/sh', '-c', current])).to.equal(`${byDefault}${byDefault}[0]`);
@@ -56,7 +56,7 @@ describe('AppArmor', function () {
     expect(await fixture.runtime.wait(id)).to.include({ exitCode: 137 });
   });
 
-  it('holds where capabilities and seccomp do not, unless it is not wanted', async () => {
+  it('blocks what capabilities and seccomp allow, unless the container is unconfined', async () => {
     const weak = { capabilitiesAdd: ['SYS_ADMIN'], seccomp: { mode: 'unconfined' } as const };
     const mount = 'mkdir /m; mount -t tmpfs none /m 2>&1 && echo mounted';
     expect(await outputOf(secured(mount, weak))).to.match(/denied|not permitted/);
@@ -64,7 +64,7 @@ describe('AppArmor', function () {
     expect(await outputOf(secured(current, { privileged: true }))).to.equal('unconfined\nunconfined\n');
   });
 
-  it('takes a profile of the node’s own, and says when there is none of that name', async () => {
+  it('uses a custom profile of the node, and reports an unknown one', async () => {
     const profile = 'profile enxame-test { file, deny /etc/passwd r, }';
     execFileSync('apparmor_parser', ['--replace', '--skip-cache'], { input: profile });
     const script = 'cat /etc/passwd 2>&1';
@@ -113,7 +113,7 @@ describe('the AppArmor profile of a new container', () => {
   const chosen = (security: object, isThere: boolean): unknown =>
     withAppArmor({ security } as ContainerConfig, isThere).security.appArmorProfile;
 
-  it('is the default one, none for privileged ones, or what was asked for; nothing on other kernels', () => {
+  it('is the default, unconfined if privileged, or the requested one, and absent without AppArmor', () => {
     expect(chosen({}, true)).to.equal('docker-default');
     expect(chosen({ privileged: true }, true)).to.equal('unconfined');
     expect(chosen({ privileged: true, appArmorProfile: 'own' }, true)).to.equal('own');

@@ -22,7 +22,7 @@ describe('capabilities', () => {
     expect(resolveCapabilities({ add: [], drop: ['ALL'], privileged: true })).to.deep.equal(allCapabilities);
   });
 
-  it('are refused when Linux has no such', () => {
+  it('are rejected if Linux does not know them', () => {
     expect(() => resolve(['FLY'], [])).to.throw('invalid capability to add: "FLY"');
   });
 });

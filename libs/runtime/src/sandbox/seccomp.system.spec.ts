@@ -20,7 +20,7 @@ const errno = (code: number): number => 0x0005_0000 | code;
 const killProcess = 0x8000_0000;
 const x32Bit = 0x4000_0000;
 
-/** The kernel's interpreter, as far as these filters go. */
+/** Interprets a filter as the kernel would, for the instructions that these filters use. */
 function judge(filter: Buffer, arch: number, number: number, args: readonly bigint[] = []): number {
   const data = Buffer.alloc(64);
   data.writeUInt32LE(number >>> 0, 0);
@@ -120,12 +120,12 @@ describe('seccomp filters', () => {
     it(`answers ${what}`, () => expect(call(filter, name, args)).to.equal(expected));
   }
 
-  it('says of calls newer than its table that they do not exist', () => {
+  it('returns ENOSYS for calls newer than its table', () => {
     expect(judge(filter, auditArch.x86_64, 5_000)).to.equal(errno(38));
     expect(judge(filter, auditArch.x86, 5_000)).to.equal(errno(38));
   });
 
-  it('kills what comes by another architecture', () => {
+  it('kills the process on a call from another architecture', () => {
     expect(judge(filter, auditArch.aarch64, 63)).to.equal(killProcess);
     const arm = compileSeccomp(defaultSeccompProfile, { ...amd64, architecture: 'arm64' });
     expect(call(arm, 'read', [], 'aarch64')).to.equal(allow);

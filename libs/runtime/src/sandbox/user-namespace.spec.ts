@@ -11,7 +11,7 @@ const ranges = [
 const users = { uids: ranges, gids: ranges };
 
 describe('ids of a user namespace', () => {
-  it('go through the ranges in turn, both ways', () => {
+  it('map through the ranges in order, in both directions', () => {
     expect(mapLines(ranges)).to.equal('0 100 10\n10 500 5\n');
     const pairs: [number, number | undefined][] = [
       [0, 100],
@@ -38,7 +38,7 @@ describe('ids of a user namespace', () => {
     ]);
     expect(of('eva', '1001')).to.deep.equal([{ first: 200_000, count: 10 }]);
     expect(() => of('broken')).to.throw('/etc/subuid has no line for broken');
-    // Root of the node must be nobody's root.
+    // The node's root must never be mapped into a container.
     expect(() => of('root')).to.throw('/etc/subuid: start 0');
     expect(() => of('last')).to.throw('/etc/subuid: start 4294967290');
   });
@@ -74,7 +74,7 @@ describe('ids of a user namespace', () => {
   });
 });
 
-describe('ids that one container has alone', () => {
+describe('IDs that are exclusive to one container', () => {
   const range = (first: number, count: number): { first: number; count: number } => ({ first, count });
   const both = (...ranges: { first: number; count: number }[]): UserNamespace => ({
     uids: ranges,
@@ -82,7 +82,7 @@ describe('ids that one container has alone', () => {
   });
   const pool = both(range(100, 30), range(500, 50));
 
-  it('are the lowest free ones in a row', () => {
+  it('are the lowest free contiguous range', () => {
     const takenAndFirst: [UserNamespace[], number][] = [
       [[], 100],
       [[both(range(100, 10))], 110],
@@ -99,7 +99,7 @@ describe('ids that one container has alone', () => {
     expect(() => ownUsers({ count: 31 }, pool, [both(range(520, 1))])).to.throw('no free range of 31 IDs');
   });
 
-  it('may have some of the node at their places', () => {
+  it('can include explicit mappings to IDs of the node', () => {
     const uids = [
       { inside: 7, outside: 1_000, count: 2 },
       { inside: 0, outside: 105, count: 1 },

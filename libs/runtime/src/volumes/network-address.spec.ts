@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { withAddresses } from './network-address.js';
 
-describe('file systems of other machines', () => {
+describe('network file systems', () => {
   const resolve = (name: string): Promise<string> =>
     name === 'nas.lan'
       ? Promise.resolve('10.0.0.9')
@@ -9,7 +9,7 @@ describe('file systems of other machines', () => {
   const at = (type: string, device: string, ...options: string[]) =>
     withAddresses({ type, device, options }, resolve);
 
-  it('are named to the kernel by address', async () => {
+  it('are passed to the kernel with addresses instead of host names', async () => {
     const cases: [Awaited<ReturnType<typeof at>>, string, string[]][] = [
       [await at('nfs', ':/data', 'addr=nas.lan', 'nolock'), ':/data', ['addr=10.0.0.9', 'nolock']],
       [await at('nfs', ':/data', 'addr=10.0.0.1'), ':/data', ['addr=10.0.0.1']],
@@ -22,7 +22,7 @@ describe('file systems of other machines', () => {
       expect(filesystem).to.include({ device }).and.deep.include({ options });
   });
 
-  it('say whose name nobody knows', async () => {
+  it('report a name that cannot be resolved', async () => {
     const words = await at('nfs', ':/data', 'addr=lost.lan').then(
       () => undefined,
       (error: Error) => error.message,

@@ -46,7 +46,7 @@ describe('volumes with a file system of their own', () => {
     expect(await readdir(source)).to.deep.equal([]);
   });
 
-  it('stay mounted for a container that another agent finds running, and no longer', async () => {
+  it('stay mounted for a running container across an agent restart, until it stops', async () => {
     const first = await fixture.start(using(sleeper));
     await fixture.exec(first, ['sh', '-c', 'echo still here > /v/file']);
     await fixture.restart();
@@ -55,7 +55,7 @@ describe('volumes with a file system of their own', () => {
     expect(await isMounted()).to.equal(false);
   });
 
-  it('are mounted for whoever looks at the files of a container that does not run', async () => {
+  it('are mounted while the files of a stopped container are read', async () => {
     const config = using(show);
     await fixture.runtime.create(config);
     const names = await fixture.runtime.withRoot(config.id, 'whole', async (root) => {
@@ -66,7 +66,7 @@ describe('volumes with a file system of their own', () => {
     expect(await isMounted()).to.equal(false);
   });
 
-  it('that cannot be mounted keep the container from starting, in the words of the kernel', async () => {
+  it('that cannot be mounted fail the start with the kernel’s message', async () => {
     const config = using(show, ['password=secret', 'nonsense=1']);
     const failure = await fixture.start(config).then(
       () => undefined,
@@ -79,7 +79,7 @@ describe('volumes with a file system of their own', () => {
     expect(await isMounted()).to.equal(false);
   });
 
-  it('cannot be removed while they are mounted: what is in them is not ours', async () => {
+  it('cannot be removed while they are mounted, because their contents are not ours', async () => {
     const first = await fixture.start(using(sleeper));
     const store = createVolumeStore({
       stateDir: join(fixture.folder, 'state'),

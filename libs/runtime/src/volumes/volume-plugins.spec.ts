@@ -42,7 +42,7 @@ describe('volume plugins', () => {
       (error: Error) => error.message,
     );
 
-  it('are found by their sockets and by the files that name them, and asked once what they are', async () => {
+  it('are found by their sockets and spec files, and activated only once', async () => {
     writeFileSync(join(folder, 'by-spec.spec'), `unix://${folder}/store.sock\n`);
     writeFileSync(join(folder, 'by-json.json'), JSON.stringify({ Addr: `unix://${folder}/store.sock` }));
     for (const name of ['store', 'by-spec', 'by-json']) await plugins.create(name, 'data', { size: '1' });
@@ -82,7 +82,7 @@ describe('volume plugins', () => {
     expect(await failure(plugins.list('a/store'))).to.include('plugin a/store found but disabled');
   });
 
-  it('are listed as far as they answer', async () => {
+  it('are listed only if they respond', async () => {
     writeFileSync(join(folder, 'gone.spec'), `unix://${folder}/gone\n`);
     writeFileSync(join(folder, 'damaged.json'), '{');
     writeFileSync(join(folder, 'odd.spec'), 'nowhere');
@@ -91,7 +91,7 @@ describe('volume plugins', () => {
     expect(await Promise.all([kind('VolumeDriver'), kind('LogDriver')])).to.deep.equal([['store'], []]);
   });
 
-  it('are refused by name when they are not there, or are something else', async () => {
+  it('are rejected if they are missing or of another kind', async () => {
     const missing = (name: string) => `error looking up volume plugin ${name}: plugin "${name}" not found`;
     for (const name of ['absent', '../store', 'a/b'])
       expect(await failure(plugins.list(name))).to.equal(missing(name));
@@ -99,7 +99,7 @@ describe('volume plugins', () => {
     expect(await failure(plugins.list('store'))).to.equal(missing('store'));
   });
 
-  it('say where a volume is and what went wrong in their own words', async () => {
+  it('return a volume’s path, and their own error messages', async () => {
     answers['VolumeDriver.Path'] = { Mountpoint: '/mnt/data' };
     expect(await plugins.mount('store', 'data', 'me')).to.equal('/mnt/data');
     answers['VolumeDriver.Mount'] = { Err: 'the disk is away' };
@@ -108,7 +108,7 @@ describe('volume plugins', () => {
     );
   });
 
-  it('have volumes that the node remembers, beside those that other nodes made', async () => {
+  it('have volumes that the node records, in addition to those that other nodes created', async () => {
     answers['VolumeDriver.Capabilities'] = { Capabilities: { Scope: 'global' } };
     answers['VolumeDriver.List'] = { Volumes: [{ Name: 'data' }, { Name: 'far' }] };
     const open = () =>

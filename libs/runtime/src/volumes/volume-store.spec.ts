@@ -8,7 +8,7 @@ describe('volumes of a node', () => {
   const stateDir = mkdtempSync('/tmp/enxame-volumes-');
   after(() => rmSync(stateDir, { recursive: true }));
 
-  it('that are wanted while they are being removed are there anew after that', async () => {
+  it('that are created during their removal exist afterwards', async () => {
     const volumes = createVolumeStore({ stateDir, nowMs: () => 1, usedBy: () => [] });
     await volumes.start();
     for (let round = 0; round < 20; round++) {

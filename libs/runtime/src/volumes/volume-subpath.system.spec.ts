@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { ContainerConfig } from '../contract.js';
 import { runtimeOfSuite } from '../testing/runtime-fixture.js';
 
-describe('a part of a volume', () => {
+describe('a subpath of a volume', () => {
   const fixture = runtimeOfSuite();
   let source: string;
 
@@ -27,7 +27,7 @@ describe('a part of a volume', () => {
     expect(await fixture.result(using('links/good', ['ls', '/v']))).to.deep.equal(shown);
   });
 
-  it('begins with what the image has there', async () => {
+  it('is filled with the image’s files', async () => {
     const { exitCode } = await fixture.result(using('empty', ['/bin/sh', '-c', 'true'], '/bin'));
     expect(exitCode).to.equal(0);
     expect(await readdir(join(source, 'empty'))).to.include('sh');
