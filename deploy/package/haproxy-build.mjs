@@ -37,7 +37,7 @@ export const haproxyNotices = ['copyright.haproxy', 'copyright.lua', 'copyright.
 
 /** Returns a directory with the program `haproxy`, its notices, and `source.tar`, which the GPL requires us to publish with it. */
 export function buildHaproxy(architecture = ownArchitecture) {
-  // A test that only checks the package layout turns optimization off to compile faster.
+  // For a test that only checks the layout of a package: it compiles faster.
   const optimization = process.env.ENXAME_HAPROXY_UNOPTIMIZED === architecture.debian ? 'O0' : 'O2';
   const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
   const recipeBytes = Buffer.concat(recipeFiles.map((file) => readFileSync(file)));

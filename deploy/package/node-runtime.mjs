@@ -46,7 +46,7 @@ function fromNpm(work, files) {
 function fromCondaForge(work, files, triplet) {
   const components = pins.amd64.map((pin) => unpackCondaPackage(pin, work));
   mkdirSync(join(files, 'lib'));
-  // The loop also visits the libraries that it adds. A library that is in none of the packages belongs to glibc.
+  // The loop also visits the libraries that it adds. Those that no package has belong to glibc.
   const needed = new Set(['bin/node']);
   for (const path of needed) {
     if (!existsSync(join(work, path))) continue;

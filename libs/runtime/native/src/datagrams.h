@@ -2,7 +2,7 @@
 #define ENXAME_DATAGRAMS_H
 
 /*
- * Relays messages to the node's datagram sockets, such as /dev/log, which Node.js cannot write to. Each arrives on stdin:
+ * Relays messages to datagram sockets such as /dev/log, which Node.js cannot write to. Each message arrives on stdin:
  *
  *   0             4                8
  *   | path length | message length | path | message          numbers are little endian
