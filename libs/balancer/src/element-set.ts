@@ -1,4 +1,4 @@
-/** Sets and maps of an nftables table: what changes while its chains stay. */
+/** The sets and maps of an nftables table. Their elements change while the base chains stay the same. */
 import type { BalancedNetwork } from './program.js';
 
 /** A set (values are empty) or a map, by key. */
@@ -19,12 +19,12 @@ export function setOf(type: string, elements: ReadonlyMap<string, string>, inter
   return { kind: 'set', type: `type ${type}`, elements, interval };
 }
 
-/** `type`: the whole line. */
+/** `type` is the complete `type ...` or `typeof ...` line. */
 export function mapOf(type: string, elements: ReadonlyMap<string, string>): ElementSet {
   return { kind: 'map', type, elements, interval: false };
 }
 
-/** The sets by which a forward chain tells networks apart. */
+/** Returns the sets that a forward chain uses to distinguish networks. */
 export function networkSets(
   address: 'ipv4_addr' | 'ipv6_addr',
   networks: readonly BalancedNetwork[],

@@ -1,6 +1,7 @@
 /**
- * The IPv6 side of networks, as a table of its own: what a node without such networks has no need of, and its kernel may
- * lack. Services have virtual addresses here, and no published ports: `enxame-ports` answers there.
+ * The base chains of the IPv6 table. The table is separate because a node without IPv6 networks does not need it, and
+ * its kernel may lack IPv6. Services have virtual addresses here but no published ports, which `enxame-ports` serves
+ * instead.
  */
 import { keys, networkSets, setOf } from './element-set.js';
 import type { Ipv6Program } from './program.js';
@@ -74,10 +75,10 @@ ${switchedInput('ip6', bridges)}
 `;
 }
 
-/** Undefined when no network has IPv6: then there is to be no table. */
+/** Returns undefined if no network has IPv6, in which case the table must not exist. */
 export function buildIpv6Ruleset(program: Ipv6Program): Ruleset | undefined {
   if (program.networks.length === 0) return undefined;
-  // The subnet's own route refuses virtual addresses that nobody answers at.
+  // The subnet's own route rejects connections to virtual addresses that have no backends.
   const { chains, virtual, published } = translations('ipv6_addr', program);
   const backends = new Set([
     ...program.publishedPorts.flatMap((port) => port.backends),

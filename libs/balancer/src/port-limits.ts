@@ -1,4 +1,4 @@
-/** The rules of private ports: a chain for each limit, and two maps that lead from ports to these chains. */
+/** The rules for private ports: one chain for each limit, and two maps from ports to those chains. */
 import { mapOf, type ElementSet } from './element-set.js';
 import type { PortLimits } from './program.js';
 
@@ -15,7 +15,7 @@ export function portLimitRules(
 ): { chains: Map<string, readonly string[]>; maps: [string, ElementSet][] } {
   const chains = new Map<string, readonly string[]>();
   const [bound, allowed] = [new Map<string, string>(), new Map<string, string>()];
-  // A rule for each range, because a set refuses ranges that overlap.
+  // One rule per range, because a set rejects overlapping ranges.
   const passing = (field: string, ranges: readonly string[]): string[] =>
     ranges
       .filter((range) => range.includes(':') === (family === 'ip6'))

@@ -1,13 +1,13 @@
 /**
- * The program of one node's balancer as plain data: virtual addresses, published ports and their backends. Names are
- * resolved and no choices are left.
+ * The configuration of one node's load balancer as plain data: virtual addresses, published ports and their backends.
+ * All names are already resolved and all decisions made.
  */
 export type BalancedProtocol = 'tcp' | 'udp' | 'sctp';
 
 export interface BalancedNetwork {
   /** CIDR. */
   subnet: string;
-  /** Further addresses of its containers, in CIDR form or single. */
+  /** Additional addresses of the network's containers, as CIDR ranges or single addresses. */
   more?: readonly string[];
   /** Containers cannot reach anything outside the cluster (`--internal`). */
   internal: boolean;
@@ -21,7 +21,7 @@ export interface BalancedNetwork {
   switchedBy?: string;
 }
 
-/** Another node. Its frames come with its own MAC address, which is how replies find the way back through it. */
+/** Another node. Its frames carry its own MAC address, which is used to route replies back through that node. */
 export interface BalancedPeer {
   /** Underlay address. */
   address: string;
@@ -30,11 +30,13 @@ export interface BalancedPeer {
   macAddress: string;
   /** Firewall mark of connections that came in through this node. */
   mark: number;
-  /** All that it sends comes encrypted. */
+  /** True if all traffic from this peer arrives over an encrypted link. */
   isLinked?: boolean;
 }
 
-/** Some of the backends, which together get a fixed share of the new connections. The others get the rest. */
+/**
+ * A subset of the backends that receives a fixed percentage of new connections. The other backends receive the rest.
+ */
 export interface BackendShare {
   backends: readonly string[];
   /** From 1 to 99. */
@@ -53,14 +55,14 @@ export interface VirtualAddress {
   share?: BackendShare;
 }
 
-/** A port of this node's own addresses that leads to the backends. */
+/** A port on this node's own addresses that is forwarded to the backends. */
 export interface PublishedPort {
   protocol: BalancedProtocol;
   publishedPort: number;
   targetPort: number;
   backends: readonly string[];
   share?: BackendShare;
-  /** Absent: of every address of the node. */
+  /** If absent, the port is published on every address of the node. */
   address?: string;
 }
 
@@ -81,33 +83,36 @@ export interface PortLimits {
   addresses?: readonly string[];
 }
 
-/** How the nodes' own programs reach each other by encrypted links. */
+/** Settings for connections between the nodes' agents and managers over encrypted links. */
 export interface NodeLinks {
   /** `address . port` of the other nodes' programs. */
   ports: readonly string[];
-  /** Marks of connections by a link, and of those that go plain since the link did not answer. */
+  /** The marks for connections that use a link, and for those that bypass it because the link did not answer. */
   marks: { link: number; plain: number };
 }
 
 export interface BalancerProgram {
-  /** Names the table: clusters on one machine differ in it. */
+  /** Part of the table's name, so that several clusters can share one machine. */
   tag: string;
-  /** Assignment generation; the ruleset holds the one it last changed in. */
+  /** The generation of the assignments. The ruleset stores the generation in which it last changed. */
   generation: number;
   /** This node's underlay address, the source of connections that need one of the node's own. */
   address: string;
   /** Address at which containers reach the node (`host-gateway`). Its port 53 is the node's DNS, and is never published. */
   linkLocalGateway: string;
-  /** First of 65,536 marks (or 4,096, see `markMask`): it and one more are this node's own, the others its peers'. */
+  /**
+   * The first of 65,536 firewall marks (or 4,096, see `markMask`). This mark and one other belong to this node, and the
+   * rest identify its peers.
+   */
   markBase: number;
   /** Mark of replies that must use the machine's own routes, although they go to an address of a container network. */
   outsideMark: number;
   /**
-   * Open connections may carry no mark: an earlier version, which set none, ran here before this agent. True until the
-   * agent ends.
+   * True if open connections may be unmarked, because an earlier version that set no marks ran here before this agent.
+   * Stays true until the agent exits.
    */
   adoptsConnections?: boolean;
-  /** Whether established connections get into the kernel's flow table. Absent: it has none. */
+  /** Whether established connections are added to the kernel's flow table. If absent, there is no flow table. */
   flowTable?: 'open' | 'closed';
   /** No container may connect to anything outside the cluster. */
   blocksOutside?: boolean;
@@ -115,14 +120,17 @@ export interface BalancerProgram {
   isStandalone?: boolean;
   /** UDP port of the overlay. */
   dataPathPort: number;
-  /** The device by which encrypted packets come, and the numbers of the networks that have no others. Absent: there is none. */
+  /**
+   * The device on which encrypted packets arrive, and the VNIs of the networks that allow only encrypted packets.
+   * Absent if there is no such device.
+   */
   encrypted?: { device: string; vnis: readonly number[]; links?: NodeLinks };
   /** Prefixes of this node's interface names. */
   devicePrefix: { overlay: string; container: string; bridge: string };
-  /** Bridges with containers behind them, whose names have no such prefix. */
+  /** Bridges that have containers attached but whose names lack these prefixes. */
   bridges: readonly string[];
   networks: readonly BalancedNetwork[];
-  /** Networks that only this node has, of containers outside services. */
+  /** Node-local networks, used by standalone containers. */
   localNetworks: readonly BalancedNetwork[];
   peers: readonly BalancedPeer[];
   virtualAddresses: readonly VirtualAddress[];
@@ -137,14 +145,14 @@ export interface BalancerProgram {
   isStopping?: boolean;
 }
 
-/** The IPv6 side of the networks that have one. */
+/** The IPv6 configuration of the networks that have IPv6. */
 export interface Ipv6Program {
   tag: string;
   /** Prefix of the names of containers' interfaces. */
   containerPrefix: string;
-  /** Prefix of the bridges among them. */
+  /** Prefix of the names of bridges, which also begins with `containerPrefix`. */
   bridgePrefix: string;
-  /** Bridges with containers behind them, whose names have no such prefix. */
+  /** Bridges that have containers attached but whose names lack these prefixes. */
   bridges: readonly string[];
   networks: readonly BalancedNetwork[];
   virtualAddresses: readonly VirtualAddress[];

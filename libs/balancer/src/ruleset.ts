@@ -8,7 +8,7 @@ import { portKey, translations } from './translations.js';
 
 /** Everything in one table. Two rulesets with the same `fixed` text differ only in elements and service chains. */
 export interface Ruleset {
-  /** With its family, `ip` or `ip6`. */
+  /** The table's name, preceded by its family (`ip` or `ip6`). */
   table: string;
   fixed: string;
   sets: ReadonlyMap<string, ElementSet>;
@@ -32,8 +32,9 @@ function hex(value: number): string {
 }
 
 /**
- * To the kernel two containers behind one device are neighbours, whom it tells to talk directly; but they are kept apart
- * there, and have to come through the node. Nothing without bridges.
+ * Returns a chain that drops ICMP redirects, or nothing if there are no bridges. The kernel sees two containers behind
+ * one device as neighbours and would tell them to talk directly, but they are isolated from each other there and must
+ * go through the node.
  */
 export function withoutRedirects(bridges: readonly string[], redirect: string): string {
   if (bridges.length === 0) return '';
@@ -50,13 +51,14 @@ export const probePort = 0;
 /** The set of remote backends to which a client has just had to repeat its SYN. The kernel fills it. */
 export const unansweredSetName = 'unanswered';
 
-/** Its devices are the network's business. */
+/** The flow table's devices are managed by the network library. */
 export const flowTableName = 'established';
 
 /**
- * Established connections of published ports go past all rules, after the last of these has let them pass. A connection to a container of
- * this node begins to do so only while the container is an endpoint: once it is to stop, its connections are counted by what conntrack
- * sees of them. What other nodes pass on stays with conntrack, whose zones tell equal ports apart.
+ * Offloads established connections of published ports to the flow table, which bypasses all rules, once the last rule
+ * has accepted them. A connection to a container on this node is offloaded only while the container is an endpoint,
+ * because a stopping container's connections are counted from what conntrack sees. Connections forwarded by other nodes
+ * stay in conntrack, whose zones distinguish identical ports.
  */
 function establishedFlows({ flowTable, devicePrefix }: BalancerProgram, translated: string): string {
   if (flowTable === undefined) return '';
@@ -77,7 +79,10 @@ export function generationElement(generation: number): string {
   return `${hex(Math.floor(generation / 2 ** 32))} . ${hex(generation % 2 ** 32)}`;
 }
 
-/** Marks of connections, in conntrack and on packets. A packet's mark is the routing table that it looks into first. */
+/**
+ * Returns the marks for connections and packets. A packet's mark is also the number of the routing table that is
+ * consulted first.
+ */
 function marksOf({ markBase }: BalancerProgram): {
   inside: string;
   translated: string;
@@ -88,7 +93,7 @@ function marksOf({ markBase }: BalancerProgram): {
 } {
   const mask = hex(markMask(markBase));
   return {
-    // A container of this node began the connection. Also the containers' own routing table.
+    // Connections that a container on this node opened. Also the number of the containers' routing table.
     inside: hex(markBase),
     // Connections that another host or container began, through a published port or a virtual address.
     translated: hex(markBase | translatedIndex),
@@ -99,11 +104,11 @@ function marksOf({ markBase }: BalancerProgram): {
 }
 
 /**
- * The base chains. Connections are translated once, when they are new; conntrack then keeps every packet of them on
- * its way, so an endpoint that leaves a map keeps the connections it has and gets no further one.
+ * The base chains. A connection is translated once, when it is new, and conntrack applies that translation to all its
+ * packets. So an endpoint that is removed from a map keeps its open connections but gets no new ones.
  *
- * Containers' networks are in a routing table that only marked packets look into, so the machine and whoever it routes for
- * may have the same addresses: no rule here may go by an address of a container's network alone.
+ * Container networks are in a routing table that only marked packets use, so the host and the networks that it routes
+ * for may use the same addresses. No rule here may therefore match on a container network's address alone.
  */
 function fixedChains(program: BalancerProgram): string {
   const overlay = `"${program.devicePrefix.overlay}*"`;
@@ -114,7 +119,7 @@ function fixedChains(program: BalancerProgram): string {
   const each = (text: (device: string) => string, devices = inner): string =>
     devices.map(text).join('\n    ');
   const port = 'meta l4proto . th dport';
-  // The route is asked for last: it costs more than all the rest.
+  // The route lookup comes last, because it costs more than all the other matches.
   const published = `${port} @ports_taken ip daddr . ${port} != @kept_ports fib daddr type local`;
   const gateway = program.linkLocalGateway;
   const dns = `ip daddr ${gateway} meta l4proto { tcp, udp } th dport 53 dnat to ${gateway}:${dnsServerPort}`;
@@ -123,7 +128,8 @@ function fixedChains(program: BalancerProgram): string {
   const outside = hex(program.outsideMark);
   const known = `ct mark ${translated} goto translated_connection
     ct direction reply ${isOurs} meta mark set ct mark accept`;
-  // Its way is chosen. VXLAN would look for its own with the same mark, every time, and send the packet round again.
+  // Clears the mark once the packet is routed. Otherwise VXLAN would look up its own route with the same mark, every
+  // time, and the packet would loop.
   const chosen = `meta mark and ${mask} == ${inside} meta mark set 0`;
   const adoption =
     program.adoptsConnections === true
@@ -302,15 +308,15 @@ ${establishedFlows(program, translated)}`;
 const containerSourcePorts = '512-1023';
 
 /**
- * Rules that give outgoing packets of containers the node's address. Those for the overlay's port also get a source port
- * by which other nodes tell them from this node's own, on whichever of their addresses they arrive.
+ * Returns rules that give containers' outgoing packets the node's address. Packets to the overlay's port also get a
+ * special source port, so that other nodes can distinguish them from this node's own packets at any of their addresses.
  */
 export function masquerade(match: string, { dataPathPort }: Pick<BalancerProgram, 'dataPathPort'>): string {
   return `${match} udp dport ${dataPathPort} masquerade to :${containerSourcePorts}
     ${match} masquerade`;
 }
 
-/** `family`: of the addresses at which the nodes reach each other. */
+/** `family` is that of the addresses at which the nodes reach each other. */
 export function overlayGuard(
   family: 'ip' | 'ip6',
   program: Pick<BalancerProgram, 'dataPathPort' | 'encrypted' | 'isStandalone'>,
@@ -325,7 +331,10 @@ export function overlayGuard(
   }${encryptedAlone(family, program)}`;
 }
 
-/** Nothing of an encrypted network, and nothing from or to a linked node, comes or goes plain, whatever routes say. VXLAN's number is behind UDP's 8 bytes and 4 of its own. */
+/**
+ * Drops unencrypted overlay packets that belong to an encrypted network or that come from or go to a linked node,
+ * regardless of routes. The VNI follows the 8 bytes of the UDP header and the first 4 bytes of the VXLAN header.
+ */
 function encryptedAlone(
   family: 'ip' | 'ip6',
   { encrypted, dataPathPort }: Pick<BalancerProgram, 'dataPathPort' | 'encrypted'>,
@@ -348,9 +357,10 @@ function encryptedAlone(
 }
 
 /**
- * What agents and managers of different nodes say to each other goes by encrypted links, so that no TCP port needs to be open
- * for it. The way is chosen with a connection's first packet: by the link, then plain, and so on in turn until one is answered.
- * A node whose link is broken comes by the open port, if there is one, and so does one of an earlier version.
+ * Routes traffic between the agents and managers of different nodes over encrypted links, so that it needs no open TCP
+ * port. The path is chosen when a connection opens: successive SYNs alternate between the link and the direct path
+ * until one is answered. A node whose link is broken, or that runs an earlier version, uses the open port if there is
+ * one.
  */
 function nodesByLinks({ encrypted }: BalancerProgram): string {
   if (encrypted?.links === undefined) return '';
@@ -382,7 +392,7 @@ function nodesByLinks({ encrypted }: BalancerProgram): string {
   }`;
 }
 
-/** Renders a program. Equal programs make equal rulesets, whatever order their lists came in. */
+/** Renders a program. Equal programs produce equal rulesets, regardless of the order of their lists. */
 export function buildRuleset(program: BalancerProgram): Ruleset {
   const { chains, virtual, published } = translations('ipv4_addr', program);
   const limits = portLimitRules('ip', program.portLimits ?? []);

@@ -1,10 +1,12 @@
-/** nft scripts: one file is one transaction of the kernel, so a reader sees the old rules or the new ones. */
+/**
+ * Generates nft scripts. Each script is one kernel transaction, so a reader sees either the old rules or the new ones.
+ */
 import type { BalancerProgram } from './program.js';
 import { buildRuleset, tableName } from './ruleset.js';
 import type { ElementSet } from './element-set.js';
 import type { Ruleset } from './ruleset.js';
 
-/** Elements per command: keeps single netlink messages well below what a socket buffer takes. */
+/** Keeps each netlink message well below the size of a socket buffer. */
 const elementsPerCommandMax = 500;
 
 function elementTexts(elements: Iterable<readonly [string, string]>): string[] {
@@ -24,7 +26,7 @@ function declareSet(name: string, set: ElementSet): string {
   return `  ${set.kind} ${name} {\n    ${set.type}\n${set.interval ? '    flags interval\n' : ''}  }\n`;
 }
 
-/** Builds the table from nothing, whatever was there before. */
+/** Returns a script that replaces the whole table. */
 function wholeScript(next: Ruleset): string {
   const { table } = next;
   const lines = [`add table ${table}`, `delete table ${table}`, `table ${table} {`];
@@ -47,7 +49,7 @@ interface SetChange {
   additions: string[];
 }
 
-/** Elements of one set that the other lacks, or has with another value. */
+/** Returns the elements of `one` that `other` lacks or maps to a different value. */
 function besides(one: ElementSet, other: ElementSet): string[] {
   const found: [string, string][] = [];
   one.elements.forEach((value, key) => {
@@ -65,7 +67,7 @@ function changeSet(path: string, before: ElementSet, after: ElementSet): SetChan
   };
 }
 
-/** Only what differs; the counters of untouched chains go on counting. */
+/** Returns a script with only the differences, so that the counters of unchanged chains are preserved. */
 function deltaScript(previous: Ruleset, next: Ruleset): string {
   const { table } = next;
   const lines: string[] = [];
@@ -85,9 +87,10 @@ function deltaScript(previous: Ruleset, next: Ruleset): string {
     isNews ||= name !== 'generation' && change.removals.length + change.additions.length > 0;
     changes.push(change);
   }
-  // Most generations change nothing here, and every transaction waits for the kernel: they are not worth one.
+  // Most generations change nothing here. Skip the transaction for those, because every transaction waits for the
+  // kernel.
   if (!isNews) return '';
-  // All removals first: a chain is only deleted when no element leads to it any more.
+  // Removals come first: a chain can only be deleted once no element refers to it.
   for (const change of changes) lines.push(...change.removals);
   for (const change of changes) lines.push(...change.additions);
   for (const name of goneChains) lines.push(`flush chain ${table} ${name}`, `delete chain ${table} ${name}`);
@@ -104,7 +107,7 @@ export function diffPrograms(previous: BalancerProgram | undefined, next: Balanc
   return diffRulesets(previous && buildRuleset(previous), buildRuleset(next));
 }
 
-/** The same between rulesets, for a caller that keeps the last one. */
+/** Like `diffPrograms`, for a caller that keeps the previous ruleset. */
 export function diffRulesets(previous: Ruleset | undefined, next: Ruleset): string {
   return previous?.table === next.table && previous.fixed === next.fixed
     ? deltaScript(previous, next)
@@ -120,7 +123,10 @@ interface JsonElement {
   concat?: unknown;
 }
 
-/** The generation from `nft -j list set ip <table> generation`, or undefined when that is not what the text holds. */
+/**
+ * Parses the generation from the output of `nft -j list set ip <table> generation`. Returns undefined if the text
+ * contains none.
+ */
 export function readGeneration(json: string): number | undefined {
   let parsed: { nftables?: { set?: { name?: unknown; elem?: JsonElement[] } }[] };
   try {

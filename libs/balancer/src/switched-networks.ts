@@ -24,7 +24,7 @@ export function switchedForwarding(bridges: readonly string[]): string {
   return ['iifname . oifname @same_bridge accept', ...dropForged(bridges)].join('\n    ');
 }
 
-/** The chain that keeps forged packets from the node's own programs. */
+/** Returns the chain that stops forged packets from reaching the node's own programs. */
 export function switchedInput(family: 'ip' | 'ip6', bridges: readonly string[]): string {
   // Conntrack leaves neighbour discovery untracked, too.
   const discovery = 'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept';

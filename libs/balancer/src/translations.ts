@@ -1,20 +1,21 @@
-/** Virtual addresses and ports of a node's addresses as chains that translate, and as the maps that lead to them. */
+/** Renders virtual addresses and published ports as DNAT chains, and as the maps that dispatch to those chains. */
 import { remembered } from '#libs/model';
 import { mapOf, type ElementSet } from './element-set.js';
 import type { PublishedPort, VirtualAddress } from './program.js';
 
 /**
- * Up to so many backends have a rule each, more share a map. The kernel names and finds a table's maps by walking all of them: with one for
- * each service, 4,000 published services take 19 s to load.
+ * Up to this many backends get one rule each, and more than that share a map. The kernel scans all of a table's maps to
+ * name or find one, so with one map per service, 4,000 published services take 19 s to load.
  */
 const backendRulesMax = 32;
 
 /**
- * Backends in turn, by counters of the rules' own: of n backends the first rule takes every nth connection, the second every (n - 1)th of
- * the rest, and so on. The port is part of the translation only for published ports; a virtual address keeps the port the client asked for.
+ * Round robin with per-rule counters: of n backends, the first rule takes every nth connection, the second every (n -
+ * 1)th of the rest, and so on. The port is translated only for published ports. A virtual address keeps the port that
+ * the client asked for.
  *
- * The rule behind a map is for a packet that is inside the chain at the very moment a transaction takes effect: it still
- * walks the old rules, whose map is already empty to it, and without a rule that needs no map it would be refused.
+ * The rule after a map is a fallback for a packet that is inside the chain just as a transaction takes effect. That
+ * packet still runs through the old rules, whose map already appears empty, and would otherwise be rejected.
  */
 function toBackends(backends: readonly string[], match: string, port?: number): string[] {
   if (backends.length <= backendRulesMax) {
@@ -55,7 +56,10 @@ function translation(address: string, port: number | undefined): string {
   return `dnat to ${address.includes(':') ? `[${address}]` : address}:${port}`;
 }
 
-/** Ports that keep their number on the way to one container have one chain there: it may have tens of thousands. */
+/**
+ * All ports that go to a single container with their number unchanged share one chain, because a container may publish
+ * tens of thousands.
+ */
 function isShared({ backends, publishedPort, targetPort }: PublishedPort): boolean {
   return backends.length === 1 && publishedPort === targetPort;
 }
@@ -77,7 +81,10 @@ function chain(name: string, rules: readonly string[]): Chain {
   return { name, rules, verdict: `goto ${name}` };
 }
 
-/** A packet that is sent again skips the forward chain, so only those of the service's own network may be logged. */
+/**
+ * A logged packet is later re-injected and then skips the forward chain, so only packets from the service's own network
+ * may be logged.
+ */
 function toLog({ address, logGroup }: VirtualAddress): string[] {
   const ip = address.includes(':') ? 'ip6' : 'ip';
   const callers = `${ip} saddr . ${ip} daddr @same_network`;
@@ -104,12 +111,15 @@ const renderedPort = remembered((port: PublishedPort) => {
   return { key, chain: chain(chainOf(port), rules) };
 });
 
-/** The port as an element of sets and maps. No two ports of a node have the same. */
+/** Returns the port's key in sets and maps, which is unique on a node. */
 export function portKey(port: PublishedPort): string {
   return renderedPort(port).key;
 }
 
-/** Without what has no backends. `address`: the type of addresses in this table. */
+/**
+ * Omits ports without backends, and virtual addresses with neither backends nor a log group. `address` is the table's
+ * address type.
+ */
 export function translations(
   address: 'ipv4_addr' | 'ipv6_addr',
   program: { virtualAddresses: readonly VirtualAddress[]; publishedPorts: readonly PublishedPort[] },

@@ -1,13 +1,13 @@
 /**
- * Who may speak the overlay where the nodes reach each other by IPv6, as a table of its own: containers' networks may have no IPv6,
- * and then their table is not there.
+ * The nodes that may send overlay packets, when nodes reach each other over IPv6. It has its own table, because the
+ * containers' IPv6 table does not exist if their networks have no IPv6.
  */
 import { keys, setOf } from './element-set.js';
 import type { BalancerProgram } from './program.js';
 import { overlayGuard, tableName, type Ruleset } from './ruleset.js';
 
 export interface UnderlayProgram extends Pick<BalancerProgram, 'tag' | 'dataPathPort' | 'encrypted'> {
-  /** IPv6 addresses of the other nodes, and whether all that they send comes encrypted. */
+  /** The IPv6 addresses of the other nodes, and whether all traffic from each arrives encrypted. */
   peers: readonly { address: string; isLinked?: boolean }[];
 }
 

@@ -8,7 +8,7 @@
 #include <zstd.h>
 
 enum {
-  /* Window of 128 MiB, zstd's own default limit: a frame that wants more is refused. */
+  /* A window of 128 MiB, which is zstd's own default limit. A frame that needs more is rejected. */
   zstd_window_log_max = 27,
 };
 
@@ -18,7 +18,7 @@ static size_t (*read_plain)(unsigned char *to, size_t room);
 
 static struct inflate_state gzip;
 static ZSTD_DCtx *zstd;
-/* The last call filled all the room it had: more may come without further input. */
+/* True if the last call filled its output buffer, so more output may follow without further input. */
 static bool pending;
 /* Between two gzip members or zstd frames: the only place where the input may end. */
 static bool between = true;
@@ -96,7 +96,7 @@ static size_t read_zstd(unsigned char *to, size_t room) {
 void expand_open(void) {
   static const unsigned char gzip_magic[] = {0x1f, 0x8b}, zstd_magic[] = {0x28, 0xb5, 0x2f, 0xfd};
   read_plain = read_stored;
-  /* A pipe may give the first bytes one by one. */
+  /* A pipe may deliver the first bytes one at a time. */
   while (filled < sizeof zstd_magic) {
     size_t got = source_read(buffer + filled, sizeof buffer - filled);
     if (got == 0) break;

@@ -1,7 +1,8 @@
 /*
- * The archive as plain bytes: a thread of its own reads, decompresses and hashes ahead while the main one writes files.
+ * Provides the decompressed archive. A separate thread reads, decompresses and hashes ahead while the main thread
+ * writes files.
  *
- *   source.c -> expand.c -> sha256 -> ring of pieces -> input_read() and friends
+ * source.c -> expand.c -> sha256 -> ring of pieces -> input_read() etc.
  */
 #include "unpack.h"
 #include "expand.h"
@@ -21,7 +22,7 @@ static struct {
   unsigned char bytes[piece_bytes];
   size_t length;
 } ring[pieces];
-/* Pieces that were ever put in and taken out; the difference is what the ring holds. */
+/* The total numbers of pieces added and consumed. The difference is the number in the ring. */
 static size_t put_count, taken_count;
 static bool ended;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;

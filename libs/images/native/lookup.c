@@ -25,7 +25,7 @@ static void tell(const char *path, const struct stat *status) {
   putchar(0);
 }
 
-/* For each path: a record for every name on the resolved way that exists, then one `> RESOLVED`. */
+/* For each path, prints a record for every existing component of the resolved path, then `> RESOLVED`. */
 int lookup_paths(char **layers, int count, char **paths, int path_count) {
   int root = merged_open(layers, count);
   for (int i = 0; i < path_count; i++) {

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #ifdef __SANITIZE_ADDRESS__
-/* The leak check needs /proc, which chroot leaves behind. */
+/* The leak check needs /proc, which is unavailable after chroot. */
 const char *__asan_default_options(void);
 const char *__asan_default_options(void) {
   return "detect_leaks=0";
@@ -94,7 +94,7 @@ static int unpack_volume(const char *folder, const char *bytes_max) {
   return 0;
 }
 
-/* Everything of the folder's file system is on the disk when this returns. */
+/* Flushes the directory's whole file system to disk. */
 static int sync_folder(const char *path) {
   int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (folder < 0 || syncfs(folder) < 0) fail_system("cannot write \"%s\" to the disk", path);
@@ -103,12 +103,12 @@ static int sync_folder(const char *path) {
 }
 
 int main(int argc, char **argv) {
-  /* Dies with the agent: nobody waits for the result of an orphan, and the next agent cleans up after it. */
+  /* Exit when the agent dies: nobody would read the result, and the next agent cleans up. */
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
   umask(0);
   bool growing = argc == 4 && strcmp(argv[1], "growing") == 0;
-  /* Closes descriptors inherited from whoever started the agent. A file that grows is descriptor 3. */
+  /* Closes descriptors inherited from the agent's parent. In `growing` mode, descriptor 3 is the archive. */
   syscall(SYS_close_range, growing ? 4 : 3, ~0U, 0);
   if (argc == 4 && strcmp(argv[1], "layer") == 0) return unpack_layer(argv[2], argv[3]);
   if (argc == 4 && strcmp(argv[1], "volume") == 0) return unpack_volume(argv[2], argv[3]);

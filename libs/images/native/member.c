@@ -15,7 +15,7 @@ enum {
 };
 static const int64_t octal11_max = 077777777777;
 
-/* Records of the extended header that is being made. */
+/* The records of the extended header that is being built. */
 static char records[records_bytes_max];
 static size_t records_length;
 

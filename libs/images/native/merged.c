@@ -23,7 +23,10 @@ int merged_open(char **layers, int count) {
     if (fd < 0) fail_system("cannot open the layer \"%s\"", layers[0]);
     return fd;
   }
-  /* The mount is seen by this process alone and ends with it. Layers by descriptor keep the text under one page. */
+  /*
+   * The mount is private to this process and disappears when it exits. Naming layers by descriptor keeps the mount
+   * options under one page.
+   */
   if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
     fail_system("cannot leave the mount namespace");
   char options[options_bytes_max + 1] = "ro,index=off,metacopy=off,redirect_dir=off,lowerdir=";
@@ -41,7 +44,7 @@ int merged_open(char **layers, int count) {
   return root;
 }
 
-/* Puts `link` in front of what is still to be walked. */
+/* Prepends `link` to the part of the path that remains to be resolved. */
 static void prepend(char *rest, const char *link) {
   char joined[path_bytes_max];
   int length = snprintf(joined, sizeof joined, "%s/%s", link, rest);
@@ -62,7 +65,7 @@ static ssize_t read_link(int root, const char *path, char *target) {
   ssize_t length = readlinkat(fd, "", target, path_bytes_max - 1);
   int error = errno;
   close(fd);
-  /* ENOENT here means that it is no link. */
+  /* ENOENT here means that the file is not a symbolic link. */
   errno = length < 0 ? (error == ENOENT ? EINVAL : error) : 0;
   return length;
 }

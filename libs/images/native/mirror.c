@@ -9,7 +9,7 @@
 
 struct tree {
   dev_t device;
-  /* False: a change need not show in a ctime, so every pass compares everything. */
+  /* If false, a change may not update the ctime, so every pass compares everything. */
   bool has_reliable_times;
   enum flush flush;
   atomic_llong files, bytes, disk_bytes;
@@ -150,7 +150,7 @@ int mirror_trees(int argc, char **argv) {
   if (visits < 0) fail_system("cannot write to \"%s\"", argv[1]);
   int clock = watch_clock();
   for (int command = 'l'; command == 'l' && (command = getchar()) != EOF;) {
-    /* After a jump of the clock, times prove nothing. */
+    /* After the clock has been set, the recorded times are unreliable. */
     if (was_clock_set(clock) && ftruncate(visits, 0) < 0) fail_system("cannot write to \"%s\"", argv[1]);
     begin_pass(command);
     for (int at = 2; at < argc; at += 2) visit_tree(argv[at], open_folder(argv[at + 1]), command == 'l');

@@ -40,7 +40,7 @@ struct crew {
 };
 void crew_init(void);
 void crew_run(struct crew *crew, void (*work)(void *job), void *job);
-/* For `work` to call when there are more pieces: adds a thread if a core is idle. */
+/* `work` calls this when more pieces remain. Adds a thread if a core is idle. */
 void crew_grow(struct crew *crew);
 
 /* mirror_clock.c */
@@ -73,7 +73,7 @@ struct batch {
   _Alignas(struct dirent64) char bytes[batch_bytes + sizeof(struct dirent64)];
   ssize_t at, length;
 };
-/* This path leads to the descriptor's own inode and no further, even if that is a symbolic link. */
+/* A path that resolves to the descriptor's own inode, without following it if it is a symbolic link. */
 struct fd_path {
   char text[32];
 };
@@ -83,7 +83,7 @@ struct exclusions {
   char **paths;
   int count;
 };
-/* As they were given, each beginning with its SOURCE. */
+/* The exclusions as given on the command line, each beginning with its SOURCE. */
 extern struct exclusions all_exclusions;
 bool is_excluded(struct exclusions exclusions, const char *name);
 /* The exclusions of the directory `name`. The caller frees their `paths`. */
@@ -95,7 +95,7 @@ int enter_folder(const struct original *from, dev_t device, int depth);
 const char *next_name(struct crew *crew, int folder, struct batch *batch);
 /* False if there is no such entry. */
 bool find_entry(int folder, const char *name, struct stat *status);
-/* The disk space of one name. Hard links share their inode's. */
+/* Returns the disk space attributed to one name. An inode's space is divided among its hard links. */
 int64_t disk_share(const struct stat *status);
 void read_target(int folder, const char *name, char target[PATH_MAX]);
 /* Returns the end of the list. */
@@ -103,11 +103,14 @@ char *list_xattrs(const char *path, char keys[XATTR_LIST_MAX], const char *name)
 enum flush { flush_none, flush_pages, flush_file };
 extern atomic_llong flush_ns;
 extern bool is_frozen;
-/* Takes the byte that starts a pass. */
+/* `command` is the byte from stdin that starts the pass. */
 void begin_pass(int command);
-/* How to flush the files of this file system. `flush_none`: even after a flush, a change need not show in a ctime. */
+/*
+ * Returns how to flush files on this file system. `flush_none` means that even after a flush, a change may not update
+ * the ctime.
+ */
 enum flush flush_for(int fd);
-/* Waits for the calls that are changing the file. False on an error. */
+/* Waits for writes in progress on the file. Returns false on error. */
 bool await_writes(int file);
 /* Opens a regular file for reading. After the flush, whatever changes its content also changes its ctime. */
 int open_flushed(const struct original *from, enum flush flush);

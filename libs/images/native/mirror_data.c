@@ -80,7 +80,7 @@ struct file_job {
   struct crew crew;
   int from, to;
   const char *name;
-  /* `old_size`: of the copy before this pass. There is nothing to compare beyond it. */
+  /* `old_size` is the size of the copy before this pass. There is nothing to compare beyond it. */
   off_t size, old_size;
   pthread_mutex_t lock;
   /* The start of the next piece, and the end of the run of data that contains it. */

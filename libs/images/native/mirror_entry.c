@@ -44,7 +44,7 @@ void mirror_attributes(const struct original *from, int to) {
     fail_system("cannot copy the times of \"%s\"", from->name);
 }
 
-/* Leaves an inode of the right type at `name`, and reuses the one that is there if it can. */
+/* Ensures that `name` is an inode of the right type, reusing the existing one if possible. */
 static void provide_inode(const struct original *from, int folder, const char *name) {
   const struct stat *status = &from->status;
   mode_t type = status->st_mode & S_IFMT;

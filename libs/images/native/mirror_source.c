@@ -12,7 +12,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-/* A service waits for the frozen pass. */
+/* The frozen pass gets a high priority, because the service is paused until it ends. */
 enum { frozen_niceness = -15 };
 
 atomic_llong flush_ns;
@@ -105,7 +105,7 @@ enum flush flush_for(int fd) {
   if (fstatfs(fd, &disk) < 0) fail_system("cannot read the type of a file system");
   /* Writing only the pages spares a flush of the disk's cache for each file, but btrfs may defer it. */
   if (disk.f_type == BTRFS_SUPER_MAGIC) return flush_file;
-  /* tmpfs, for one, sets no time for writes through mmap. */
+  /* Some file systems, such as tmpfs, do not update times for writes through mmap. */
   return disk.f_type == EXT4_SUPER_MAGIC || disk.f_type == XFS_SUPER_MAGIC ? flush_pages : flush_none;
 }
 

@@ -13,7 +13,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-/* Files with several names: the first one carries the content. */
+/* A file with several hard links. Only the first name is written with the content. */
 struct linked_file {
   dev_t device;
   ino_t inode;
@@ -23,10 +23,10 @@ static struct linked_file *linked_files;
 static size_t linked_count, linked_room;
 
 static bool layer_mode;
-/* Where more was mounted while the folder was in use, as paths in it. */
+/* Additional mount points that were in use in the directory, as paths relative to it. */
 static char **mount_places;
 static int mount_place_count;
-/* The member's name as it grows and shrinks with the walk. */
+/* The name of the current member, updated during the walk. */
 static char path[path_bytes_max];
 
 static int by_text(const void *a, const void *b) {
@@ -74,7 +74,7 @@ static void grow_linked(void) {
   free(before);
 }
 
-/* The name under which the same file has been written, or NULL: then it is remembered. */
+/* Returns the name under which this inode was already written. Otherwise records the current name and returns NULL. */
 static const char *name_of_same(const struct stat *status) {
   if (status->st_nlink < 2) return NULL;
   if (linked_count * 2 >= linked_room) grow_linked();
@@ -135,7 +135,7 @@ static bool is_opaque(int folder) {
   return fgetxattr(folder, "trusted.overlay.opaque", value, sizeof value) == 1 && value[0] == 'y';
 }
 
-/* Places that every container has for what the node mounts there: they are no change of the image. */
+/* Returns true for the mount points that the node creates in a container, which are not changes to the image. */
 static bool is_mount_place(const char *name, const struct stat *status) {
   bool is_file = S_ISREG(status->st_mode) && status->st_size == 0;
   for (int i = 0; (is_file || S_ISDIR(status->st_mode)) && i < mount_place_count; i++)
@@ -146,7 +146,7 @@ static bool is_mount_place(const char *name, const struct stat *status) {
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
       if (strcmp(name, files[i]) == 0) return true;
   }
-  /* Made for the files in it, where the image has none; one with other rights is somebody's work. */
+  /* /etc is created for the files above if the image lacks it. If its owner or mode differs, that is a real change. */
   if (strcmp(name, "etc") == 0)
     return status->st_mode == (S_IFDIR | 0755) && status->st_uid == 0 && status->st_gid == 0;
   if (S_ISDIR(status->st_mode)) {
@@ -156,14 +156,17 @@ static bool is_mount_place(const char *name, const struct stat *status) {
   return false;
 }
 
-/* Out of line, as all that is big: what is on the stack counts once per level of the tree. */
+/*
+ * Functions with large stack frames are not inlined, because the recursion would hold that space once per level of the
+ * tree.
+ */
 static __attribute__((noinline)) void write_folder_header(int fd, const struct stat *status) {
   struct member member = {.type = '5', .name = path, .status = status};
   member_read_xattrs(&member, fd);
   member_write(&member);
 }
 
-/* Whether there are but places of mounts in a folder, which hold nothing themselves. `path` is the folder's name. */
+/* Returns true if a directory contains nothing but empty mount points. `path` is the directory's name. */
 static __attribute__((noinline)) bool is_bare(int folder) {
   size_t count;
   char **names = names_of(folder, &count);
@@ -207,17 +210,17 @@ static void write_folder(int parent, const char *name, bool only_if_filled) {
   close(fd);
 }
 
-/* `path` ends where the names of the folder begin. */
+/* On entry, `path` holds the prefix for the directory's entries. */
 static void write_one(int folder, const char *name) {
   size_t start = strlen(path);
   struct stat status;
   if (start + strlen(name) >= sizeof path) fail_archive("a name is too long: \"%s%s\"", path, name);
   strcpy(path + start, name);
   if (fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) < 0) {
-    /* A program that still runs has removed it. */
+    /* ENOENT: a running program has removed the entry. */
     if (errno != ENOENT) fail_system("cannot stat \"%s\"", path);
   } else if (layer_mode && !S_ISDIR(status.st_mode) && is_mount_place(path, &status)) {
-    /* Made for a mount: not part of the image. */
+    /* A mount point, which is not part of the image. */
   } else if (S_ISDIR(status.st_mode)) {
     write_folder(folder, name, layer_mode && is_mount_place(path, &status));
   } else if (S_ISREG(status.st_mode)) {

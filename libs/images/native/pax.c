@@ -103,7 +103,7 @@ static void apply(struct pax *pax, const char *key, const char *value, const cha
   }
 }
 
-/* Records of the form `LENGTH KEY=VALUE\n`, where LENGTH counts the whole record. Takes over `data`. */
+/* Records of the form `LENGTH KEY=VALUE\n`, where LENGTH counts the whole record. Takes ownership of `data`. */
 void pax_parse(struct pax *pax, char *data, size_t length) {
   pax->data = data;
   pax->length = length;

@@ -16,8 +16,8 @@ static bool is_dots(const char *name) {
 }
 
 /*
- * Unlinks the files of one folder and moves its folders up into `trash`: the tree gets flat instead of the stack
- * getting deep, and no path ever gets long. Returns whether there was anything.
+ * Unlinks the files in one directory and moves its subdirectories up into `trash`. Flattening the tree avoids deep
+ * recursion and long paths. Returns true if the directory had any entries.
  */
 static bool flatten(int folder, int trash) {
   int copy = openat(folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -31,7 +31,7 @@ static bool flatten(int folder, int trash) {
     if (errno != EISDIR) fail_system("cannot remove \"%s\"", item->d_name);
     if (unlinkat(folder, item->d_name, AT_REMOVEDIR) == 0) continue;
     if (errno != ENOTEMPTY && errno != EEXIST) fail_system("cannot remove \"%s\"", item->d_name);
-    /* A folder of the trash itself is taken apart where it is. */
+    /* A directory that is already directly in the trash is emptied in place. */
     if (folder == trash) {
       int inner = openat(folder, item->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
       if (inner < 0) fail_system("cannot open \"%s\"", item->d_name);

@@ -48,7 +48,10 @@ static void blocks_plain(uint32_t state[8], const unsigned char *at, size_t coun
 }
 
 #if defined(__x86_64__)
-/* Four rounds an instruction pair: Intel SHA Extensions, order of the registers as in Intel's white paper of 2013. */
+/*
+ * Uses the Intel SHA Extensions, four rounds per pair of instructions. The register order follows Intel's 2013 white
+ * paper.
+ */
 __attribute__((target("sha,sse4.1,ssse3"))) static void blocks_fast(uint32_t state[8], const unsigned char *at,
                                                                     size_t count) {
   const __m128i swap = _mm_set_epi64x(0x0c0d0e0f08090a0bULL, 0x0405060700010203ULL);
@@ -60,12 +63,12 @@ __attribute__((target("sha,sse4.1,ssse3"))) static void blocks_fast(uint32_t sta
     __m128i abef_before = abef, cdgh_before = cdgh, words[4];
 #pragma GCC unroll 4
     for (int i = 0; i < 4; i++) words[i] = _mm_shuffle_epi8(_mm_loadu_si128((const __m128i *)(at + i * 16)), swap);
-      /* Written out by the compiler, the words stay in registers: a fifth faster. */
+      /* Unrolling keeps the words in registers, which is a fifth faster. */
 #pragma GCC unroll 16
     for (int i = 0; i < 16; i++) {
       __m128i word = words[i & 3];
       if (i >= 4) {
-        /* The sixteen words before it make the next four. */
+        /* The next four words are computed from the previous sixteen. */
         __m128i middle = _mm_alignr_epi8(words[(i + 3) & 3], words[(i + 2) & 3], 4);
         word = _mm_add_epi32(_mm_sha256msg1_epu32(word, words[(i + 1) & 3]), middle);
         word = _mm_sha256msg2_epu32(word, words[(i + 3) & 3]);

@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 enum {
-  /* Where the caller opened the growing file. */
+  /* The descriptor on which the caller passes the growing file. */
   growing_fileno = 3,
-  /* On stdin, after any number of other bytes: what the file has now is all. */
+  /* The last byte on stdin, which signals that the file is complete. */
   all_is_there = '.',
 };
 
@@ -20,7 +20,10 @@ void source_grows(void) {
   growing = true;
 }
 
-/* Waits for word that the file has grown. Words are dropped unread only after the file was read to its end. */
+/*
+ * Waits for a notification that the file has grown. Notifications are only consumed after the file has been read to its
+ * end.
+ */
 static void await_word(void) {
   char words[4096];
   ssize_t got = read(STDIN_FILENO, words, sizeof words);
@@ -32,7 +35,7 @@ static void await_word(void) {
 
 size_t source_read(void *to, size_t room) {
   for (;;) {
-    /* Asked before the file is read: what it grows by meanwhile is read in the next round. */
+    /* Check before reading, so that data appended in between is read in the next iteration. */
     bool whole = !growing;
     ssize_t got = read(archive, to, room);
     if (got < 0 && errno == EINTR) continue;

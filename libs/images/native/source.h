@@ -1,6 +1,7 @@
 /*
- * Where the archive's bytes come from: stdin, or a file that somebody else still writes. Such a file is descriptor 3;
- * a byte on stdin says that it has grown, a `.` as the last one that it is whole. Stdin's end without that is failure.
+ * The source of the archive's bytes: stdin, or a file that another process is still writing. Such a file is descriptor
+ * 3. Each byte on stdin then signals that the file has grown, and a final `.` that it is complete. If stdin ends
+ * without the `.`, the download has failed.
  */
 #ifndef ENXAME_SOURCE_H
 #define ENXAME_SOURCE_H
@@ -8,7 +9,7 @@
 #include <stddef.h>
 
 void source_grows(void);
-/* At most `room` bytes, fewer when fewer are there; 0 at the end. */
+/* Reads up to `room` bytes. Returns 0 at the end of the input. */
 size_t source_read(void *to, size_t room);
 
 #endif

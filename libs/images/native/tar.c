@@ -32,7 +32,7 @@ struct gnu_sparse_block {
 };
 _Static_assert(sizeof(struct gnu_sparse_block) == block_bytes, "a sparse extension is one block");
 
-/* Octal text, or with the first bit set a big-endian two's complement number. */
+/* Parses octal text or, if the first bit is set, a big-endian two's complement number. */
 static int64_t parse_number(const char *field, size_t length, const char *what) {
   const unsigned char *at = (const unsigned char *)field;
   if (*at & 0x80) {
@@ -40,7 +40,7 @@ static int64_t parse_number(const char *field, size_t length, const char *what) 
     uint64_t value = negative ? ~0ULL : 0;
     for (size_t i = 0; i < length; i++) {
       unsigned byte = i ? at[i] : (negative ? at[i] : at[i] & 0x7fu);
-      /* All bytes above the low eight must be sign. */
+      /* All bytes above the low eight must be sign extension. */
       if (length - i > 8 && byte != (negative ? 0xffu : 0u)) fail_archive("%s is too large", what);
       value = value << 8 | byte;
     }
@@ -85,7 +85,7 @@ static int64_t padding_of(int64_t size) {
   return -size & (block_bytes - 1);
 }
 
-/* The content of a header that describes the next one. Ends with a zero byte that does not count. */
+/* Reads the content of a header that describes the next member, and appends a NUL byte. */
 static char *read_special(int64_t size) {
   if (size > special_bytes_max)
     fail_archive("an extended header has %lld bytes, at most %d are allowed", (long long)size, special_bytes_max);
@@ -126,7 +126,7 @@ static void set_path(char *to, const char *from, const char *what) {
   memcpy(to, from, length + 1);
 }
 
-/* Headers in front of a member that say what it is really called. */
+/* The extended headers that precede a member and override its name and other fields. */
 struct special {
   char *long_name, *long_link;
   struct pax pax;
@@ -172,7 +172,7 @@ static void read_names(struct entry *entry, const struct header *header, const s
 static void read_numbers(struct entry *entry, const struct header *header, const struct pax *pax) {
   int64_t uid = pax->has_uid ? pax->uid : parse_number(header->uid, sizeof header->uid, "a user id");
   int64_t gid = pax->has_gid ? pax->gid : parse_number(header->gid, sizeof header->gid, "a group id");
-  /* 2^32 - 1 means "leave it" to chown. */
+  /* chown treats 2^32 - 1 as "do not change". */
   if (uid < 0 || uid >= UINT32_MAX || gid < 0 || gid >= UINT32_MAX)
     fail_archive("the owner of \"%s\" is out of range", entry->name);
   entry->uid = (uid_t)uid;
@@ -208,7 +208,7 @@ static void read_gnu_sparse(struct entry *entry, const struct header *header) {
   }
 }
 
-/* Format 1.0: the map stands in front of the content, one number a line, filled up to whole blocks. */
+/* Format 1.0: the map precedes the content, with one number per line, padded to whole blocks. */
 static int64_t read_map_line(char *block, size_t *at, int64_t *consumed) {
   int64_t value = 0;
   for (int digits = 0;; digits++) {
@@ -274,7 +274,7 @@ static void describe(struct entry *entry, const struct header *header, struct sp
     case '0':
     case '7':
     case 'S':
-      /* Before ustar a folder was a file whose name ends in a slash. */
+      /* Before ustar, a directory was stored as a file whose name ends in a slash. */
       entry->type = length && entry->name[length - 1] == '/' ? '5' : '0';
       break;
     case '1':
@@ -340,7 +340,10 @@ bool tar_next(struct entry *entry) {
   }
 }
 
-/* Archives of some programs (umoci's insert) end without the last file's padding; Go's reader, and so Docker, takes that for the end. */
+/*
+ * Some programs (umoci insert) omit the last file's padding. Go's reader, and therefore Docker, accepts that as the end
+ * of the archive.
+ */
 static void skip_padding(int64_t size) {
   unsigned char padding[block_bytes];
   input_read_some(padding, (size_t)padding_of(size));

@@ -34,7 +34,7 @@ static void read_record(void) {
   read_exactly(&record, sizeof record);
   require(record.name_bytes <= NAME_MAX && record.payload_bytes <= payload_bytes_max);
   read_exactly(name, record.name_bytes);
-  /* Data keeps the name of its file, for messages. */
+  /* A data record keeps the previous record's file name, for error messages. */
   if (record.kind != record_data) name[record.name_bytes] = 0;
   read_exactly(payload, record.payload_bytes);
   payload[record.payload_bytes] = 0;

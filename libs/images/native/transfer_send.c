@@ -34,11 +34,11 @@ enum {
 
 typedef unsigned __int128 block_hash;
 
-/* What the receiver has of an inode. */
+/* The state of an inode as last sent to the receiver. */
 struct sent {
   ino_t inode;
   dev_t device;
-  /* The copy is current while the source has this ctime. Zero if the ctime proves nothing. */
+  /* The copy is current while the source has this ctime. Zero if the ctime is unreliable. */
   struct timespec ctime;
   off_t size;
   block_hash *hashes;
@@ -58,7 +58,7 @@ struct node {
   /* Zero until the entry is sent. */
   mode_t type;
   unsigned pass;
-  /* Of its numbered file. If zero, `sent` describes the entry. */
+  /* The number of the entry's numbered file. If zero, `sent` describes the entry. */
   uint64_t number;
   struct sent sent;
   /* The children, as a search tree and as a list. */
@@ -115,14 +115,14 @@ static void resize(struct sent *sent, const struct stat *status) {
   size_t before = ((size_t)sent->size + step - 1) / step, after = ((size_t)status->st_size + step - 1) / step;
   block_hash *hashes = allocate(after * sizeof *hashes);
   if (before) memcpy(hashes, sent->hashes, smaller(before, after) * sizeof *hashes);
-  /* The hash of a block that was cut is unknown. */
+  /* The hash of a truncated block is unknown. */
   if (status->st_size < sent->size && after) hashes[after - 1] = ~(block_hash)0;
   free(sent->hashes);
   sent->hashes = hashes;
   sent->size = status->st_size;
 }
 
-/* Bytes that the file has lost meanwhile read as zeros. */
+/* If the file has shrunk meanwhile, the missing bytes read as zeros. */
 static void read_chunk(int fd, off_t offset, size_t bytes, const char *name) {
   size_t done = 0;
   while (done < bytes) {
@@ -134,7 +134,10 @@ static void read_chunk(int fd, off_t offset, size_t bytes, const char *name) {
   memset((char *)chunk + done, 0, (bytes + 15) / 16 * 16 - done);
 }
 
-/* Sends the changed pages of `chunk`, neighbours in one record. Zeros are left out where the receiver still has a hole. */
+/*
+ * Sends the changed pages of `chunk`, with adjacent pages in one record. Skips zeros where the receiver still has a
+ * hole.
+ */
 static void send_chunk(struct sent *sent, off_t offset, size_t bytes) {
   const char *data = (const char *)chunk;
   size_t step = sent->bytes_per_hash, start = 0;
@@ -253,7 +256,7 @@ static void replace(struct node *node, mode_t type, uint64_t number) {
   free(node->sent.hashes);
   *node = (struct node){.name = node->name, .type = type, .number = number, .next = node->next};
   if (number) emit(record_link, node->name, number, NULL, 0);
-  /* Also a new directory changes the time of its parent. */
+  /* Count this as a change, because even a new directory updates its parent's mtime. */
   change_count++;
 }
 
@@ -294,7 +297,9 @@ static void send_children(struct node *parent, const char *handle, unsigned dept
   }
 }
 
-/* `fd` holds the inode without opening it. Its number is a path to that very inode, because we work in /proc/self/fd. */
+/*
+ * `fd` is an O_PATH descriptor. The working directory is /proc/self/fd, so its number is a path to that exact inode.
+ */
 static void send_entry(struct node *node, int fd, unsigned depth) {
   struct stat status, after;
   char handle[16];
@@ -348,7 +353,9 @@ int transfer_send(const char *directory) {
   int root = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
   if (root < 0 || fstatfs(root, &system) < 0) fail_system("cannot open \"%s\"", directory);
   if (chdir("/proc/self/fd") < 0) fail_system("cannot enter /proc/self/fd");
-  /* Other file systems may not note writes through mmap, so there every pass compares every file. */
+  /*
+   * Other file systems may not update the ctime for writes through mmap, so on those every pass compares every file.
+   */
   has_reliable_ctime =
       system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC || system.f_type == BTRFS_SUPER_MAGIC;
   if (getrandom(key, sizeof key, 0) != sizeof key) fail_system("cannot get random bytes");

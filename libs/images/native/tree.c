@@ -18,10 +18,13 @@
 static int root = -1, trash = -1;
 static unsigned trash_count;
 
-/* The folder of the last entry: archives list a folder's files one after another. */
+/* The cached directory of the previous entry. Archives list a directory's files consecutively. */
 static int last_parent = -1;
 static char last_parent_path[path_bytes_max];
-/* The last parent's group is ours: then new files in it get our group, with and without a set-group-id bit. */
+/*
+ * True if the cached directory belongs to our group. New files in it then get our group, with or without a set-group-ID
+ * bit.
+ */
 static bool last_parent_is_ours;
 
 struct folder_time {
@@ -32,8 +35,8 @@ static struct folder_time *folder_times;
 static size_t folder_time_count, remembered_bytes;
 
 /*
- * Tells the file system that the trees in this folder have nothing to do with each other. ext4 then begins them far
- * from each other, so that layers which are unpacked at once do not wait for the same group's lock. Others may refuse.
+ * Tells the file system that the trees in this directory are unrelated. ext4 then places them far apart, so that layers
+ * that are unpacked concurrently do not contend for one block group's lock. Other file systems may reject the flag.
  */
 static void spread_trees(int folder) {
   int flags;
@@ -73,7 +76,7 @@ static bool is_whiteout(const struct stat *status) {
   return S_ISCHR(status->st_mode) && status->st_rdev == makedev(0, 0);
 }
 
-/* Hides what the layers below have in this folder. */
+/* Hides the contents that lower layers have in this directory. */
 static void make_opaque(int parent, const char *name) {
   int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   if (fd < 0 || fsetxattr(fd, "trusted.overlay.opaque", "y", 1, 0) < 0) fail_system("cannot make \"%s\" opaque", name);
@@ -81,8 +84,8 @@ static void make_opaque(int parent, const char *name) {
 }
 
 /*
- * Opens the folder `path`, making what is missing with Docker's mode for unnamed parents. Links on the way are
- * followed, but never out of the root. `path` is changed and put back.
+ * Opens the directory `path`, creating missing parents with the mode that Docker uses for implicit directories. Follows
+ * symbolic links, but never out of the root. `path` is modified temporarily.
  */
 static int open_folder(char *path) {
   int fd = open_in_root(path, O_PATH | O_DIRECTORY);
@@ -108,7 +111,10 @@ static int open_folder(char *path) {
   return fd;
 }
 
-/* The folder that holds `path`, open until the next call; `*name` is the last part of `path`. */
+/*
+ * Returns the parent directory of `path`, which stays open until the next call. Sets `*name` to the last component of
+ * `path`.
+ */
 static int open_parent(char *path, const char **name) {
   char *slash = strrchr(path, '/');
   size_t length = slash ? (size_t)(slash - path) : 0;
@@ -125,7 +131,7 @@ static int open_parent(char *path, const char **name) {
   return last_parent;
 }
 
-/* Removes what is at `name`. A folder goes to the trash, since it may be deeper than the stack. */
+/* Removes `name`. A directory is moved to the trash instead, because it may be too deep to remove recursively. */
 static void remove_existing(int parent, const char *name, bool is_folder) {
   char trash_name[32];
   if (!is_folder) {
@@ -137,8 +143,8 @@ static void remove_existing(int parent, const char *name, bool is_folder) {
 }
 
 /*
- * Makes room for an entry: what an earlier entry of the same layer put there is replaced, but a folder stays when a
- * folder comes. Returns what was there as far as it matters to the newcomer.
+ * Removes whatever an earlier entry of this layer created at `name`, unless both are directories. Returns whether a
+ * directory was kept or a whiteout was removed.
  */
 static enum { was_nothing, was_folder, was_whiteout } make_room(int parent, const char *name, bool for_folder) {
   struct stat status;
@@ -153,8 +159,8 @@ static enum { was_nothing, was_folder, was_whiteout } make_room(int parent, cons
 }
 
 /*
- * Only what an image can rightly say: file capabilities and the user's own attributes. `trusted.overlay.*` would let
- * an archive redirect a folder, labels of the host's security module are not the image's to set.
+ * Allows only file capabilities, user attributes and, in volumes, ACLs. `trusted.overlay.*` would let an archive
+ * redirect a directory, and an image must not set labels of the host's security module.
  */
 static bool is_allowed_xattr(const char *name) {
   if (strcmp(name, "security.capability") == 0) return true;
@@ -167,7 +173,7 @@ static void set_xattrs(int fd, const struct entry *entry) {
     const struct xattr *xattr = &entry->xattrs[i];
     if (!is_allowed_xattr(xattr->name)) continue;
     if (fsetxattr(fd, xattr->name, xattr->value, xattr->length, 0) == 0) continue;
-    /* A file system without attributes of that kind still takes the file; lost space and bad values do not pass. */
+    /* Ignore attributes that the file system does not support, but fail on a full disk or an invalid value. */
     if (errno != ENOTSUP) fail_system("cannot set the attribute \"%.255s\" of \"%s\"", xattr->name, entry->name);
   }
 }
@@ -189,7 +195,7 @@ static void set_times(int fd, const struct timespec *mtime, const char *name) {
   if (futimens(fd, times) < 0) fail_system("cannot set the time of \"%s\"", name);
 }
 
-/* Times of folders change as files come: they are set at the end. */
+/* Adding files changes a directory's mtime, so directory times are recorded here and set at the end. */
 static void remember_time(const struct entry *entry) {
   remembered_bytes += sizeof *folder_times + strlen(entry->name) + 32;
   if (remembered_bytes > remembered_bytes_max) fail_archive("the layer has too many directories");
@@ -224,8 +230,8 @@ static void write_folder(struct entry *entry) {
 }
 
 /*
- * Most files come with a new name, a plain mode and root for an owner: for them there is no look before and no change
- * after.
+ * Fast path: most files have a new name, a plain mode and root as their owner, so they need no stat before and no chown
+ * or chmod afterwards.
  */
 static void write_file(struct entry *entry, int parent, const char *name) {
   const int flags = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC;
@@ -269,7 +275,7 @@ static void write_special(struct entry *entry, int parent, const char *name) {
     fail_system("cannot set the time of \"%s\"", entry->name);
 }
 
-/* The target is a name in the same layer. The link itself is linked when it is one: nothing is followed. */
+/* The target must be in the same layer. If it is a symbolic link, it is linked itself and not followed. */
 static void write_hard_link(struct entry *entry) {
   const char *name;
   char *slash;
@@ -289,7 +295,7 @@ static void write_hard_link(struct entry *entry) {
   }
   if (S_ISDIR(target_status.st_mode)) fail_archive("the link \"%s\" points to a directory", entry->name);
   if (is_whiteout(&target_status)) fail_archive("the link \"%s\" points to a removed file", entry->name);
-  /* The same file by another way: removing it to make room would lose it. */
+  /* Both paths may name the same file, which would be lost if it were removed to make room. */
   bool same = fstatat(parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0 && status.st_ino == target_status.st_ino &&
               status.st_dev == target_status.st_dev;
   if (!same) {
@@ -300,7 +306,7 @@ static void write_hard_link(struct entry *entry) {
   tar_skip_content(entry);
 }
 
-/* `.wh.NAME` hides NAME of the layers below, never what this layer itself has there. */
+/* `.wh.NAME` hides NAME in the lower layers, but never an entry of this layer. */
 static void write_whiteout(struct entry *entry, int parent, const char *hidden) {
   struct stat status;
   if (!*hidden || strcmp(hidden, ".") == 0 || strcmp(hidden, "..") == 0)
@@ -325,7 +331,7 @@ void tree_write(struct entry *entry) {
     make_opaque(parent, ".");
     tar_skip_content(entry);
   } else if (!is_volume && strncmp(name, metadata, sizeof metadata - 1) == 0) {
-    /* aufs kept its own books under such names; they mean nothing here. */
+    /* aufs stored its own metadata under these names. Ignore them. */
     tar_skip_content(entry);
   } else if (!is_volume && strncmp(name, whiteout, sizeof whiteout - 1) == 0) {
     write_whiteout(entry, parent, name + sizeof whiteout - 1);
@@ -342,11 +348,14 @@ void tree_write(struct entry *entry) {
 }
 
 void tree_finish(void) {
-  /* Backwards, so that the last entry of a name wins and children come before their parents. */
+  /*
+   * In reverse order, so that children come before their parents. If a directory has several entries, the first one's
+   * time is set last.
+   */
   for (size_t i = folder_time_count; i-- > 0;) {
     struct folder_time *folder = &folder_times[i];
     int fd = open_in_root(folder->path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
-    /* A later entry may have replaced the folder. */
+    /* A later entry may have replaced the directory. */
     if (fd < 0) continue;
     set_times(fd, &folder->mtime, folder->path);
     close(fd);

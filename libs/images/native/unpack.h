@@ -1,24 +1,24 @@
 /*
- * enxame-unpack: writes one image layer (a tar stream on stdin) into a folder, as overlayfs wants it.
+ * enxame-unpack: unpacks one image layer (a tar stream on stdin) into a directory, in the format of overlayfs.
  *
  *   enxame-unpack layer FOLDER BYTES   reads a tar of at most BYTES plain bytes, perhaps compressed by gzip or zstd,
  *                                      from stdin into FOLDER/fs; FOLDER/trash is scratch space
- *   enxame-unpack growing FOLDER BYTES  the same from a file that still grows: see source.h
+ *   enxame-unpack growing FOLDER BYTES  the same, from a file that is still being written: see source.h
  *   enxame-unpack volume FOLDER BYTES  like `layer`, for a volume; prints `root` if the archive describes its top directory
  *   enxame-unpack send|receive FOLDER  copies a directory that is in use to another machine: see transfer.h
- *   enxame-unpack remove FOLDER   removes a folder, however deep its tree is
+ *   enxame-unpack remove FOLDER   removes a directory, however deep its tree is
  *   enxame-unpack sync FOLDER     waits until everything on its file system is on the disk
- *   enxame-unpack pack FOLDER     writes the upper folder of an overlay as a layer to stdout
+ *   enxame-unpack pack FOLDER     writes the upper directory of an overlay as a layer to stdout
  *   enxame-unpack tree LAYER... -- PATH      writes what a container would see at PATH as a tar to stdout
- *   enxame-unpack lookup LAYER... -- PATH... tells where paths lead in what a container would see
+ *   enxame-unpack lookup LAYER... -- PATH... resolves paths as a container would
  *   enxame-unpack mirror|measure ...         copies volumes for snapshots: see mirror.h
  *   enxame-unpack view|unmount|clock ...     shows snapshots of volumes without copying all files: see view.h
  *
- * The archive is hostile until proven otherwise. Whatever it says, nothing outside FOLDER is reached:
+ * The archive is untrusted. Whatever it contains, nothing outside FOLDER can be reached:
  *   - the program is confined by chroot to FOLDER/fs before it reads the first byte;
- *   - the folder of an entry is opened by openat2(RESOLVE_IN_ROOT), the entry itself is made by *at() calls that do
- *     not follow links and that fail when something is there (O_EXCL, mknodat, symlinkat, linkat);
- *   - extended attributes that overlayfs reads are made by this program only, never taken from the archive.
+ *   - an entry's directory is opened by openat2(RESOLVE_IN_ROOT), and the entry is created by *at() calls that do
+ *     not follow links and that fail if the name exists (O_EXCL, mknodat, symlinkat, linkat);
+ *   - extended attributes that overlayfs reads are set only by this program, never taken from the archive.
  *
  * Output of `layer`: on success one line `ENTRIES BYTES SHA256`, the digest of the plain tar. On failure one sentence on stderr and one of the exit codes below.
  */
@@ -48,31 +48,37 @@ enum {
   xattrs_max = 128,
   sparse_chunks_max = 1 << 16,
   entries_max = 4 * 1000 * 1000,
-  /* Zeros that are left out of a file instead of being written. */
+  /* Runs of zeros of at least this size become holes. */
   hole_bytes_min = 4096,
-  /* Folder times are set at the end; this is what may be remembered until then. */
+  /* The memory limit for directory times, which are recorded and then set at the end. */
   remembered_bytes_max = 256 << 20,
 };
 
 /* The archive holds a volume: it has no whiteouts, may have ACLs, and must have its end marker. */
 extern bool is_volume;
 
-/* An archive that says something impossible. */
+/* Exits because the archive is invalid. */
 noreturn void fail_archive(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* A system call that failed: adds errno's words. */
+/* Exits because a system call failed, and appends the text of errno. */
 noreturn void fail_system(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* input.c: stdin, decompressed, by a thread that reads ahead. */
-/* `bytes_max`: of plain bytes; a small compressed file can unpack to fill any disk. */
+/* `bytes_max` limits the decompressed size, because a small compressed file could otherwise fill any disk. */
 void input_open(int64_t bytes_max);
-/* Reads exactly `length` bytes. False at the end of the input when nothing was read; fails in the middle. */
+/* Reads exactly `length` bytes. Returns false if the input has already ended, and fails if it ends partway. */
 bool input_read(void *to, size_t length);
 /* Reads up to `length` bytes, fewer only at the end of the input. */
 size_t input_read_some(void *to, size_t length);
 void input_skip(int64_t length);
-/* Writes the next `length` bytes to `fd`. Many zeros are passed over: true when a file that ends here still needs its size. */
+/*
+ * Writes the next `length` bytes to `fd`, seeking over long runs of zeros. Returns true if the data ends in such a
+ * hole, so that the caller must set the file's size.
+ */
 bool input_copy(int fd, int64_t length, const char *name);
-/* Reads to the end, since all of it counts for the digest: 64 hexadecimal digits of SHA-256. */
+/*
+ * Reads the rest of the input, because the digest covers all of it. Writes the SHA-256 to `digest` as 64 hexadecimal
+ * digits.
+ */
 void input_finish(char digest[65]);
 
 struct xattr {
@@ -87,7 +93,7 @@ struct sparse_chunk {
 
 /* One member of the archive, with every extension applied. */
 struct entry {
-  /* '0' file, '1' hard link, '2' symbolic link, '3' character, '4' block device, '5' folder, '6' fifo. */
+  /* '0' file, '1' hard link, '2' symbolic link, '3' character device, '4' block device, '5' directory, '6' FIFO. */
   char type;
   /* Relative, without `.` and `..`; empty for the root itself. */
   char name[path_bytes_max];
@@ -108,14 +114,17 @@ struct entry {
   int chunk_count;
 };
 
-/* tar.c: the next member, or false at the end. The content is to be consumed by tar_content() or tar_skip(). */
+/*
+ * tar.c: reads the next member, or returns false at the end. Consume its content with tar_write_content() or
+ * tar_skip_content().
+ */
 bool tar_next(struct entry *entry);
 void tar_write_content(struct entry *entry, int fd);
 void tar_skip_content(struct entry *entry);
 /* Makes a path relative and free of `.`, `..` and double slashes. Fails when it leaves the root. */
 void tar_clean_path(char *path);
 
-/* pax.c: what the extended headers in front of a member say about it. */
+/* pax.c: the fields of the extended header that precedes a member. */
 struct pax {
   char *data;
   size_t length;
@@ -135,18 +144,18 @@ struct pax {
 };
 void pax_parse(struct pax *pax, char *data, size_t length);
 void pax_clear(struct pax *pax);
-/* Adds to a chunk list; refuses overlaps, disorder and too many. */
+/* Appends to a chunk list. Fails if chunks overlap, are out of order or are too many. */
 void sparse_add(struct sparse_chunk **chunks, int *count, int64_t offset, int64_t length);
 int64_t parse_decimal(const char *text, const char *end, const char *what);
 
-/* tree.c: the folder being written. */
+/* tree.c: writes entries into the target directory. */
 void tree_open(const char *folder);
 void tree_write(struct entry *entry);
-/* Sets the folders' times. */
+/* Sets the directories' times and empties the trash. */
 void tree_finish(void);
 
 /* remove.c */
-/* Empties the folder `trash`, in constant memory and with few descriptors whatever the depth. */
+/* Empties the directory `trash`, using constant memory and few descriptors at any depth. */
 void empty_folder(int trash);
 int remove_folder(const char *path);
 

@@ -36,7 +36,7 @@ int unmount_view(const char *path) {
   return 0;
 }
 
-/* A mount whose server has ended would stay, and answer everything with an error. */
+/* A mount whose server has exited would remain, and fail every request. */
 static void unmount_all(void) {
   for (int index = 0; index < view_count; index++) umount2(views[index].path, MNT_DETACH | UMOUNT_NOFOLLOW);
 }
@@ -87,7 +87,7 @@ static void finish_folder(struct view *view, struct inode *folder, struct totals
 static void open_views(void) {
   uint64_t epoch, nonce;
   if (!is_frozen || scanf("%" SCNx64 " %" SCNx64, &epoch, &nonce) != 2 || getchar() != '\n') exit(exit_usage);
-  /* A jump during the passes may have hidden a change, even in a file that has a copy. */
+  /* A clock jump during the passes may have hidden a change, even in a file that has a copy. */
   is_outdated = has_clock_jumped();
   for (struct view *view = views; view < views + view_count; view++) {
     struct totals totals = {0};
@@ -100,7 +100,7 @@ static void open_views(void) {
   printf("0\n");
 }
 
-/* The agent is protected from the OOM killer, and the records of a huge tree must not be. */
+/* Drops the OOM protection inherited from the agent, because the records of a huge tree can take a lot of memory. */
 static void give_up_oom_protection(void) {
   FILE *score = fopen("/proc/self/oom_score_adj", "w");
   if (!score) return;

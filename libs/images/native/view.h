@@ -43,14 +43,17 @@ struct inode {
   struct stat status;
   /* The last pass that has seen it. The thread that sets this owns the record for that pass. */
   atomic_int pass;
-  /* The file was flushed when its ctime was already past, so it is unchanged for as long as its ctime is. */
+  /*
+   * True if the file was flushed when its ctime was already in the past. Its content is then unchanged as long as its
+   * ctime is.
+   */
   atomic_bool is_settled;
   bool has_copy;
   /* For each extended attribute: its key with a zero byte, the value's length as a uint32_t, and the value. */
   char *xattrs;
   size_t xattr_bytes;
   char *target;
-  /* Finds a regular file again, wherever it is moved. It never leads to another file. */
+  /* A file handle, which reopens a regular file even after it is moved and never refers to a different file. */
   struct {
     unsigned bytes;
     int type;
@@ -93,7 +96,7 @@ int open_source(const struct view *view, struct inode *inode, int flags);
 
 /* view_serve.c */
 extern atomic_bool is_outdated;
-/* Mounts the view, and answers the kernel on threads of its own. */
+/* Mounts the view and starts the threads that serve its FUSE requests. */
 void serve_view(struct view *view);
 
 #endif

@@ -1,4 +1,4 @@
-/* The passes of a view. Files are known by their inodes, so renames and hard links need no rules of their own. */
+/* The scanning passes of a view. Files are identified by inode, so renames and hard links need no special handling. */
 #define _GNU_SOURCE
 #include "view.h"
 
@@ -102,7 +102,7 @@ static bool take_budget(int64_t bytes) {
   return false;
 }
 
-/* A copy that is not needed only saves another attempt if the file changes while it is read. */
+/* If `is_needed` is false, the copy is optional: it only avoids a retry if the file changes while it is being read. */
 static void copy_content(struct inode *inode, int file, const char *name, bool is_needed) {
   int64_t bytes = inode->status.st_blocks * 512;
   if (!is_needed && !may_clone && bytes > spare_disk_bytes) return;
@@ -114,7 +114,7 @@ static void copy_content(struct inode *inode, int file, const char *name, bool i
     if (is_needed || take_budget(bytes)) mirror_data(file, copy, name);
     else drop_copy(inode);
   }
-  /* A process on the host is not frozen, and the size must be that of what readers get. */
+  /* Processes on the host are not frozen, so take the size from the copy, which is what readers get. */
   if (is_frozen) inode->status.st_size = lseek(copy, 0, SEEK_END);
   close(copy);
 }
@@ -123,7 +123,7 @@ static void copy_content(struct inode *inode, int file, const char *name, bool i
 static void update_record(const struct view *view, struct inode *inode, const struct original *from, int64_t past_ns) {
   inode->is_settled = false;
   inode->status = from->status;
-  /* A file that is mounted from elsewhere may have times that prove nothing. */
+  /* A file that is mounted from another file system may have unreliable times. */
   bool is_settled = !is_frozen && ctime_ns(&from->status) < past_ns && from->status.st_dev == view->device;
   if (S_ISREG(from->status.st_mode)) {
     int file = open_flushed(from, is_frozen ? flush_none : view->flush);

@@ -105,7 +105,10 @@ static ssize_t list_folder(const struct request *request) {
 
 /* Lists the keys if `wanted` is NULL. */
 static ssize_t read_xattrs(const struct request *request, const char *wanted) {
-  /* After ENOSYS the kernel stops asking, which saves a request for every file. tar reads the root first, and objects. */
+  /*
+   * After ENOSYS the kernel stops asking, which saves a request per file. The root is exempt, because tar reads it
+   * first and would complain.
+   */
   if (!request->view->has_xattrs && request->inode != request->view->root) return -ENOSYS;
   char *end = request->out;
   bool is_found = !wanted;
@@ -136,7 +139,7 @@ static ssize_t open_file(const struct request *request) {
   struct inode *inode = request->inode;
   int file = inode->has_copy ? open_copy(inode, O_RDONLY) : open_source(request->view, inode, O_RDONLY | O_NOATIME);
   if (file < 0) return errno == ESTALE || errno == ENOENT ? refuse_read() : -errno;
-  /* The file's own pages are in the cache already. */
+  /* Direct I/O, because the underlying file's pages are already cached. */
   return REPLY(request, struct fuse_open_out, {.fh = file, .open_flags = FOPEN_DIRECT_IO});
 }
 
@@ -147,7 +150,9 @@ static ssize_t read_file(const struct request *request) {
   ssize_t length = pread(in->fh, request->out, MIN(in->size, reply_bytes), in->offset);
   if (length < 0) return -errno;
   if (request->inode->has_copy) return length;
-  /* The check follows the read. It waits for running calls, because truncating sets the time only at its end. */
+  /*
+   * Check after the read, and wait for writes in progress, because truncation updates the ctime only when it finishes.
+   */
   struct stat status;
   if (!await_writes(in->fh) || fstat(in->fh, &status) < 0) return -errno;
   bool is_unchanged = ctime_ns(&status) == ctime_ns(recorded) && status.st_size == recorded->st_size;

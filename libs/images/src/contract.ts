@@ -47,9 +47,9 @@ export interface Image {
   os: string;
   author: string;
   dockerVersion: string;
-  /** The image this one was built on here; absent for those that came from elsewhere. */
+  /** The image that this one was built on. Absent unless it was built on this node or loaded with its parent. */
   parent?: ImageId;
-  /** When a name was last given to it here; 0: never. */
+  /** When the image was last tagged on this node, or 0 if never. */
   lastTaggedAtMs: number;
   /** It was fetched for a task, and no user has pulled, loaded, built or tagged it here. */
   isFetchedForTask?: true;
@@ -67,7 +67,7 @@ export interface ImageHistory {
   created_by?: string;
   comment?: string;
   empty_layer?: boolean;
-  /** Tells a step from others whose `created_by` is the same: `COPY . .` says nothing of the files. */
+  /** Distinguishes steps with the same `created_by`, because `COPY . .` does not identify the files. */
   enxame_step?: string;
 }
 
@@ -79,56 +79,59 @@ export interface PeerSource {
   baseUrl: string;
   /** TLS material for an undici Agent or node:https. */
   tls: { ca: string; cert: string; key: string; servername: string };
-  /** Set for a node before 0.3.0, whose tags are missing from the leader's claims: its role. */
+  /** The role of a node before 0.3.0, whose tags are missing from the leader's claims. Absent for newer nodes. */
   unlisted?: 'manager' | 'worker';
 }
 
 /**
- * How a node came by a tag. `user`: built, loaded or tagged there. `pull`: a user pulled or pushed it. `registry`: pulled for
- * a task. `manager`, `worker`: copied from another node, on the word of a manager or only of a worker.
+ * How a node got a tag. `user`: built, loaded or tagged there. `pull`: a user pulled or pushed it. `registry`: pulled
+ * for a task. `manager`, `worker`: copied from another node, based on a manager's claim or only a worker's.
  */
 export const tagSources = ['user', 'pull', 'registry', 'manager', 'worker'] as const;
 export type TagSource = (typeof tagSources)[number];
 
-/** What a tag means on one node. */
+/** The image that a tag refers to on one node. */
 export interface HeldTag {
-  /** Of its manifest or index. */
+  /** The digest of the manifest or index. */
   digest: Digest;
   imageId: ImageId;
   source: TagSource;
-  /** When it got this meaning; a copy keeps the time of its original. */
+  /** When the tag was set to this image. A copy keeps the time of its original. */
   namedAtMs: number;
   /** Empty for an image that was built for several platforms. */
   architecture: string;
 }
 
 export interface TagClaim extends HeldTag {
-  /** The node that says so is a manager. */
+  /** True if the claiming node is a manager. */
   isManager: boolean;
 }
 
 export interface LocatedImage {
   /** Some of the nodes that have the reference. */
   peers: PeerSource[];
-  /** What the tag means on other nodes; empty for a digest. */
+  /** The images that the tag refers to on other nodes. Empty for a digest. */
   claims: TagClaim[];
   /** This node is a manager. */
   isManager: boolean;
 }
 
 export interface ClusterImages {
-  /** Undefined outside a cluster, and when no leader answers. `isHeld`: this node has it, and need not wait for workers' lists. */
+  /**
+   * Returns undefined outside a cluster or if no leader answers. `isHeld` means that this node has the image, and so
+   * need not wait for the workers' lists.
+   */
   locateImage(reference: string, options: { isHeld: boolean }): Promise<LocatedImage | undefined>;
 }
 
 export interface PullOptions {
   auth?: RegistryAuth | undefined;
   cluster?: ClusterImages;
-  /** Absent: this machine's. */
+  /** Defaults to this machine's platform. */
   platform?: Platform | undefined;
-  /** The reference stays with what it leads to, if to nothing: the image is only for a build. */
+  /** Do not create or move the name, because the image is only needed for a build. */
   keepsNames?: boolean;
-  /** For a task: the image that this node has is good enough when it is current, or when the registry fails. */
+  /** The pull is for a task, so the local image is used if it is current or if the registry fails. */
   forTask?: boolean;
   progress?: (line: Progress) => void;
   signal?: AbortSignal;
@@ -140,11 +143,11 @@ export interface ImportOptions {
   /** Dockerfile instructions for its configuration. */
   changes: readonly string[];
   message: string;
-  /** Absent: this machine's. */
+  /** Defaults to this machine's architecture. */
   architecture?: string;
 }
 
-/** A container that was made of an image. */
+/** A container that was created from an image. */
 export interface ImageUse {
   container: string;
   running: boolean;
@@ -166,7 +169,7 @@ export interface Progress {
   id?: string;
   progressDetail?: { current?: number; total?: number };
   stream?: string;
-  /** For programs: the digest of a push, the id of a build. */
+  /** Machine-readable data, such as the digest of a push or the ID of a build. */
   aux?: object;
 }
 
@@ -174,7 +177,7 @@ export type ImageEvent = {
   type: 'create' | 'pull' | 'push' | 'load' | 'save' | 'import' | 'tag' | 'untag' | 'delete';
   id: string;
   name: string;
-  /** Labels of the image; none once it is gone. */
+  /** The image's labels. Empty once the image is deleted. */
   labels: Readonly<Record<string, string>>;
   atMs: number;
 };
@@ -189,10 +192,10 @@ export interface StoredLayer {
 
 /** A new image on top of its parent, as a step of a build makes it. */
 export interface NewImageStep {
-  /** Absent: the image begins from nothing (`FROM scratch`). */
+  /** Absent for `FROM scratch`. */
   parent?: ImageId;
   config: ImageRunConfig;
-  /** Absent: no file was changed. */
+  /** Absent if the step changed no files. */
   layer?: StoredLayer;
   createdAtMs: number;
   /** Command in `docker history`. */
@@ -201,7 +204,7 @@ export interface NewImageStep {
   mark?: string;
   comment?: string;
   author?: string;
-  /** Absent: the parent's, or this machine's. */
+  /** Defaults to the parent's, or else to this machine's. */
   architecture?: string;
   os?: string;
   variant?: string;
@@ -209,7 +212,7 @@ export interface NewImageStep {
   buildKey?: string;
 }
 
-/** An index and what it leads to. */
+/** An index and the content that it refers to. */
 export interface StoredIndex {
   digest: Digest;
   mediaType: string;
@@ -231,102 +234,106 @@ export interface IndexedBlob {
   mediaType: string;
 }
 
-/** A build, commit or import under way. Images and layers that it made or holds stay until its end, named or not. */
+/**
+ * A build, commit or import in progress. The images and layers that it creates or holds are kept until it ends, even if
+ * they have no name.
+ */
 export interface ImageWork {
   /** Keeps an image's blobs and layers. */
   hold(id: ImageId): void;
   findBuilt(parent: ImageId | undefined, buildKey: string): ImageId | undefined;
-  /** A layer that an image has; `index` 0 is its bottom. */
+  /** Returns a layer of an image. `index` 0 is the bottom layer. */
   layerOf(id: ImageId, index: number): StoredLayer | undefined;
   /** Stores and unpacks a plain tar as a layer. */
   addLayer(tar: AsyncIterable<Buffer>, what: string): Promise<StoredLayer>;
   /**
-   * Makes a layer of a container's changes: the upper folder of its overlay. `mountPlaces` (without a slash in front)
-   * are not in it while they are empty.
+   * Creates a layer from a container's changes, which are the upper directory of its overlay. `mountPlaces` are mount
+   * points, without a leading slash, and are skipped if empty.
    */
   packLayer(upperDir: string, mountPlaces?: readonly string[]): Promise<StoredLayer>;
-  /** Unpacks a plain tar into a folder of this work alone, which is removed at its end. Returns the path. */
+  /** Unpacks an uncompressed tar into a private directory that is removed when this work ends. Returns the path. */
   ownFolder(tar: AsyncIterable<Buffer>, what: string): Promise<string>;
-  /** An archive's plain bytes, whichever way it is compressed. */
+  /** Decompresses an archive in any supported format. */
   unpacked(archive: AsyncIterable<Buffer>, what: string): AsyncGenerator<Buffer>;
-  /** The index of a plain tar, to copy files from. */
+  /** Indexes an uncompressed tar, so that files can be copied from it. */
   sourceTree(tar: AsyncIterable<Buffer>): Promise<SourceTree>;
-  /** `sourceTree` of files that come one by one. */
+  /** Like `sourceTree`, for files that arrive individually. */
   sourceTreeOf(members: AsyncIterable<SourceMember>): Promise<SourceTree>;
   /**
-   * `sourceTree` of a path in an image; `layers` are its `rootLayers`. Names are relative to the path, or with `onTheWay`,
-   * as `lookUp` found it, to the image's root.
+   * Like `sourceTree`, for a path in an image. `layers` come from `rootLayers`. Names are relative to the path, or to
+   * the image's root if `onTheWay` (from `lookUp`) is given.
    */
   imageTree(layers: readonly string[], path: string, onTheWay?: CopyTarget['existing']): Promise<SourceTree>;
-  /** Where a path leads in an image. */
+  /** Resolves a path in an image. */
   lookUp(layers: readonly string[], path: string): Promise<CopyTarget>;
   addImage(step: NewImageStep): Promise<ImageId>;
-  /** An image with the same files and another configuration. */
+  /** Creates an image with the same layers as `of` and a different configuration. */
   addConfig(config: Buffer, of: ImageId): Promise<ImageId>;
-  /** A layer for places outside: as it is, or compressed. */
+  /** Prepares a layer for export, compressing it if necessary. */
   packedLayer(layer: PackableLayer, compression: Compression): Promise<PackableLayer>;
-  /** Unpacks a layer that is brought from outside. Its bytes are asked for only where it is missing. */
+  /** Stores and unpacks a layer from an external source. `read` is called only if the blob is missing. */
   takeLayer(
     blob: Pick<ContentDescriptor, 'digest' | 'size' | 'mediaType'>,
     diffId: Digest,
     read: () => AsyncIterable<Buffer>,
   ): Promise<StoredLayer>;
-  /** Brings a blob from outside, and checks it. Its bytes are asked for only where it is missing. */
+  /** Stores and verifies a blob from an external source. `read` is called only if the blob is missing. */
   takeBlob(
     blob: Pick<ContentDescriptor, 'digest' | 'size'>,
     read: () => AsyncIterable<Buffer>,
   ): Promise<void>;
-  /** Holds blobs that may be stored. */
+  /** Protects blobs from garbage collection, whether or not they are stored yet. */
   keepBlobs(digests: readonly Digest[]): void;
-  /** Stores a plain tar by gzip alone, without unpacking it. */
+  /** Compresses a tar with gzip and stores it, without unpacking it. */
   addCompressed(tar: AsyncIterable<Buffer>): Promise<{ digest: Digest; size: number }>;
-  /** Unpacks stored layers, bottom first, as one folder that may be changed: `folder`/fs. It is on the disk then. */
+  /** Unpacks stored layers, bottom first, into one writable directory, `folder`/fs. Resolves when it is on disk. */
   unpackRoot(folder: string, layers: readonly Digest[]): Promise<void>;
-  /** Keeps a small document or blob. */
+  /** Stores a small document or blob. */
   putBlob(bytes: Buffer): Promise<Digest>;
-  /** Bytes of a stored blob; 0 for one that is not. */
+  /** Returns a blob's size in bytes, or 0 if it is not stored. */
   sizeOf(digest: Digest): number;
-  /** The bytes of what is held. */
+  /** Streams a blob that this work holds. */
   readBlob(digest: Digest): Readable;
   end(): Promise<void>;
 }
 
 export interface ImageStore {
   start(): Promise<void>;
-  /** Ends pulls that are running; what is stored stays whole. */
+  /** Cancels running pulls. Stored content stays intact. */
   close(): Promise<void>;
   list(): readonly Image[];
   /**
-   * By reference (`demo`, `demo:1`, `demo:1@sha256:..`, `name@sha256:..`), full or unique short id. `platform`: that image
-   * of the name's, where it has several and that one.
+   * Finds an image by reference (`demo`, `demo:1`, `demo:1@sha256:..`, `name@sha256:..`), full ID or unique short ID.
+   * If the name has images for several platforms, `platform` selects among them where it can.
    */
   find(reference: string, platform?: Platform): Image | undefined;
   /**
-   * Loads a docker-archive or an OCI layout, plain or compressed; returns the images. `platform`: of which images are taken.
-   * Absent: this machine's, and single images of any.
+   * Loads a docker-archive or an OCI layout, compressed or not, and returns the images. `platform` selects which images
+   * to load. Without it, indexes yield this machine's platform, and single images of any platform are loaded.
    */
   load(archive: Readable, progress: (line: Progress) => void, platform?: Platform): Promise<Image[]>;
   /**
-   * Makes an image present and current. A tag means what a user made it on a manager, else what the registry says, else what
-   * other nodes have. Work on one image is shared. Rejects with `not-found` or `unavailable` in the registry's own words.
+   * Ensures that an image is present and current. A tag resolves to what a user set on a manager, else to the
+   * registry's image, else to what other nodes have. Concurrent pulls of one image are shared. Rejects with `not-found`
+   * or `unavailable` and the registry's message.
    */
   pull(reference: string, options: PullOptions): Promise<Image>;
   /**
-   * Sends an image to the registry its name says: one tag, or without one all tags of the repository. Blobs that the
-   * registry has are not sent again.
+   * Pushes one tag to its registry, or all tags of the repository if the reference has none. Skips blobs that the
+   * registry already has.
    */
   push(
     reference: string,
     options: { auth?: RegistryAuth; progress?: (line: Progress) => void; signal?: AbortSignal },
   ): Promise<void>;
-  /** HTTP client with the node's proxies and certificates, for registries and for whoever else fetches something. */
+  /** An HTTP client with the node's proxies and certificates, for registries and any other downloads. */
   readonly outbound: Outbound;
   /**
    * Logs in to a registry: `unauthorized` when it refuses the credentials. Returns the identity token that replaces the
    * password from then on; empty when the registry gives none.
    */
   checkLogin(request: { server: string; auth: RegistryAuth; signal?: AbortSignal }): Promise<string>;
-  /** The repository that a reference names, for content that is no image of this node's. `writes`: not only to read. */
+  /** Opens a repository for content other than this node's images. Set `writes` to request push access. */
   repository(
     reference: string,
     options: { auth?: RegistryAuth | undefined; signal?: AbortSignal; writes?: boolean; isPlugin?: boolean },
@@ -339,7 +346,10 @@ export interface ImageStore {
   ): Promise<Found>;
   /** The tags that a repository has in its registry. */
   remoteTags(repository: string, options: { auth?: RegistryAuth; signal?: AbortSignal }): Promise<string[]>;
-  /** Repositories whose name holds the term's words, in the registry the term begins with. */
+  /**
+   * Searches for repositories whose name contains the term's words. A registry name at the start of the term selects
+   * the registry.
+   */
   search(request: {
     term: string;
     limit: number;
@@ -347,8 +357,8 @@ export interface ImageStore {
     signal?: AbortSignal;
   }): Promise<SearchResult[]>;
   /**
-   * The archive of `docker save`. Rejects with `not-found` before the first byte when a name is unknown; what the
-   * archive needs is kept until it is read or destroyed.
+   * Returns the archive for `docker save`. Rejects with `not-found` before the first byte if a name is unknown. The
+   * blobs are protected from garbage collection until the stream is read or destroyed.
    */
   save(names: readonly string[], options?: { keepsDigests?: boolean }): Promise<Readable>;
   /**
@@ -366,21 +376,21 @@ export interface ImageStore {
     platforms: { architecture: string; os: string }[];
   }>;
   /**
-   * Unpacks what is not unpacked yet; returns layer folders topmost first, for overlay lower dirs. One at least: an
-   * image without layers is an empty folder.
+   * Unpacks any missing layers and returns their directories, topmost first, as overlay lower directories. An image
+   * without layers yields one empty directory.
    */
   rootLayers(id: ImageId): Promise<string[]>;
   tag(source: string, target: string): Promise<void>;
   /**
-   * Gives a name to an index whose documents and blobs are stored. Here the name stands for the one image, which is shown
-   * and run; a push sends all that the index leads to.
+   * Tags an index whose documents and blobs are already stored. On this node the name refers to `index.image`, which is
+   * listed and run. A push sends everything in the index.
    */
   tagIndex(target: string, index: StoredIndex): Promise<void>;
-  /** Images that are here as further platforms of a name. */
+  /** Returns the images that are stored as additional platforms of a name. */
   furtherPlatforms(): ReadonlySet<ImageId>;
   /**
-   * Docker's answer lines of `rmi`. `conflict` when a container or another image needs it. Parents without a name go
-   * along, unless `keepParents`.
+   * Removes an image and returns Docker's `rmi` response lines. Rejects with `conflict` if a container or another image
+   * needs it. Also removes unnamed parents, unless `keepParents` is set.
    */
   remove(
     reference: string,
@@ -390,7 +400,10 @@ export interface ImageStore {
       inUse: (id: ImageId) => ImageUse | undefined;
     },
   ): Promise<({ Untagged: string } | { Deleted: string })[]>;
-  /** Digest of the manifest or index that a name stands for here, and whether it came from a registry. */
+  /**
+   * Returns the digest of the manifest or index that a name refers to on this node, and whether it came from a
+   * registry.
+   */
   resolve(
     reference: string,
   ): { digest: Digest; origin: 'registry' | 'local'; namedAtMs?: number } | undefined;
@@ -408,9 +421,9 @@ export interface ImageStore {
   ): { stream: Readable; sizeBytes: number; mediaType: string } | undefined;
   /** `docker import`: a root file system in a tar, compressed or not, becomes an image of one layer. */
   importArchive(archive: Readable, options: ImportOptions): Promise<ImageId>;
-  /** Begins to make images. */
+  /** Starts a build, commit or import. */
   work(): ImageWork;
-  /** Direct children that were built on it here. */
+  /** Returns the image's direct children that were built on this node. */
   childrenOf(id: ImageId): ImageId[];
   /** Tells watchers about the image that a build has made. */
   announceBuilt(id: ImageId): void;

@@ -56,19 +56,19 @@ import { Garbage } from './store/garbage.js';
 import { removeImage, type RemovalOptions, type RemovedLine } from './store/remove-image.js';
 
 export interface ImageStoreOptions {
-  /** All of it belongs to this store; one process at a time. */
+  /** The store owns this entire directory, and only one process may use it at a time. */
   dir: string;
   clock: { nowMs(): number };
-  /** Things worth knowing that fail nothing: a peer that does not answer, a damaged record that was set aside. */
+  /** Receives non-fatal problems, such as a peer that does not answer or a damaged record that was set aside. */
   log?: (message: string, error: unknown) => void;
   registry?: RegistryOptions;
-  /** To the world directly by default. Closed with the store. */
+  /** Defaults to direct connections without a proxy. Closed with the store. */
   outbound?: Outbound;
-  /** Path of enxame-unpack; the built one of this project by default. */
+  /** The path of enxame-unpack. Defaults to this project's build of it. */
   unpackProgram?: string;
-  /** Plain bytes of one layer. */
+  /** The limit on a layer's uncompressed size. */
   layerBytesMax?: number;
-  /** Every pull, download and unpacking gets a domain. Default: a fault ends the process. */
+  /** Each pull, download and unpacking runs in its own fault domain. By default, a fault ends the process. */
   faults?: FaultDomains;
 }
 
@@ -108,7 +108,7 @@ class DiskImageStore implements ImageStore {
       temporaryDir: this.#temporaryDir,
       program: this.#program,
       layerBytesMax: options.layerBytesMax ?? defaultLayerBytesMax,
-      // Layers of slow downloads do little but wait: they must not hold up the others.
+      // Unpacking a slow download mostly waits, and must not block other layers.
       unpackingMax: () => availableParallelism() + downloadsMax(),
       settling: this.#settling,
       faults,
@@ -136,8 +136,8 @@ class DiskImageStore implements ImageStore {
 
   async start(): Promise<void> {
     const { content, layers, catalog } = this.#storage;
-    // Programs of images may run with their owner's rights, which are for containers alone. Those need no way through
-    // this folder: it is root that mounts layers.
+    // The directory is private, because images may contain set-user-ID programs that only containers may run.
+    // Containers need no access to it, because root mounts the layers.
     makeFolderSync(this.#options.dir);
     mkdirSync(this.#temporaryDir, { recursive: true, mode: 0o700 });
     mkdirSync(this.#emptyDir, { recursive: true, mode: 0o755 });
@@ -208,7 +208,7 @@ class DiskImageStore implements ImageStore {
       present &&
       (platform === undefined || fitsPlatform(present, platform))
     ) {
-      // A digest never changes its meaning, so there is nothing to ask.
+      // A digest is immutable, so there is no need to ask the registry.
       if (present.isFetchedForTask && !forTask) await catalog.markWanted(present.id);
       progress?.({ status: `Digest: ${reference.digest}` });
       progress?.({ status: `Status: Image is up to date for ${familiarString(reference)}` });
@@ -305,16 +305,16 @@ class DiskImageStore implements ImageStore {
       lease.release();
     }
     const topmostFirst = image.layers.map(({ diffId }) => layers.path(diffId)).toReversed();
-    // A root of nothing is still a root: containers can be made of it and looked into.
+    // An image without layers still needs a root, so that containers can be created from it and inspected.
     if (topmostFirst.length === 0) return [this.#emptyDir];
-    // A layer that an image has twice shows the same from its upper place alone, and overlay takes none twice.
+    // overlayfs rejects duplicate layers. Keeping only the topmost occurrence gives the same result.
     return [...new Set(topmostFirst)];
   }
 
   async tag(source: string, target: string): Promise<void> {
     const image = this.find(source);
     if (image === undefined) throw new EnxameError('not-found', `No such image: ${source}`);
-    // Another name of an index is one for all that it leads to.
+    // If the source names an index, the new tag refers to the whole index too.
     const { catalog } = this.#storage;
     const name = catalog.nameOf(source);
     const index = name?.imageId === image.id ? catalog.ownIndexOf(name) : undefined;

@@ -1,4 +1,7 @@
-/** The files of an image archive, in whatever order they come: large ones in the content store, small ones in memory. */
+/**
+ * Collects the files of an image archive, which may come in any order. Large files go to the content store, and small
+ * ones stay in memory.
+ */
 import type { Platform } from '../content/platform.js';
 import { EnxameError, type Digest } from '#libs/model';
 import { createHash } from 'node:crypto';
@@ -10,7 +13,7 @@ import type { Lease } from '../content/leases.js';
 import { mediaTypes } from '../content/manifest.js';
 import { readArchive } from './tar-reader.js';
 
-/** Smaller files wait in memory until it is known which of them matter. */
+/** Files up to this size stay in memory until it is known which ones are needed. */
 const heldFileBytesMax = 64 * 1024;
 const heldBytesMax = 32 * 1024 * 1024;
 
@@ -27,7 +30,7 @@ export class ArchiveFiles {
   readonly #content: ContentStore;
   readonly #lease: Lease;
 
-  /** `platform`: the one of an index's images that is wanted. */
+  /** `platform` selects the image from an index. */
   constructor(
     content: ContentStore,
     lease: Lease,
@@ -52,7 +55,7 @@ export class ArchiveFiles {
   async #take(name: string, sizeBytes: number, source: AsyncIterable<Buffer>): Promise<Stored> {
     const named = /(?:^|\/)blobs\/sha256\/([a-f0-9]{64})$/.exec(name)?.[1];
     const expected = named === undefined ? undefined : (`sha256:${named}` as Digest);
-    // A blob that is stored already was checked then; the archive's copy is skipped.
+    // A stored blob has already been verified, so skip the archive's copy.
     if (expected !== undefined && this.#content.sizeOf(expected) === sizeBytes) {
       this.#lease.hold(expected);
       for await (const _chunk of source) continue;
@@ -119,7 +122,7 @@ export class ArchiveFiles {
     return { digest, size };
   }
 
-  /** Keeps a layer file, which may be compressed, and returns the digest of its plain tar. */
+  /** Stores a layer file, which may be compressed, and returns the digest of the uncompressed tar. */
   async plainDigest(name: string): Promise<Digest> {
     const { digest } = await this.keep(name);
     const hash = createHash('sha256');
@@ -128,7 +131,7 @@ export class ArchiveFiles {
     return `sha256:${hash.digest('hex')}` as Digest;
   }
 
-  /** The media type a layer file would have in a manifest, by its first bytes. */
+  /** Returns a layer file's media type, detected from its first bytes. */
   async layerMediaType(name: string): Promise<string> {
     const { digest, bytes } = this.#find(name);
     let start = bytes;

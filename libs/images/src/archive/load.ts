@@ -1,4 +1,6 @@
-/** `docker load`: docker-archive (of before 1.10, before 25 and since) and OCI layout, plain or compressed. */
+/**
+ * `docker load`: reads an OCI layout or a docker-archive (before Docker 1.10, before 25, or later), compressed or not.
+ */
 import { isEnxameError, type Digest, type ImageId } from '#libs/model';
 import type { ContentStore } from '../content/content-store.js';
 import { digestOf } from '../content/digest.js';
@@ -37,7 +39,7 @@ const indexDepthMax = 4;
 
 interface FoundImage extends ImageParts {
   references: Reference[];
-  /** Digest that the names stand for: of the index that the image came in, or of its manifest. */
+  /** The digest that the names refer to: that of the index containing the image, or else of its manifest. */
   topDigest: Digest;
 }
 
@@ -45,7 +47,7 @@ function blobName(digest: Digest): string {
   return `blobs/sha256/${digest.slice('sha256:'.length)}`;
 }
 
-/** Reads one manifest of the archive and keeps its blobs. */
+/** Reads one manifest from the archive and stores its blobs. */
 async function readImage(
   files: ArchiveFiles,
   descriptor: Descriptor,
@@ -83,7 +85,7 @@ async function readImage(
   };
 }
 
-/** An index with one image and no platform means that image (umoci, skopeo). */
+/** Returns the only manifest without a platform, if there is exactly one. umoci and skopeo write such indexes. */
 function onlyUnmarked(candidates: Descriptor[]): Descriptor | undefined {
   const unmarked = candidates.filter(({ platform }) => platform === undefined);
   return unmarked.length === 1 ? unmarked[0] : undefined;
@@ -96,7 +98,7 @@ async function readIndexFile(files: ArchiveFiles): Promise<Descriptor[]> {
   return index.manifests;
 }
 
-/** The name a descriptor's annotations give the image; a bare tag is no name. */
+/** Returns the image name from a descriptor's annotations. A bare tag does not count as a name. */
 function annotatedReferences({ annotations }: Descriptor): Reference[] {
   const name =
     annotations['io.containerd.image.name'] ??
@@ -141,7 +143,7 @@ function readSavedManifest(bytes: Buffer): SavedImage[] {
   return list.map((item: unknown) => {
     const fields = (typeof item === 'object' && item !== null ? item : {}) as Record<string, unknown>;
     const { Config: config, RepoTags: tags } = fields;
-    // An image without layers has none to name.
+    // `Layers` may be null or absent for an image without layers.
     const layers = fields['Layers'] ?? [];
     if (typeof config !== 'string') throw invalid('manifest.json: Config must be a file name');
     if (!isTexts(layers)) throw invalid('manifest.json: Layers must be a list of file names');
@@ -159,8 +161,9 @@ function readSavedManifest(bytes: Buffer): SavedImage[] {
 }
 
 /**
- * Since version 25 the archive is an OCI layout, too: its own manifests keep the image's digests. Names of one image
- * can stand for different ones (other compression); a name that no manifest carries goes with the first.
+ * Since Docker 25 the archive is also an OCI layout, whose manifests preserve the image's digests. Names of one image
+ * can refer to different manifests (with different compression). A name that no manifest carries is assigned to the
+ * first.
  */
 async function findOciManifests(
   files: ArchiveFiles,
@@ -192,7 +195,7 @@ async function soundImage(files: ArchiveFiles, descriptor: Descriptor): ReturnTy
   }
 }
 
-/** An image that has no manifest in its archive gets one made here. */
+/** Creates a manifest for an image that has none in its archive. */
 async function composeImage(
   { files, content, lease }: LoadDependencies,
   image: { configBytes: Buffer; layers: readonly string[]; references: Reference[] },
@@ -206,7 +209,7 @@ async function composeImage(
     layers.push({ ...(await files.keep(name)), mediaType: await files.layerMediaType(name) });
   }
   const bytes = composeManifest(config, layers);
-  // Composed here, but its limits are the same.
+  // A generated manifest is subject to the same limits.
   parseManifest(bytes);
   lease.hold(digestOf(bytes));
   const digest = await content.put(bytes);
@@ -248,7 +251,7 @@ async function readImages(parts: LoadDependencies): Promise<FoundImage[]> {
   return found;
 }
 
-/** What an archive says of parents must fit: a longer history each time, so that they never go in a circle. */
+/** Validates a parent that the archive claims. Requiring a strictly longer history rules out cycles. */
 function isBuiltOn(image: ImageConfig, parent: ImageConfig): boolean {
   return (
     parent.history.length < image.history.length &&
@@ -257,8 +260,8 @@ function isBuiltOn(image: ImageConfig, parent: ImageConfig): boolean {
 }
 
 /**
- * Reads an archive and stores its images. Nothing of an archive that turns out to be damaged is visible: all its
- * images are checked and unpacked before the first gets its name.
+ * Reads an archive and stores its images. A damaged archive leaves nothing visible, because all its images are verified
+ * and unpacked before any is named.
  */
 export async function loadArchive(
   storage: ImageStorage,

@@ -1,6 +1,6 @@
 /**
- * Archives of Docker before 1.10 have no list of images: a folder for every layer, with the configuration that an image
- * had up to there and the layer below it, and `repositories` with the names.
+ * Archives from before Docker 1.10 have no list of images. Each layer has a directory with its parent's ID and the
+ * image configuration up to that layer, and the `repositories` file holds the names.
  */
 import type { Digest } from '#libs/model';
 import { posix } from 'node:path';
@@ -11,7 +11,7 @@ import { invalid, type ArchiveFiles } from './archive-files.js';
 const layersMax = 200;
 
 export interface OldImage {
-  /** Configuration in today's form. */
+  /** The configuration, converted to the current format. */
   configBytes: Buffer;
   /** File names, lowest first. */
   layers: string[];
@@ -20,7 +20,7 @@ export interface OldImage {
 
 type Fields = Record<string, unknown>;
 
-/** Fields of the layer's folder, which today's configuration does not have. */
+/** Per-layer fields that the current configuration format does not have. */
 const fieldsOfLayer = ['id', 'parent', 'parent_id', 'layer_id', 'throwaway', 'Size'];
 
 export function hasOldImages(files: ArchiveFiles): boolean {
@@ -46,7 +46,10 @@ function foldersOf(files: ArchiveFiles): string[] {
     .sort();
 }
 
-/** By the folder of their topmost layer: `{"busybox":{"latest":"<folder>"}}`. */
+/**
+ * Returns the names, keyed by the directory of their top layer. The file's format is
+ * `{"busybox":{"latest":"<directory>"}}`.
+ */
 async function readNames(files: ArchiveFiles): Promise<Map<string, Reference[]>> {
   const names = new Map<string, Reference[]>();
   if (!files.has('repositories')) return names;

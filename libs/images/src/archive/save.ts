@@ -1,7 +1,7 @@
 /**
- * `docker save`: one archive that is both a docker-archive and an OCI layout, as Docker writes it since version 25.
- * Blobs go in as they are stored, so that an image keeps its manifest digest, its layers' compression and its name's
- * digest on the way through `docker load`.
+ * `docker save`: writes an archive that is both a docker-archive and an OCI layout, as Docker does since version 25.
+ * Blobs are written as stored, so that the manifest digest, the layers' compression and the name's digest survive
+ * `docker load`.
  */
 import { EnxameError, type Digest, type ImageId } from '#libs/model';
 import { hexOf } from '../content/digest.js';
@@ -20,7 +20,7 @@ import { tarEnd, tarFile, tarHeader, tarPadding } from './tar-writer.js';
 
 export interface SavedName {
   reference: Reference;
-  /** Manifest that the name stands for, or an index that leads to it. */
+  /** The digest of the manifest that the name refers to, or of an index that contains it. */
   digest: Digest;
 }
 
@@ -85,7 +85,9 @@ function blobName(digest: Digest): string {
   return `blobs/sha256/${hexOf(digest)}`;
 }
 
-/** The manifest a name leads to, and the index it stands for when it stands for one. */
+/**
+ * Returns the manifest with this digest, or one under an index with this digest, or else the image's first manifest.
+ */
 function manifestFor(record: ImageRecord, digest: Digest | undefined): ManifestRecord {
   const found =
     record.manifests.find((manifest) => manifest.digest === digest) ??
@@ -96,14 +98,14 @@ function manifestFor(record: ImageRecord, digest: Digest | undefined): ManifestR
 }
 
 class Archive {
-  /** Blobs with their modification time in the archive: for a configuration the image's. */
+  /** The blobs and their modification times in the archive. A configuration gets the image's creation time. */
   readonly #blobs = new Map<Digest, number>();
   readonly #descriptors: OciDescriptor[] = [];
   readonly #documents: object[] = [];
   readonly #repositories: Record<string, Record<string, string>> = {};
   readonly #storage: ImageStorage;
 
-  /** Images that are in the archive: a parent is named only where it goes along. */
+  /** The images in the archive. A parent is recorded only if it is among them. */
   readonly #ids: ReadonlySet<ImageId>;
 
   constructor(storage: ImageStorage, images: readonly SavedImage[]) {
@@ -188,7 +190,7 @@ class Archive {
   }
 }
 
-/** `lease` holds the images' blobs from the call on; they are read as the archive is. */
+/** Adds the images' blobs to `lease` immediately. The blobs are read lazily, as the archive is consumed. */
 export function saveArchive(
   storage: ImageStorage,
   lease: Lease,

@@ -1,6 +1,6 @@
 /**
- * Reads the members of a tar archive one after another: of images, build contexts and `docker cp`. Every size is
- * bounded before anything is kept in memory.
+ * Reads the members of a tar archive sequentially, for images, build contexts and `docker cp`. Every size is checked
+ * against a limit before anything is buffered.
  */
 import { EnxameError } from '#libs/model';
 
@@ -29,7 +29,7 @@ export interface ArchiveMember {
   content: AsyncIterable<Buffer>;
 }
 
-/** The bytes are no tar archive, are cut, or pass a limit. */
+/** The input is not a tar archive, is truncated, or exceeds a limit. */
 export class DamagedArchive extends EnxameError {
   readonly why: string;
 
@@ -39,7 +39,7 @@ export class DamagedArchive extends EnxameError {
   }
 }
 
-/** Cuts a stream of chunks into pieces of asked lengths. */
+/** Reads pieces of a requested length from a stream of chunks. */
 class ByteReader {
   readonly #iterator: AsyncIterator<Buffer>;
   #chunk: Buffer = Buffer.alloc(0);
@@ -192,7 +192,7 @@ const memberTypes: Record<string, ArchiveMember['type']> = {
   '6': 'fifo',
 };
 
-/** The fields of a header that are not its name; a time that no clock shows counts as none. */
+/** Parses a header's metadata. A negative time in the header becomes 0. */
 function detailsOf(
   block: Buffer,
   extension: Extension,
@@ -239,7 +239,7 @@ export async function* readArchive(
       const block = await reader.block();
       if (block === undefined) break;
       if (block.every((byte) => byte === 0)) {
-        // A second one like it ends the archive. It may be missing, but not cut off.
+        // A second zero block ends the archive. It may be missing, but not truncated.
         await reader.block();
         break;
       }
@@ -254,7 +254,7 @@ export async function* readArchive(
       else {
         const name = extension.path ?? nameOf(block);
         const said = memberTypes[type] ?? 'other';
-        // Before ustar a folder was a file whose name ends in a slash.
+        // Before ustar, a directory was stored as a file whose name ends in a slash.
         const memberType = said === 'file' && name.endsWith('/') ? 'folder' : said;
         const sizeBytes =
           memberType === 'file' ? (extension.size ?? size) : memberType === 'other' ? size : 0;
@@ -268,7 +268,7 @@ export async function* readArchive(
           content,
         };
         extension = {};
-        // A consumer that skips a member has not started its content; one that stops half-way is a mistake.
+        // Drain the content if the consumer skipped it. Consumers must not stop reading partway.
         for await (const _rest of content) continue;
         await reader.padding(sizeBytes);
       }

@@ -1,4 +1,4 @@
-/** Writes tar members: the same bytes for the same input, with a pax header in front where ustar cannot say it all. */
+/** Writes tar members deterministically, with a pax header where the ustar format is not enough. */
 import type { MemberType } from './tar-reader.js';
 
 const blockBytes = 512;

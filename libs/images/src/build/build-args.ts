@@ -9,7 +9,10 @@ const predefined = new Set(
   ]),
 );
 
-/** From the command line. Null asks for a value that the client's environment did not have. */
+/**
+ * The values from the command line. Null means that the value was to come from the client's environment, where it was
+ * unset.
+ */
 export type GivenArgs = Readonly<Record<string, string | null>>;
 
 /** `TARGETPLATFORM=linux/arm64`, `BUILDARCH=amd64` and the like. */
@@ -25,7 +28,7 @@ export function platformArgs(target: Platform, host: Platform): Map<string, stri
 
 export class BuildArgs {
   readonly #allowed = new Map<string, string | undefined>();
-  /** Arguments that win over a variable of the image with the same name. */
+  /** Arguments that override an environment variable of the same name. */
   readonly #overEnv = new Set<string>();
   readonly #given: GivenArgs;
   readonly #global: Map<string, string | undefined>;
@@ -37,18 +40,18 @@ export class BuildArgs {
     this.#used = used;
   }
 
-  /** `known`: predefined arguments such as TARGETPLATFORM; a stage sees them after an ARG of its own. */
+  /** `known` holds built-in arguments such as TARGETPLATFORM. A stage sees them only after declaring them with ARG. */
   static forFile(given: GivenArgs, known: ReadonlyMap<string, string> = new Map()): BuildArgs {
     return new BuildArgs(given, new Map(known), new Set());
   }
 
-  /** An ARG in front of the first FROM. */
+  /** Declares an ARG that precedes the first FROM. */
   addGlobal(name: string, value: string | undefined): void {
     this.#used.add(name);
     this.#global.set(name, value);
   }
 
-  /** Variables of FROM lines. */
+  /** Returns the variables available in FROM lines. */
   globalVariables(): Map<string, string> {
     const variables = new Map<string, string>();
     for (const [name, value] of this.#global) {
@@ -58,7 +61,7 @@ export class BuildArgs {
     return variables;
   }
 
-  /** A new stage knows none of the others' arguments but those of `base`, the stage that it goes on from. */
+  /** Returns the scope of a new stage, which inherits arguments only from `base`, the stage that it is built on. */
   forStage(base?: BuildArgs): BuildArgs {
     const args = new BuildArgs(this.#given, this.#global, this.#used);
     if (base === undefined) return args;
@@ -67,14 +70,17 @@ export class BuildArgs {
     return args;
   }
 
-  /** An ARG of the stage; without a value it takes the global one's. `overEnv`: it counts over an ENV before it. */
+  /**
+   * Declares an ARG in the stage. Without a value, it takes the global ARG's. With `overEnv`, it overrides an earlier
+   * ENV.
+   */
   add(name: string, value: string | undefined, { overEnv = false } = {}): void {
     this.#used.add(name);
     this.#allowed.set(name, value ?? this.#global.get(name));
     if (overEnv) this.#overEnv.add(name);
   }
 
-  /** An ENV of that name came after the ARG. */
+  /** Called when an ENV of this name follows the ARG, and so takes precedence. */
   hide(name: string): void {
     this.#overEnv.delete(name);
   }
@@ -92,7 +98,10 @@ export class BuildArgs {
     return Object.hasOwn(this.#given, name) ? (this.#given[name] ?? undefined) : undefined;
   }
 
-  /** Variables of the stage's instructions; the image's own win over arguments that were not added `overEnv`. */
+  /**
+   * Returns the arguments visible to the stage's instructions. Omits those shadowed by `env`, unless they were added
+   * with `overEnv`.
+   */
   variables(env: ReadonlyMap<string, string>, options: { withPredefined: boolean }): Map<string, string> {
     const variables = new Map<string, string>();
     for (const name of Object.keys(this.#given)) {

@@ -1,7 +1,7 @@
 /**
- * Build caches outside a node, as moby/buildkit writes them (cache/remotecache/v1/doc.go): an index of layers with one
- * config, which says which step has which of them. Pure. BuildKit's steps have keys that only BuildKit makes: its caches can
- * be read here and ours there, but neither finds its own steps in the other's.
+ * External build caches in the format of moby/buildkit (cache/remotecache/v1/doc.go): an index of layers, and one
+ * config that maps steps to layers. Pure. BuildKit computes its step keys differently, so each builder can read the
+ * other's caches but gets no hits from them.
  */
 import { EnxameError, type Digest } from '#libs/model';
 import type { ContentDescriptor } from '../content/content-place.js';
@@ -10,17 +10,17 @@ import { dockerTypeOf, mediaTypes, parseJson, readDescriptor } from '../content/
 import { isDigest } from '../reference/reference.js';
 
 export const cacheConfigType = 'application/vnd.buildkit.cacheconfig.v0';
-/** Of a layer's descriptor. */
+/** An annotation on a layer's descriptor. */
 const diffIdAnnotation = 'containerd.io/uncompressed';
 const createdAnnotation = 'buildkit/createdat';
 const recordsMax = 100_000;
 
 export interface CachedStep {
-  /** Stands for the step and all before it. */
+  /** Identifies the step together with all preceding steps. */
   key: Digest;
-  /** Key of what it was made on. */
+  /** The key of the step or base image that this step was built on. */
   before: Digest;
-  /** Of the image that it came to, bottom first, by the digests of their blobs. */
+  /** The blob digests of the resulting image's layers, bottom first. */
   layers: readonly Digest[];
   createdAtMs: number;
 }
@@ -61,10 +61,10 @@ export function cacheConfigOf(steps: readonly CachedStep[]): Buffer {
   return Buffer.from(JSON.stringify(config));
 }
 
-/** Field of an image's configuration that has its steps, for `--cache-from` the image. */
+/** The field of an image's configuration that holds its steps, so that the image can be used with `--cache-from`. */
 const inlineField = 'enxame_cache';
 
-/** An image's configuration with the steps that it was made of, whose layers are named by their diff ids. */
+/** Adds the image's build steps to its configuration. The steps name their layers by diff ID. */
 export function withInlineCache(config: Buffer, steps: readonly CachedStep[]): Buffer {
   const document = parseJson(config, 'the image config') as Fields;
   return Buffer.from(JSON.stringify({ ...document, [inlineField]: cacheConfigOf(steps).toString() }));
@@ -86,9 +86,9 @@ export function readInlineCache(
 }
 
 export interface CacheForm {
-  /** A manifest of one image, for registries that take no index of layers. */
+  /** Write an image manifest, for registries that reject an index of layers. */
   imageManifest: boolean;
-  /** Docker's own types otherwise. */
+  /** If false, Docker's media types are used. */
   ociTypes: boolean;
 }
 
@@ -130,7 +130,7 @@ function listIn(value: unknown): unknown[] {
   return Array.isArray(value) ? value.slice(0, recordsMax) : [];
 }
 
-/** Undefined for any other document: an image's. */
+/** Returns undefined if the document is not a build cache, such as an image's manifest. */
 export function readCacheDocument(bytes: Buffer): CacheDocument | undefined {
   const document = parseJson(bytes, 'the cache');
   if (!isRecord(document)) return undefined;
@@ -149,11 +149,11 @@ export interface FoundStep {
   /** Key of the step before it. */
   before?: Digest;
   layers: readonly CacheLayer[];
-  /** 0: it does not say. */
+  /** 0 if unknown. */
   createdAtMs: number;
 }
 
-/** The steps by their keys. Throws `invalid-argument` for a config that is none. */
+/** Returns the steps by key. Throws `invalid-argument` if the config is not a JSON object. */
 export function readCacheConfig(
   bytes: Buffer,
   { layers }: Pick<CacheDocument, 'layers'>,
@@ -167,7 +167,7 @@ export function readCacheConfig(
     for (let at = top; at !== -1; ) {
       const entry = typeof at === 'number' ? chain[at] : undefined;
       const layer = layers.get(entry?.['blob'] as Digest);
-      // More of them than there are: they go round in a circle.
+      // A chain longer than the list of layers has a cycle.
       if (entry === undefined || layer === undefined || found.length > chain.length) return undefined;
       found.unshift(layer);
       at = entry['parent'] ?? 0;
@@ -180,7 +180,7 @@ export function readCacheConfig(
     const { digest, inputs } = record;
     const [result] = listIn(record['layers']).filter(isRecord);
     const found = result === undefined ? [] : layersTo(result['layer'] ?? 0);
-    // A record without inputs is what a build began with, no step of it.
+    // A record without inputs is a build's starting point, not a step.
     if (typeof digest !== 'string' || inputs === undefined || found === undefined) continue;
     const createdAtMs = Date.parse(String(result?.['createdAt']));
     const [[first] = []] = listIn(inputs).map(listIn);

@@ -1,18 +1,18 @@
-/** Sources of COPY and ADD: files of a context, of a stage or an image, out of an archive or a here-document. */
+/** The sources of COPY and ADD: files from a context, a stage, an image, an archive or a here-document. */
 import { EnxameError } from '#libs/model';
 import { createHash } from 'node:crypto';
 import { isIgnored, type IgnoreRules } from './ignore-file.js';
 import { baseOf, hasWildcard, insidePath } from './source/path-walk.js';
 import type { SourceEntry, SourceTree } from './source/source-tree.js';
 
-/** A file to copy, or the content of a folder. */
+/** A file to copy, or the contents of a directory. */
 export interface CopyItem {
-  /** Name of a file in its destination folder. */
+  /** The file's name in the destination directory. */
   name: string;
   isFolder: boolean;
   /** `file:HASH` or `dir:HASH`, as histories show it. */
   hash: string;
-  /** Names are relative to the item, whose own is empty. */
+  /** Names are relative to the item. The item itself has the empty name. */
   entries: { name: string; entry: SourceEntry }[];
   content(entry: SourceEntry): AsyncIterable<Buffer>;
   /** True for files out of an archive, a stage or an image. */
@@ -21,7 +21,7 @@ export interface CopyItem {
   keepsMode?: boolean;
 }
 
-/** What an instruction copies is not there. Its message is that of the classic builder. */
+/** The source of a COPY or ADD does not exist. The message matches the classic builder's. */
 export class MissingSource extends EnxameError {
   constructor(
     readonly verb: string,
@@ -40,7 +40,7 @@ export interface ItemOptions {
   keepsOwner: boolean;
 }
 
-/** The items that a source names in a tree. `path` as written; a link is followed. A pattern may fit nothing. */
+/** Returns the items that `source` selects in a tree, following symbolic links. A pattern may match nothing. */
 export function selectItems(
   tree: SourceTree,
   verb: string,
@@ -85,7 +85,7 @@ export function itemOf(
   };
 }
 
-/** A file whose content is known: a here-document, a download. */
+/** Creates an item from bytes in memory, such as a here-document or a download. */
 export function itemOfBytes(
   name: string,
   bytes: Buffer,
@@ -119,7 +119,7 @@ export function itemOfBytes(
   };
 }
 
-/** Entries of a tree as the content of a folder, by names relative to it. */
+/** Creates a directory item from tree entries, whose names are relative to that directory. */
 export function itemOfEntries(
   tree: Pick<SourceTree, 'content'>,
   entries: CopyItem['entries'],
@@ -147,7 +147,10 @@ function hashOfEntries(entries: CopyItem['entries'], withOwners: boolean): strin
   return `dir:${createHash('sha256').update(JSON.stringify(told)).digest('hex')}`;
 }
 
-/** The item without files that the rules match, by paths below its source; undefined when none is left. */
+/**
+ * Removes the files that the rules match, by their paths relative to the source. Returns undefined if the item is a
+ * single file that matches.
+ */
 export function withoutIgnored(item: CopyItem, rules: IgnoreRules): CopyItem | undefined {
   if (rules.length === 0) return item;
   if (!item.isFolder) return isIgnored(rules, item.name) ? undefined : item;
@@ -156,7 +159,10 @@ export function withoutIgnored(item: CopyItem, rules: IgnoreRules): CopyItem | u
   return { ...item, entries, hash: hashOfEntries(entries, item.keepsOwner) };
 }
 
-/** `file:..` or `dir:..` of one item, `multi:..` of several. A file has its name in it: it may keep it where it is copied to. */
+/**
+ * Returns `file:..` or `dir:..` for one item, and `multi:..` for several. A file's hash includes its name, because the
+ * copy may keep that name.
+ */
 export function hashOfItems(items: readonly CopyItem[]): string {
   const [first, ...more] = items;
   const isOne = first !== undefined && more.length === 0;

@@ -1,4 +1,7 @@
-/** `COPY --parents`: the folders above what is copied come along; after a `/./` in a source, those below it alone. */
+/**
+ * `COPY --parents` also copies a source's parent directories. If the source contains `/./`, only the directories after
+ * it are copied.
+ */
 import { EnxameError } from '#libs/model';
 import { itemOfEntries, type CopyItem, type ItemOptions } from './copy-items.js';
 import { pathMatcher } from './ignore-file.js';
@@ -6,9 +9,9 @@ import { foldersAbove, hasWildcard, rootedPath } from './source/path-walk.js';
 import type { SourceTree } from './source/source-tree.js';
 
 interface SplitSource {
-  /** Of the folder, or the folders, that names are relative to. */
+  /** The directory, or a pattern of directories, that names are relative to. */
   base: string;
-  /** `**` stands for any number of folders. */
+  /** `**` matches any number of directories. */
   pattern: string;
 }
 
@@ -18,7 +21,7 @@ function split(source: string): SplitSource {
   return { base: rootedPath(source.slice(0, at)), pattern: rootedPath(source.slice(at + 2)) };
 }
 
-/** The path that all of a source is below, without wildcards. */
+/** Returns the part of a source's path before the first component with a wildcard. */
 export function fixedPathOf(source: string): string {
   const { base, pattern } = split(source);
   const parts = `${base}/${pattern}`.split('/').filter((part) => part !== '');
@@ -26,7 +29,7 @@ export function fixedPathOf(source: string): string {
   return (wild < 0 ? parts : parts.slice(0, wild)).join('/');
 }
 
-/** `tree` has the files by their paths from the root. Throws for a name without wildcards that is not there. */
+/** `tree` holds the files by their paths from the root. Throws if a source without wildcards does not exist. */
 export function selectWithParents(
   tree: SourceTree,
   verb: string,

@@ -6,9 +6,9 @@ import type { FileMode } from './file-mode.js';
 import { foldersAbove } from './source/path-walk.js';
 import type { SourceEntry } from './source/source-tree.js';
 
-/** Where a destination leads in the image so far. */
+/** A destination, resolved in the image built so far. */
 export interface CopyTarget {
-  /** Every link resolved; without a slash in front. */
+  /** The path with all links resolved, without a leading slash. */
   path: string;
   /** Existing components of the path, the topmost first; the last is `path` itself when it exists. */
   existing: {
@@ -22,15 +22,15 @@ export interface CopyTarget {
 }
 
 export interface CopyOptions {
-  /** The destination was written with a slash at its end: it is a folder, whatever is there. */
+  /** True if the destination ends in a slash, and so is always treated as a directory. */
   intoFolder: boolean;
   owner?: { uid: number; gid: number };
   mode?: FileMode;
-  /** Times of folders that are made. */
+  /** The modification time for newly created directories. */
   nowSeconds: number;
 }
 
-/** The classic builder's rules for sources and destination, in its words. */
+/** Checks the sources and destination by the classic builder's rules, with its messages. */
 export function checkClassicCopy(verb: string, items: readonly CopyItem[], destination: string): void {
   if (items.length === 0)
     throw new EnxameError('invalid-argument', `${verb} failed: no source files were specified`);
@@ -51,8 +51,8 @@ interface LayerMember {
 }
 
 /**
- * The step's layer as a tar. Folders above what is copied go along as they are in the image below, since the upper
- * folder of an overlay decides what a folder is like.
+ * Yields the step's layer as a tar. Parent directories are included with their metadata from the image below, because
+ * overlayfs takes a directory's metadata from the topmost layer.
  */
 export async function* copyLayer(
   items: readonly CopyItem[],
@@ -84,7 +84,10 @@ export async function* copyLayer(
   yield tarEnd;
 }
 
-/** Hard links share the offset of their content: gives the first name, undefined for that one itself. */
+/**
+ * Returns the first name of a hard-linked file, or undefined if this is the first. Hard links are recognized by their
+ * shared content offset.
+ */
 function firstNameOf({ name, entry, offset }: LayerMember, names: Map<number, string>): string | undefined {
   if (entry.type !== 'file' || entry.sizeBytes === 0 || offset === undefined) return undefined;
   const first = names.get(offset);
@@ -96,7 +99,7 @@ function isFolderThere({ path, existing }: CopyTarget): boolean {
   return path === '' || existing.some((there) => there.path === path && there.type === 'folder');
 }
 
-/** Files that are all to have one name: the last one has it. */
+/** If several files are copied to the same name, keeps only the last. */
 function withoutReplaced(
   items: readonly CopyItem[],
   target: CopyTarget,
@@ -153,7 +156,7 @@ function folderEntry(path: string, target: CopyTarget, options: CopyOptions): La
   };
 }
 
-/** The layer that makes a folder, for WORKDIR. Undefined when it is there. */
+/** Returns a layer that creates a directory, for WORKDIR. Undefined if the directory exists. */
 export function folderLayer(
   target: CopyTarget,
   options: Pick<CopyOptions, 'owner' | 'nowSeconds'>,

@@ -2,9 +2,9 @@
 import { EnxameError } from '#libs/model';
 
 export interface FileMode {
-  /** From a file's permission bits to those it is to have. */
+  /** Maps a file's current permission bits to its new ones. */
   (before: number, isFolder: boolean): number;
-  /** That of folders that are made on the way. Absent: theirs is no other than usual. */
+  /** The mode for newly created parent directories. If absent, they get the default mode. */
   ofNewFolders?: number;
 }
 
@@ -20,17 +20,18 @@ const bitsOfLetter: Readonly<Record<string, number>> = {
 const shiftOfClass: Readonly<Record<string, number>> = { u: 6, g: 3, o: 0 };
 
 interface Change {
-  /** The bits that it may touch. */
+  /** The bits that the change may affect. */
   of: number;
   operator: string;
   letters: string;
 }
 
-/** Throws `invalid-argument` in BuildKit's words. */
+/** Throws `invalid-argument` with BuildKit's message. */
 export function readFileMode(text: string): FileMode {
   if (/^[0-7]{1,6}$/.test(text)) {
     const mode = Number.parseInt(text, 8);
-    // BuildKit gives folders the digits of a file as well, 640 for one: then nobody could enter them.
+    // BuildKit also applies a file mode such as 640 to new directories, which nobody could then enter. So only use a
+    // mode that has an execute bit.
     const isForFolders = (mode & 0o111) !== 0;
     if (mode <= modeMax) return Object.assign(() => mode, isForFolders ? { ofNewFolders: mode } : {});
   }
@@ -54,7 +55,7 @@ function changed(mode: number, { of, operator, letters }: Change, isFolder: bool
   const bits = of & bitsOf(letters, mode, isFolder);
   if (operator === '+') return mode | bits;
   if (operator === '-') return mode & ~bits;
-  // A folder's set-id bits are changed by their letter alone.
+  // A directory's set-ID bits change only if `s` is named explicitly.
   return (mode & ~(isFolder ? of & 0o1777 : of)) | bits;
 }
 

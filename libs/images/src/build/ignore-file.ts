@@ -1,12 +1,14 @@
 /**
- * `.dockerignore`: the rules of Docker's reference. Clients leave out what it names before they send a context; the
- * engine asks only about the Dockerfile and the ignore file themselves, which clients always send.
+ * Implements `.dockerignore` as in Docker's reference. Clients omit ignored files before they send a context. The
+ * engine only checks the Dockerfile and the ignore file themselves, which clients always send.
  */
 import { EnxameError } from '#libs/model';
 import { foldersAbove } from './source/path-walk.js';
 
 interface Rule {
-  /** As clients of BuildKit's take it: without slashes around, `!` in front of what is not ignored after all. */
+  /**
+   * The pattern as BuildKit clients expect it: without leading or trailing slashes, and with `!` before an exception.
+   */
   text: string;
   pattern: RegExp;
   negated: boolean;
@@ -29,7 +31,7 @@ export function readIgnoreFile(text: string): IgnoreRules {
     .filter(({ pattern }) => pattern.source !== '^\\.$');
 }
 
-/** Whether a pattern fits a path or a folder above it. */
+/** Returns a function that tests whether the pattern matches a path or one of its parent directories. */
 export function pathMatcher(pattern: string): (path: string) => boolean {
   const expression = ignorePattern(pattern);
   return (path) => withFoldersAbove(path).some((each) => expression.test(each));
@@ -39,7 +41,7 @@ function withFoldersAbove(path: string): string[] {
   return [...foldersAbove(path), path];
 }
 
-/** The last rule that fits the path, or a folder above it, decides. */
+/** The last rule that matches the path or one of its parent directories decides. */
 export function isIgnored(rules: IgnoreRules, path: string): boolean {
   const candidates = withFoldersAbove(path);
   let ignored = false;
@@ -50,7 +52,10 @@ export function isIgnored(rules: IgnoreRules, path: string): boolean {
   return ignored;
 }
 
-/** Whether an exception may bring back something inside an ignored folder. If not, a client need not look into it. */
+/**
+ * Returns true if an exception may re-include something in an ignored directory. Otherwise a client can skip the
+ * directory.
+ */
 export function mayKeepBelow(rules: IgnoreRules, folder: string): boolean {
   return rules.some(({ text, negated }) => {
     const [fixed = ''] = text.slice(1).split(/[*?[\\]/);
@@ -68,7 +73,10 @@ function cleaned(path: string): string {
   return parts.length === 0 && path !== '' ? '.' : parts.join('/');
 }
 
-/** `*` and `?` stop at a slash, `**` does not, `[a-z]` is a class, a backslash takes the next as it is. */
+/**
+ * `*` and `?` do not match a slash, `**` does, `[a-z]` is a character class, and a backslash escapes the next
+ * character.
+ */
 function ignorePattern(path: string): RegExp {
   let source = '';
   for (let at = 0; at < path.length; at++) {
@@ -76,7 +84,7 @@ function ignorePattern(path: string): RegExp {
     if (path.startsWith('**', at)) {
       at++;
       if (path[at + 1] === '/') at++;
-      // `**/a` finds `a` at the top, too; `a/**` everything below `a`.
+      // `**` followed by `/a` also matches `a` at the top level. A trailing `**` matches everything below.
       source += at === path.length - 1 ? '.*' : '(?:.*/)?';
     } else if (character === '*') source += '[^/]*';
     else if (character === '?') source += '[^/]';

@@ -15,15 +15,15 @@ export type ConfigInstruction = Exclude<StageInstruction, { kind: (typeof fileKi
 
 export interface ConfigChange {
   config: ImageRunConfig;
-  /** As the image's history tells it: `ENV a=b`. */
+  /** The text for the image's history, such as `ENV a=b`. */
   comment: string;
-  /** The same in BuildKit's words, where they are others. */
+  /** BuildKit's version of that text, if it differs. */
   told?: string;
 }
 
 export const defaultShell: readonly string[] = ['/bin/sh', '-c'];
 const windowsShell: readonly string[] = ['cmd', '/S', '/C'];
-/** Real-time signals, which the system does not name one by one: SIGRTMIN+3. */
+/** Matches real-time signals such as SIGRTMIN+3, which are not in the system's list of signal names. */
 const realTimeSignal = /^SIGRT(?:MIN(?:\+\d{1,2})?|MAX(?:-\d{1,2})?)$/;
 const signalNumberMax = 64;
 
@@ -36,7 +36,10 @@ export function shellOf(config: ImageRunConfig, os = 'linux'): readonly string[]
   return os === 'windows' ? windowsShell : defaultShell;
 }
 
-/** An empty CMD or ENTRYPOINT takes back what the base image has; to BuildKit only `[]` does, and nothing is a line for the shell. */
+/**
+ * An empty CMD or ENTRYPOINT clears the base image's value. In BuildKit only `[]` does so, and a missing argument is an
+ * empty shell command.
+ */
 function programOf(
   name: 'Cmd' | 'Entrypoint',
   command: CommandForm,
@@ -60,7 +63,7 @@ export function applyConfig(
     escape: string;
     commandSet: boolean;
     emptyIsALine?: boolean;
-    /** Of the image. */
+    /** The image's operating system. */
     os?: string;
   },
 ): ConfigChange {
@@ -86,7 +89,7 @@ export function applyConfig(
     case 'ENTRYPOINT': {
       const { shown, given } = programOf('Entrypoint', instruction.command, { config, emptyIsALine, os });
       const { Cmd, Entrypoint: _before, ...rest } = config;
-      // The base image's CMD was made for its ENTRYPOINT, so it goes with that.
+      // The base image's CMD was meant for its ENTRYPOINT, so a new ENTRYPOINT drops it.
       const kept = options.commandSet && Cmd !== undefined ? { Cmd } : {};
       return { config: { ...rest, ...kept, ...given }, comment: `ENTRYPOINT ${quotedList(shown)}` };
     }
@@ -95,7 +98,7 @@ export function applyConfig(
       const ports = words.flatMap(portsOf).map((port) => [port, {}] as const);
       return {
         config: { ...config, ExposedPorts: sorted({ ...config.ExposedPorts, ...Object.fromEntries(ports) }) },
-        // In one order, whatever it was written in: builds find the step by this.
+        // Sorted, because builds look up cached steps by this text.
         comment: `EXPOSE ${words.sort().join(' ')}`,
         told: `EXPOSE [${words.flatMap(portsOf).join(' ')}]`,
       };
@@ -140,12 +143,17 @@ export function applyConfig(
   }
 }
 
-/** By name, whatever order the names came in: the same configuration is the same bytes, which builds find steps by. */
+/**
+ * Sorts by key, so that equal configurations serialize to the same bytes. Builds look up cached steps by those bytes.
+ */
 function sorted<T>(map: Record<string, T>): Record<string, T> {
   return Object.fromEntries(Object.entries(map).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** The changes of `commit` and `import`, one instruction each. Throws for those that a change cannot be. */
+/**
+ * Applies the `--change` instructions of `commit` and `import`. Throws for an instruction that is not allowed as a
+ * change.
+ */
 export function applyChanges(config: ImageRunConfig, changes: readonly string[]): ImageRunConfig {
   let changed = config;
   let commandSet = false;
@@ -172,7 +180,7 @@ export function variablesOf(env: readonly string[] | undefined): Map<string, str
   );
 }
 
-/** A name that is there is given its new value where it stands. */
+/** Sets variables. An existing variable keeps its position. */
 export function withEnv(env: readonly string[] | undefined, pairs: readonly string[]): string[] {
   const result = [...(env ?? [])];
   for (const pair of pairs) {
@@ -184,12 +192,14 @@ export function withEnv(env: readonly string[] | undefined, pairs: readonly stri
   return result;
 }
 
-/** A relative one goes on from the one before. */
+/** A relative `next` is resolved against `current`. */
 export function workdirOf(current: string | undefined, next: string): string {
   return `/${rootedPath(next.startsWith('/') ? next : `${current || '/'}/${next}`)}`;
 }
 
-/** `80`, `53/udp`, `8000-8010`; ports of the host's in front, as of `docker run -p`, say nothing about an image. */
+/**
+ * Parses `80`, `53/udp` or `8000-8010`. A host part, as in `docker run -p`, is meaningless for an image and is ignored.
+ */
 function portsOf(word: string): string[] {
   const match = /^(?:[\da-f.:[\]-]*:)?(\d{1,5})(?:-(\d{1,5}))?(?:\/(tcp|udp|sctp|))?$/i.exec(word);
   const first = Number(match?.[1]);
@@ -224,7 +234,7 @@ const durationUnits: Readonly<Record<string, number>> = {
   h: 3600e9,
 };
 
-/** `1m30s` in nanoseconds, as Go reads it. */
+/** Parses a Go duration such as `1m30s` into nanoseconds. */
 function durationOf(text: string | undefined, flag: string): number {
   if (text === undefined || text === '') return 0;
   const parts = [...text.matchAll(/(\d+(?:\.\d+)?)(ns|us|\u00b5s|ms|s|m|h)/g)];
@@ -261,7 +271,7 @@ function healthcheckOf(
   return { Test, ...given };
 }
 
-/** As Go prints the structure, which is what Docker's histories show. */
+/** Formats the health check as Go prints the struct, which is what Docker's histories show. */
 function healthcheckText(check: NonNullable<ImageRunConfig['Healthcheck']>): string {
   const seconds = (nanoseconds = 0): string => `"${goDuration(nanoseconds)}"`;
   const { Test = [], Interval, Timeout, StartPeriod, StartInterval, Retries = 0 } = check;
@@ -269,7 +279,7 @@ function healthcheckText(check: NonNullable<ImageRunConfig['Healthcheck']>): str
   return `&{${quotedList(Test)} ${times} '\\x${Retries.toString(16).padStart(2, '0')}'}`;
 }
 
-/** As Go prints its fields with their names. */
+/** Formats the health check as Go prints the struct with field names. */
 function healthcheckFields(check: NonNullable<ImageRunConfig['Healthcheck']>): string {
   const { Test = [], Interval, Timeout, StartPeriod, StartInterval, Retries = 0 } = check;
   const times = Object.entries({ Interval, Timeout, StartPeriod, StartInterval });

@@ -1,4 +1,4 @@
-/** Whose word counts when the nodes of a cluster and the registry disagree on what a tag means. Pure. */
+/** Decides which image a tag refers to when the cluster's nodes and the registry disagree. Pure. */
 import type { TagClaim } from '../contract.js';
 
 export interface TagQuestion {
@@ -11,13 +11,13 @@ export interface TagQuestion {
 
 export interface TagChoice {
   claim: TagClaim;
-  /** False: it only counts if the registry does not have the tag or cannot be reached. */
+  /** If false, the claim is used only if the registry lacks the tag or is unreachable. */
   overridesRegistry: boolean;
 }
 
 /** Managers first, then the registry, then workers. Undefined when no node has the tag. */
 export function chooseTag({ own, others, architecture }: TagQuestion): TagChoice | undefined {
-  // Without the managers' word, a locally built image must not be replaced by the registry's.
+  // If the managers' claims are unknown, a locally built image must not be replaced by the registry's.
   if (others === undefined) return own && { claim: own, overridesRegistry: !isFromRegistry(own) };
   const all = own === undefined ? others : [own, ...others];
   const native = all.filter((claim) => claim.architecture === '' || claim.architecture === architecture);
@@ -31,7 +31,7 @@ export function chooseTag({ own, others, architecture }: TagQuestion): TagChoice
     if (claim.source === 'worker' || (claim.source === 'user' && !claim.isManager)) return 2;
     return claim.isManager || claim === own ? 0 : 1;
   };
-  // What a user built or loaded on this node is never replaced by something older.
+  // An image that a user built or loaded on this node is never replaced by an older one.
   const oldestMs = own?.source === 'user' && claims.includes(own) ? own.namedAtMs : 0;
   const [claim] = claims.filter(({ namedAtMs }) => namedAtMs >= oldestMs).sort((a, b) => rank(a) - rank(b));
   return claim && { claim, overridesRegistry: false };
@@ -46,7 +46,10 @@ export function isFromRegistry({ source }: Pick<TagClaim, 'source'>): boolean {
   return source === 'pull' || source === 'registry';
 }
 
-/** Source of a copy of this tag. A worker's word does not gain weight by being copied, not even to a manager. */
+/**
+ * Returns the source to record for a copy of this tag. A worker's claim does not gain authority by being copied, even
+ * to a manager.
+ */
 export function sourceOfCopy(claim: TagClaim): TagClaim['source'] {
   if (!claim.isManager || claim.source === 'worker') return 'worker';
   return isFromRegistry(claim) ? 'registry' : 'manager';

@@ -1,4 +1,4 @@
-/** Pulls and describes images by what their names mean in the cluster. */
+/** Pulls and describes images, resolving their names across the cluster. */
 import { EnxameError, type Digest, type FaultDomains, type ImageId, type RegistryAuth } from '#libs/model';
 import type { ClusterImages, PeerSource, Progress, PullOptions, TagClaim } from '../contract.js';
 import {
@@ -85,7 +85,8 @@ export class ClusterPulls {
       if (claim === undefined || isFullDisk(error)) throw error;
       return this.#run(reference, options, { peers });
     }
-    // A failed pull leaves the task the image it has, as in Swarm. What a user built on a manager is not given up for an old one.
+    // After a failed pull the task uses the local image, as in Swarm. But an image that a user built on a manager must
+    // not be replaced by an old one.
     if (own === undefined || (claim?.isManager === true && claim.source === 'user')) throw error;
     const words = `cannot update ${familiarString(reference)}; using the version that is already on this node`;
     this.#options.context.log(words, error);
@@ -98,7 +99,7 @@ export class ClusterPulls {
     return this.#run(reference, options, { peers, digest, copy: { source: sourceOfCopy(claim), namedAtMs } });
   }
 
-  /** Callers that want the same thing share one pull. */
+  /** Concurrent identical requests share one pull. */
   #run(reference: Reference, options: PullOptions, sources: Sources): Promise<ImageId> {
     const { context, garbage, pulled } = this.#options;
     const {
@@ -157,7 +158,7 @@ async function holdersOf(
   return (await cluster?.locateImage(reference, { isHeld: false }))?.peers ?? [];
 }
 
-/** Stops waiting at an abort; the work itself ends by its own deadlines. */
+/** Stops waiting when the signal aborts. The work itself continues until its own deadlines. */
 function orAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal?.reason);

@@ -1,4 +1,7 @@
-/** Asks a registry what a tag means when there is an image to fall back on, without letting a silent registry delay every start. */
+/**
+ * Resolves a tag at its registry when there is an image to fall back on, without letting an unresponsive registry delay
+ * every task start.
+ */
 import { EnxameError, type Digest, type RegistryAuth } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { canonicalString, familiarString, type Reference } from '../reference/reference.js';
@@ -11,7 +14,10 @@ const requestMsMax = 30_000;
 /** A registry that fails faster than this is simply asked again at the next start. */
 const cheapFailureMsMax = 1_000;
 const retryPauseMs = 2_000;
-/** After this long one start waits again, so that a registry that nobody needs is not polled for ever. */
+/**
+ * After this long, background polling stops and the next task start waits again, so that an unused registry is not
+ * polled forever.
+ */
 const silenceMsMax = 10 * 60_000;
 
 interface Outcome {
@@ -24,7 +30,7 @@ export class RegistryProbe {
   readonly #context: RegistryContext;
   readonly #closing = new AbortController();
   readonly #running = new Map<string, Promise<Outcome>>();
-  /** Registries that nobody waits for until they answer in the background. */
+  /** Unresponsive registries. Task starts skip them until a background request gets an answer. */
   readonly #silent = new Set<string>();
   /** Duration of each registry's last answer: a slow one gets more time. */
   readonly #tookMs = new Map<string, number>();
@@ -33,7 +39,7 @@ export class RegistryProbe {
     this.#context = context;
   }
 
-  /** Undefined when the registry does not have the tag, refuses to say, or does not answer in time. Never rejects. */
+  /** Returns undefined if the registry lacks the tag, refuses the request or does not answer in time. Never rejects. */
   async digestOf(reference: Reference, auth: RegistryAuth | undefined): Promise<Digest | undefined> {
     const { domain } = reference;
     if (this.#silent.has(domain)) return undefined;

@@ -1,4 +1,4 @@
-/** Finds out what a tag means in the cluster now: asks the leader, then the registry, and lets `chooseTag` decide. */
+/** Resolves a tag in the cluster: asks the leader, then the registry, and lets `chooseTag` decide. */
 import type { Digest, RegistryAuth } from '#libs/model';
 import { hostPlatform } from '../content/platform.js';
 import type { ClusterImages, PeerSource, TagClaim } from '../contract.js';
@@ -13,24 +13,24 @@ export interface TagRequest {
   auth: RegistryAuth | undefined;
   cluster: ClusterImages | undefined;
   /**
-   * A task starts with whatever is best. A user's pull and the pinning of a digest report the registry's error instead of
-   * taking a cached image of it, and a pull is never content with this node's own tag.
+   * A task uses the best image available. A user's pull and digest pinning (`describe`) report the registry's error
+   * instead of using a cached image from it, and a pull never settles for this node's own tag.
    */
   purpose: 'task' | 'pull' | 'describe';
 }
 
 export interface ResolvedTag {
-  /** Absent: the registry decides. */
+  /** If absent, the registry decides. */
   claim?: TagClaim;
   /** The registry's answer, if it was asked already. */
   digest?: Digest;
   /** This node's tag, where it has one. */
   own: TagClaim | undefined;
-  /** Nodes that have the tag, whatever it means there. */
+  /** The nodes that have the tag, whichever image it refers to there. */
   peers: readonly PeerSource[];
 }
 
-/** Of old workers, which have to be asked one by one, only so many are. */
+/** Workers before 0.3.0 must be asked individually, so only this many are asked. */
 const oldWorkersAskedMax = 3;
 
 export class TagResolver {

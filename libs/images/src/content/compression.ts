@@ -1,4 +1,7 @@
-/** Layers made here are plain on the disk; what leaves the node is compressed, in the ways that BuildKit has names for. */
+/**
+ * Layers built on this node are stored uncompressed, and compressed when they leave it. The options use BuildKit's
+ * names.
+ */
 import { EnxameError, type Digest } from '#libs/model';
 import * as zlib from 'node:zlib';
 import { Readable, type Transform } from 'node:stream';
@@ -11,9 +14,9 @@ export type CompressionType = 'uncompressed' | 'gzip' | 'zstd';
 
 export interface Compression {
   type: CompressionType;
-  /** Absent: a quick one. */
+  /** If absent, a fast level is used. */
   level?: number;
-  /** Layers that are compressed another way are compressed anew. */
+  /** Recompress layers that already have a different compression. */
   force: boolean;
 }
 
@@ -34,7 +37,7 @@ const suffixes: Readonly<Record<CompressionType, string>> = {
 const gzipLevel = 5;
 const chunkSize = 256 * 1024;
 
-/** Node.js has it since 22.15. */
+/** Node.js supports zstd since 22.15. */
 type WithZstd = typeof zlib & {
   createZstdCompress?: (options: { params: Record<number, number> }) => Transform;
   constants: { ZSTD_c_compressionLevel?: number };
@@ -72,7 +75,10 @@ function typeOf(mediaType: string): CompressionType {
   return /[.+]zstd$/.test(mediaType) ? 'zstd' : 'uncompressed';
 }
 
-/** The layer as it is when it has that compression, or has another one and need not change; else a new blob. */
+/**
+ * Returns the layer with the requested compression, as a new blob if necessary. A layer with a different compression is
+ * converted only with `force`.
+ */
 export async function packedLayer(
   { content, lease }: { content: ContentStore; lease: Lease },
   layer: PackableLayer,
@@ -104,7 +110,7 @@ export async function* compressed(
 ): AsyncGenerator<Buffer> {
   const packing = packer(compression);
   const input = Readable.from(plain, { objectMode: false });
-  // An input that fails must fail the output: pipe alone does not carry errors over.
+  // `pipe` does not forward errors, so pass them on to the output.
   input.on('error', (error) => packing.destroy(error));
   input.pipe(packing);
   try {

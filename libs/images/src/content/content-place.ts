@@ -1,8 +1,8 @@
-/** Places outside this node that keep content by its digest: a repository of a registry, a folder of a client's. */
+/** External stores of content addressed by digest, such as a registry's repository or a client's directory. */
 import type { Digest } from '#libs/model';
 import type { Platform } from './platform.js';
 
-/** Content as documents name it (image-spec, "Content Descriptors"). */
+/** A reference to content (image-spec, "Content Descriptors"). */
 export interface ContentDescriptor {
   mediaType: string;
   digest: Digest;
@@ -12,14 +12,17 @@ export interface ContentDescriptor {
 }
 
 export interface ContentSource {
-  /** An index or manifest, by its digest or, where there are any, by a tag. */
+  /** Returns an index or manifest by digest, or by tag if the source has tags. */
   document(reference: string): Promise<Buffer>;
   blob(digest: Digest): AsyncIterable<Buffer>;
 }
 
 export interface ContentTarget {
-  /** Sent only where it is missing. `read` gives all its bytes, each time anew. */
+  /** Sends a blob unless the target has it. Each call of `read` must start again from the first byte. */
   putBlob(blob: Pick<ContentDescriptor, 'digest' | 'size'>, read: () => AsyncIterable<Buffer>): Promise<void>;
-  /** An index or manifest, after all that it names. Without a tag it is known by its digest alone. */
+  /**
+   * Stores an index or manifest. Call it after storing everything that the document refers to. Without a tag, it is
+   * addressed only by digest.
+   */
   putDocument(bytes: Buffer, mediaType: string, tag?: string): Promise<void>;
 }

@@ -1,6 +1,7 @@
 /**
- * Blobs by their digest. A blob that has its name is whole: it is written under a temporary name, hashed on the way,
- * synced and renamed. The sync of what a registry has as well may come later: until then it is marked.
+ * Stores blobs by digest. A blob under its final name is complete: it is written under a temporary name while being
+ * hashed, then synced and renamed. For a blob that a registry also has, the sync may be deferred, and the blob is
+ * marked as unsynced until then.
  */
 import { makeFolderSync, syncFolder } from '#libs/files';
 import { EnxameError, type Digest } from '#libs/model';
@@ -17,7 +18,7 @@ import type { Settling } from './settling.js';
 /** Limit on bytes queued while a write is under way; above it `write` waits. */
 const waitingBytesMax = 1024 * 1024;
 
-/** A blob on its way in. Ends by `commit` or `abort`; until then nobody else sees it. */
+/** A blob that is being written. It is invisible to others until `commit`, and is discarded by `abort`. */
 export class BlobWriter {
   readonly #hash: Hash = createHash('sha256');
   #given = 0;
@@ -38,7 +39,7 @@ export class BlobWriter {
 
   constructor(
     file: FileHandle,
-    /** Where the file is until it has its name. */
+    /** The file's path until it is committed. */
     readonly temporary: string,
     publish: (
       temporary: string,
@@ -59,7 +60,7 @@ export class BlobWriter {
     return `sha256:${this.#hash.copy().digest('hex')}` as Digest;
   }
 
-  /** Takes over the chunk, which the caller must not change: chunks are written together. */
+  /** Takes ownership of the chunk. The caller must not modify it, because chunks are written later in batches. */
   async write(chunk: Uint8Array): Promise<void> {
     this.#check();
     this.#hash.update(chunk);
@@ -91,7 +92,7 @@ export class BlobWriter {
   }
 
   async #writeBatch(batch: Uint8Array[]): Promise<void> {
-    // Nothing is written of what is zeros alone: sparse files stay so, and a disk keeps its pace.
+    // Skip batches of zeros, which keeps sparse files sparse and saves disk bandwidth.
     if (batch.every(isZeros)) {
       this.#written += batch.reduce((sum, chunk) => sum + chunk.length, 0);
       this.#endsInHole = true;
@@ -105,7 +106,10 @@ export class BlobWriter {
     }
   }
 
-  /** `durable`: on the disk when this resolves; else a moment later, or not at all after a power cut. */
+  /**
+   * With `durable`, the blob is on disk when this resolves. Otherwise it is synced shortly afterwards, and a power cut
+   * may lose it.
+   */
   async commit({ durable = true } = {}): Promise<Digest> {
     const digest = this.digest;
     try {
@@ -155,7 +159,7 @@ export class ContentStore {
     this.#markDir = join(dir, 'blobs', 'unsynced');
   }
 
-  /** Reads what is on the disk. */
+  /** Loads the list of stored blobs, and removes those that an earlier boot left unsynced. */
   async start(): Promise<void> {
     for (const folder of [this.#blobDir, this.#markDir]) makeFolderSync(folder);
     for (const name of await readdir(this.#markDir)) {
@@ -199,7 +203,7 @@ export class ContentStore {
       const file = await open(temporary, 'wx', 0o600);
       return new BlobWriter(file, temporary, async (from, { digest, sizeBytes, durable }) => {
         const mark = this.#markOf(digest);
-        // Before the blob has its name: there is no moment at which it could be taken for one that is on the disk.
+        // Write the mark before the rename, so that an unsynced blob can never be mistaken for a durable one.
         if (!durable) await this.#settling.writeMark(mark);
         await rename(from, this.path(digest));
         if (durable) await syncFolder(this.#blobDir);
@@ -224,12 +228,12 @@ export class ContentStore {
     return writer.commit();
   }
 
-  /** The bytes from `from` up to and without `end`. */
+  /** Streams the bytes from `from` up to, but not including, `end`. */
   stream(digest: Digest, from = 0, end = Infinity): Readable {
     return createReadStream(this.path(digest), { start: from, end: end - 1, highWaterMark: 256 * 1024 });
   }
 
-  /** A small blob, checked against its digest. `data-damaged` when the disk has changed it. */
+  /** Reads a small blob and verifies its digest. Throws `data-damaged` on a mismatch. */
   async read(digest: Digest, bytesMax: number): Promise<Buffer> {
     const size = this.#sizes.get(digest);
     if (size === undefined)
@@ -249,7 +253,7 @@ export class ContentStore {
 
   async remove(digest: Digest): Promise<void> {
     this.#sizes.delete(digest);
-    // At once, not later: a download of the same blob that begins now must not find its result unlinked.
+    // Rename synchronously, so that a download of the same blob that starts now does not have its result unlinked.
     const rubbish = join(this.#temporaryDir, temporaryName());
     renameSync(this.path(digest), rubbish);
     await rm(rubbish, { force: true });

@@ -1,4 +1,7 @@
-/** Layers and archives come plain or compressed; the first bytes say how, names and media types often lie. */
+/**
+ * Decompresses layers and archives. The format is detected from the first bytes, because names and media types are
+ * often wrong.
+ */
 import { EnxameError } from '#libs/model';
 import { Decompress } from 'fzstd';
 import { spawn } from 'node:child_process';
@@ -45,7 +48,7 @@ async function* unzstd(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
 async function* gunzip(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const unzipped = createGunzip({ chunkSize: 256 * 1024 });
   const input = Readable.from(source, { objectMode: false });
-  // An input that fails must fail the output: pipe alone does not carry errors over.
+  // `pipe` does not forward errors, so pass them on to the output.
   input.on('error', (error) => unzipped.destroy(error));
   input.pipe(unzipped);
   try {
@@ -56,7 +59,7 @@ async function* gunzip(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   }
 }
 
-/** By the node's own `xz` or `bzip2`. */
+/** Decompresses with the node's `xz` or `bzip2` program. */
 async function* byProgram(
   program: 'bzip2' | 'xz',
   source: AsyncIterable<Buffer>,
@@ -72,7 +75,7 @@ async function* byProgram(
       },
     );
   });
-  // A program that ends early takes no more input: its exit code tells more than the broken pipe.
+  // If the program exits early, its exit code is more informative than the broken pipe.
   const fed = pipeline(source, child.stdin).catch((error: unknown) => {
     if (errnoOf(error) === 'EPIPE') return;
     child.kill('SIGKILL');

@@ -1,4 +1,4 @@
-/** Files that are there whole or not at all, whatever happens in between. */
+/** File helpers: atomic writes and disk errors. */
 import { replaceDurably } from '#libs/files';
 import { EnxameError } from '#libs/model';
 import { randomBytes } from 'node:crypto';
@@ -9,7 +9,7 @@ export function errnoOf(error: unknown): string | undefined {
   return typeof error.code === 'string' ? error.code : undefined;
 }
 
-/** A failed file operation in words: what was being done, and `resource-exhausted` when the disk is full. */
+/** Wraps a file system error with the operation that failed. A full disk becomes `resource-exhausted`. */
 export function diskError(verb: string, error: unknown): unknown {
   const errno = errnoOf(error);
   if (errno === 'ENOSPC' || errno === 'EDQUOT') {
@@ -23,7 +23,7 @@ export function temporaryName(): string {
   return randomBytes(12).toString('hex');
 }
 
-/** Replaces `path` by `bytes`. `temporaryDir` is on the same file system and is emptied at every start. */
+/** Atomically replaces `path` with `bytes`. `temporaryDir` is on the same file system and is emptied at every start. */
 export async function writeFileWhole(path: string, bytes: Buffer, temporaryDir: string): Promise<void> {
   try {
     await replaceDurably(path, bytes, { temporary: join(temporaryDir, temporaryName()) });
@@ -34,9 +34,9 @@ export async function writeFileWhole(path: string, bytes: Buffer, temporaryDir: 
 
 const zeros = Buffer.alloc(64 * 1024);
 
-/** What need not be written: a file has zeros where it has nothing. */
+/** Returns true if the chunk is all zeros, and so can be left as a hole in a file. */
 export function isZeros(chunk: Uint8Array): boolean {
-  // Most chunks are told by their first byte.
+  // The first or last byte rules out most chunks.
   if (chunk[0] !== 0 || chunk.at(-1) !== 0) return false;
   for (let at = 0; at < chunk.length; at += zeros.length) {
     const part = chunk.subarray(at, at + zeros.length);

@@ -1,4 +1,4 @@
-/** The image's config blob, taken apart with distrust: everything a container is started with comes from here. */
+/** Parses and validates an image's config blob. It is untrusted, and determines how containers are started. */
 import { EnxameError, type Digest } from '#libs/model';
 import { isDigest } from '../reference/reference.js';
 import type { Image, ImageRunConfig } from '../contract.js';
@@ -10,7 +10,7 @@ export interface ImageConfig {
   variant?: string;
   author?: string;
   dockerVersion?: string;
-  /** 0 when the image does not say. */
+  /** 0 if the image has no creation time. */
   createdAtMs: number;
   config: ImageRunConfig;
   diffIds: Digest[];

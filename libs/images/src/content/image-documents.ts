@@ -1,13 +1,13 @@
 /**
- * The documents of an image as it is outside the node (image-spec 1.1), with attestations as moby/buildkit writes them
- * (docs/attestations/attestation-storage.md): a manifest of their own, listed for a platform that is none. Pure.
+ * Builds the documents of an exported image (image-spec 1.1). Attestations follow moby/buildkit
+ * (docs/attestations/attestation-storage.md): a separate manifest, listed under the platform unknown/unknown. Pure.
  */
 import type { ContentDescriptor } from './content-place.js';
 import { digestOf } from './digest.js';
 import { mediaTypes } from './manifest.js';
 import type { Platform } from './platform.js';
 
-/** A document with what others say of it. */
+/** A document and its descriptor. */
 export interface ContentDocument {
   bytes: Buffer;
   described: ContentDescriptor;
@@ -33,7 +33,7 @@ function given(annotations: Annotations): { annotations?: Annotations } {
 
 const ociType = (mediaType: string): string => mediaType;
 
-/** `typeOf`: `dockerTypeOf` for Docker's own types. */
+/** Pass `dockerTypeOf` as `typeOf` to get Docker's media types. */
 export function imageManifestOf(
   config: Pick<ContentDescriptor, 'digest' | 'size'>,
   layers: readonly Pick<ContentDescriptor, 'mediaType' | 'digest' | 'size'>[],
@@ -65,7 +65,7 @@ export function statementText({ predicateType, predicate }: Statement, subject: 
   return JSON.stringify({ _type: 'https://in-toto.io/Statement/v0.1', predicateType, subject, predicate });
 }
 
-/** What is claimed about an image, and the blobs that the manifest needs. `subjects`: names of the image. */
+/** Returns the attestation manifest for an image, and the blobs that it refers to. `subjects` are the image's names. */
 export function attestationManifestOf(
   image: ContentDescriptor,
   subjects: readonly string[],

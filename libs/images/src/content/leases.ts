@@ -1,4 +1,7 @@
-/** Blobs and layers of images that are being made: not garbage, though no image names them yet. */
+/**
+ * Protects the blobs and layers of images under construction from garbage collection, while no image refers to them
+ * yet.
+ */
 export class Leases {
   readonly #counts = new Map<string, number>();
 
@@ -26,7 +29,7 @@ export class Lease {
     this.#counts.set(digest, (this.#counts.get(digest) ?? 0) + 1);
   }
 
-  /** Returns what was held, for the collector to look at. */
+  /** Returns the released digests, as candidates for garbage collection. */
   release(): string[] {
     for (const digest of this.#held) {
       const count = (this.#counts.get(digest) ?? 1) - 1;

@@ -5,7 +5,7 @@ import type { Platform } from './platform.js';
 
 export const manifestBytesMax = 4 * 1024 * 1024;
 export const configBytesMax = 4 * 1024 * 1024;
-/** overlayfs takes 500 lower folders; Docker stops at 127. */
+/** overlayfs allows 500 lower directories, but Docker's limit is 127. */
 const layersMax = 127;
 const indexEntriesMax = 1000;
 const urlsMax = 16;
@@ -19,7 +19,7 @@ export const mediaTypes = {
   dockerIndex: 'application/vnd.docker.distribution.manifest.list.v2+json',
 } as const;
 
-/** Docker's own type for the same content, for registries that know no other. */
+/** Returns Docker's equivalent of an OCI media type, for registries that accept only Docker's types. */
 export function dockerTypeOf(mediaType: string): string {
   const layer = /^application\/vnd\.oci\.image\.layer\.v1\.tar(?:\+(gzip|zstd))?$/.exec(mediaType);
   if (layer !== null)
@@ -32,7 +32,7 @@ export function dockerTypeOf(mediaType: string): string {
   return others[mediaType] ?? mediaType;
 }
 
-/** Configuration of what is a plugin and no image. */
+/** The config media type that identifies a plugin rather than an image. */
 export const pluginConfigType = 'application/vnd.docker.plugin.v1+json';
 
 /** `Accept` header of manifest requests. */
@@ -49,7 +49,7 @@ export interface Descriptor {
   size: number;
   platform?: Platform;
   annotations: Record<string, string>;
-  /** Other places of the content; see `isForeign`. */
+  /** Alternative locations of the content. See `isForeign`. */
   urls?: string[];
 }
 
@@ -109,7 +109,7 @@ export function parseManifest(bytes: Buffer, servedAs?: string): Manifest | Inde
   }
   if (document['schemaVersion'] !== 2) throw invalid('schemaVersion must be 2');
   const isIndex = Array.isArray(document['manifests']);
-  // Both at once is how CVE-2021-41190 made two readers see two images.
+  // A document with both can be read as two different images (CVE-2021-41190).
   if (isIndex && (document['layers'] !== undefined || document['config'] !== undefined)) {
     throw invalid('it has the fields of both an image index and an image manifest');
   }
@@ -185,8 +185,8 @@ export function readDescriptor(value: unknown, field: string): Descriptor {
 }
 
 /**
- * The manifest of an image that came without one (`docker save` before version 25). The same content always gives
- * the same bytes, so that every node calls the image by the same digest.
+ * Builds a manifest for an image that came without one (`docker save` before version 25). The output is deterministic,
+ * so every node gets the same digest for the image.
  */
 export function composeManifest(
   config: { digest: Digest; size: number },

@@ -1,4 +1,4 @@
-/** `--platform` as Docker reads it: `linux`, `amd64`, `linux/arm64/v8`, with the names people use for them. */
+/** Parses `--platform` as Docker does: `linux`, `amd64` or `linux/arm64/v8`, including common aliases. */
 import { EnxameError, normalArchitecture } from '#libs/model';
 import { hostPlatform, type Platform } from './platform.js';
 
@@ -15,11 +15,14 @@ const architectures = new Set(
 const partsMax = 3;
 
 export interface PlatformWish {
-  /** Nothing is to run there: builds make files for other systems, too. */
+  /** Accept any operating system. Builds can produce files for other systems without running anything. */
   ofAnySystem?: boolean;
 }
 
-/** Undefined when nothing is asked. Throws `invalid-argument` in Docker's words, also for systems that cannot run here. */
+/**
+ * Returns undefined for an empty string. Throws `invalid-argument` with Docker's message if the text is invalid or
+ * names a system that cannot run here.
+ */
 export function platformOf(text: string, { ofAnySystem = false }: PlatformWish = {}): Platform | undefined {
   if (text === '') return undefined;
   const refuse = (why: string): EnxameError =>

@@ -7,7 +7,7 @@ export interface Platform {
   variant?: string;
 }
 
-/** Node's names to Go's, which image manifests use. */
+/** Maps Node's architecture names to Go's, which image manifests use. */
 const architectureNames: Partial<Record<NodeJS.Architecture, string>> = {
   x64: 'amd64',
   arm64: 'arm64',
@@ -22,7 +22,7 @@ export function hostPlatform(): Platform {
   return { os: 'linux', architecture: architectureNames[process.arch] ?? process.arch };
 }
 
-/** Whether an image runs on the platform; one without a variant is for all of them. */
+/** Returns true if an image runs on the platform. An image without a variant fits all variants. */
 export function fitsPlatform(image: Platform, wanted: Platform): boolean {
   if (!isSameMachine(image, wanted)) return false;
   return isGeneric(wanted) || isGeneric(image) || variantOf(image) === variantOf(wanted);
@@ -43,8 +43,8 @@ export function platformText({ os, architecture, variant }: Platform): string {
 }
 
 /**
- * The first candidate for the platform; the wanted variant, else the generic one (amd64 without v2, v3) wins over
- * special ones.
+ * Chooses a candidate for the platform. Prefers the requested variant, then the generic one (amd64 without v2 or v3),
+ * then the first that fits.
  */
 export function choosePlatform<T extends { platform?: Platform }>(
   candidates: readonly T[],

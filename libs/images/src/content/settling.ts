@@ -1,14 +1,14 @@
 /**
- * Large files that are synced in the background. Each has a mark beside it with the id of the boot in which it
- * was written; once the file system is synced the mark goes. After a power cut a marked file of an earlier run may
- * hold anything, and is thrown away: its owner can get it again.
+ * Syncs large files in the background. Each file has a mark, a small file with the ID of the boot in which it was
+ * written, which is removed once the file system is synced. After a power cut, a file marked by an earlier boot may be
+ * corrupt and is discarded, because its owner can fetch or recreate it.
  */
 import { readFileSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 
-/** Work that goes on writes more: it is not disturbed by the sync of its beginning. */
+/** Wait for a pause in writing, so that the sync does not slow down work in progress. */
 const quietMs = 2000;
-/** By then the kernel itself begins to write. */
+/** By then the kernel starts writing back anyway. */
 const waitingMsMax = 30_000;
 
 const bootIdFile = '/proc/sys/kernel/random/boot_id';
@@ -32,12 +32,12 @@ export class Settling {
     await writeFile(path, this.#bootId);
   }
 
-  /** Whether what a mark stands beside can be trusted: it was written since the machine started. */
+  /** Returns true if the marked file can be trusted, because it was written during this boot. */
   isOfThisBoot(markText: string): boolean {
     return markText === this.#bootId;
   }
 
-  /** Takes the mark off once what it stands beside is on the disk, which begins when nothing has come for a while. */
+  /** Removes the mark once its file is on disk. The sync starts when no new mark has been added for a while. */
   settle(markPath: string): void {
     this.#marks.add(markPath);
     const nowMs = performance.now();
@@ -56,12 +56,12 @@ export class Settling {
       .finally(() => (this.#working = undefined));
   }
 
-  /** The marked file is gone, or is about to go. */
+  /** Call when the marked file has been removed, or is about to be. */
   forget(markPath: string): void {
     this.#marks.delete(markPath);
   }
 
-  /** Does now what is left to do. */
+  /** Runs any pending sync now, and waits for it. */
   async close(): Promise<void> {
     this.#begin();
     await this.#working;

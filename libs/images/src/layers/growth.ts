@@ -1,6 +1,6 @@
 /**
- * Progress of a growing file for its reader: `+` when there is more of it, `.` when it is whole. Unread messages become
- * one. Rejects when the file will not become whole.
+ * Notifies the reader of a growing file: yields `+` when the file has grown and `.` when it is complete. Unread
+ * notifications are coalesced. Rejects if the file will never be complete.
  */
 const more = Buffer.from('+');
 const all = Buffer.from('.');

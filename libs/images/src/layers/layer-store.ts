@@ -1,8 +1,8 @@
 /**
- * Unpacked layers, each once, however many images share it: `layers/<diff id>/fs`, read-only lower folders of
- * overlays. A layer that has its name is whole: it is unpacked under a temporary one, its diff id is checked, and it
- * is renamed. It need not be on the disk by then: until it is, a mark in it says in which run of the machine it was
- * written, and a layer of an earlier run is thrown away. Its blob is on the disk, and it is unpacked again from there.
+ * Stores each unpacked layer once, in `layers/<diff id>/fs`, as a read-only lower directory for overlays. A layer under
+ * its final name is complete: it is unpacked under a temporary name, verified against its diff ID and then renamed.
+ * Until it is synced to disk, it holds a mark with the boot ID. A layer marked by an earlier boot is discarded, and
+ * unpacked again from its blob.
  */
 import { EnxameError, undivided, type Digest, type FaultDomains } from '#libs/model';
 import { createReadStream, mkdirSync, renameSync } from 'node:fs';
@@ -24,27 +24,27 @@ export interface LayerStoreOptions {
   temporaryDir: string;
   /** Path of enxame-unpack. */
   program: string;
-  /** Plain bytes of one layer: a small compressed file can unpack to fill any disk. */
+  /** The limit on a layer's uncompressed size, because a small compressed file could otherwise fill any disk. */
   layerBytesMax: number;
-  /** Layers that are unpacked at once. */
+  /** The maximum number of layers that are unpacked concurrently. */
   unpackingMax: number | (() => number);
   settling: Settling;
   faults?: FaultDomains;
 }
 
-/** A layer that is unpacked while its blob still comes in. Ends by `whole` or `abandon`. */
+/** A layer that is being unpacked while its blob is still downloading. End it with `whole` or `abandon`. */
 export interface ArrivingLayer {
-  /** The blob's file has grown. */
+  /** Call when the blob's file has grown. */
   grown(): void;
-  /** The blob's file has all its bytes, and they are the right ones. */
+  /** Call when the blob's file is complete and verified. */
   whole(): void;
-  /** The blob will not come. Resolves when nothing of the layer is left. */
+  /** Call when the download has failed. Resolves once the partial layer is removed. */
   abandon(): Promise<void>;
-  /** As `ensure`. */
+  /** Settles like `ensure`. */
   readonly unpacked: Promise<void>;
 }
 
-/** Files that are no layer, unpacked for one use. */
+/** A temporary directory of unpacked files, which is not a stored layer. */
 export interface OwnFolder {
   path: string;
   remove(): Promise<void>;
@@ -100,15 +100,15 @@ export class LayerStore {
     return [...this.#sizes.keys()];
   }
 
-  /** The overlay's lower folder. */
+  /** Returns the layer's directory, for use as an overlay's lower directory. */
   path(diffId: Digest): string {
     return join(this.#layerDir, hexOf(diffId), 'fs');
   }
 
   /**
-   * Unpacks a layer from its blob unless it is there. Work on one layer is shared. Rejects with `invalid-argument`
-   * when the blob is damaged, hostile or not the one that `diffId` names, with `resource-exhausted` when the disk is
-   * full.
+   * Unpacks a layer from its blob, unless it is already unpacked. Concurrent calls for one layer share the work.
+   * Rejects with `invalid-argument` if the blob is damaged, malicious or does not match `diffId`, and with
+   * `resource-exhausted` if the disk is full.
    */
   async ensure(diffId: Digest, blobPath: string): Promise<void> {
     if (this.#sizes.has(diffId)) return;
@@ -122,7 +122,10 @@ export class LayerStore {
     await work;
   }
 
-  /** Begins with a layer whose blob is still being written. Undefined when there is nothing to do, or no room for it. */
+  /**
+   * Starts unpacking a layer whose blob is still being written. Returns undefined if the layer is unpacked or in
+   * progress, or if the concurrency limit is reached.
+   */
   arriving(diffId: Digest, blobPath: string): ArrivingLayer | undefined {
     if (this.#sizes.has(diffId) || this.#running.has(diffId) || this.#limiter.isFull) return undefined;
     const growth = new Growth();
@@ -163,14 +166,14 @@ export class LayerStore {
   }
 
   /**
-   * Unpacks a tar whose diff id is known at its end only. `accept` is told it before the layer has its name, for the
-   * caller to hold it, or to refuse it by throwing.
+   * Unpacks a tar whose diff ID is known only at its end. `accept` receives the diff ID before the layer gets its final
+   * name, and can lease the layer or reject it by throwing.
    */
   async add(tar: AsyncIterable<Buffer>, what: string, accept: (diffId: Digest) => void): Promise<void> {
     await this.#limiter.run(() => this.#write(tar, what, accept));
   }
 
-  /** Unpacks a tar where no image and nobody else will find it. */
+  /** Unpacks a tar into a private temporary directory. */
   async unpackApart(tar: AsyncIterable<Buffer>, what: string): Promise<OwnFolder> {
     const { program, temporaryDir, layerBytesMax: bytesMax } = this.#options;
     const folder = join(temporaryDir, temporaryName());
@@ -185,7 +188,7 @@ export class LayerStore {
     return { path: join(folder, 'fs'), remove };
   }
 
-  /** Unpacks blobs, bottom first, into one `folder`/fs, and waits for the disk. */
+  /** Unpacks blobs, bottom first, into the single directory `folder`/fs, and syncs it to disk. */
   async unpackRoot(folder: string, blobPaths: readonly string[]): Promise<void> {
     const { program, layerBytesMax: bytesMax } = this.#options;
     const what = 'the root file system';
@@ -228,7 +231,7 @@ export class LayerStore {
       try {
         await rename(folder, join(this.#layerDir, hexOf(diffId)));
       } catch (error) {
-        // The same layer came by another way meanwhile.
+        // Another operation has stored the same layer meanwhile.
         if (errnoOf(error) !== 'ENOTEMPTY' && errnoOf(error) !== 'EEXIST') throw error;
         await removeTree(program, folder);
       }
@@ -246,7 +249,10 @@ export class LayerStore {
     await this.#discard(join(this.#layerDir, hexOf(diffId)));
   }
 
-  /** Renamed first and at once: a removal that is cut short leaves rubbish in the temporary folder, not half a layer. */
+  /**
+   * Renames first, synchronously, so that an interrupted removal leaves garbage in the temporary directory and not a
+   * partial layer.
+   */
   async #discard(folder: string): Promise<void> {
     const rubbish = join(this.#options.temporaryDir, temporaryName());
     renameSync(folder, rubbish);

@@ -1,4 +1,4 @@
-/** The C program that writes layers: Node has neither mknod nor extended attributes nor openat2. */
+/** Runs the C program that unpacks layers, because Node lacks mknod, extended attributes and openat2. */
 import { EnxameError, type Digest } from '#libs/model';
 import { spawn, type StdioOptions } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -12,7 +12,7 @@ const exitNoSpace = 3;
 const messageBytesMax = 4096;
 const chunksAtOnceMax = 200;
 
-/** Sources and emitted files lie at different depths below the same project folder. */
+/** Searches upwards for the project root, because source files and compiled files are at different depths. */
 export function defaultUnpackProgram(): string {
   let folder = dirname(fileURLToPath(import.meta.url));
   while (!existsSync(join(folder, 'package.json')) && folder !== dirname(folder)) folder = dirname(folder);
@@ -26,7 +26,10 @@ interface Run {
   message: string;
 }
 
-/** Input of a program: a stream, or a file that it reads itself and that may still be written, which `growth` tells. */
+/**
+ * The program's input: a stream, or a file that the program reads itself. If the file is still being written, `growth`
+ * reports its progress.
+ */
 export type ProgramInput = AsyncIterable<Buffer> | { descriptor: number; growth?: AsyncIterable<Buffer> };
 
 /** The program's descriptors 0, 1, ..., and the stream for its stdin. */
@@ -64,7 +67,7 @@ async function run(program: string, argv: string[], given: ProgramInput | undefi
   return ended;
 }
 
-/** Writes all of `input`, but stops when the program has ended: then its own words say why. */
+/** Writes all of `input`, but stops if the program exits, in which case its error message explains why. */
 async function feed(
   stdin: NodeJS.WritableStream,
   input: AsyncIterable<Buffer>,
@@ -84,7 +87,7 @@ async function feed(
   let chunks = 0;
   for await (const chunk of input) {
     if (gone) return;
-    // A program that keeps up with thousands of small files would leave nobody else a turn.
+    // Yield to the event loop, which would starve if the program keeps up with thousands of small files.
     if (++chunks % chunksAtOnceMax === 0) await othersHaveTheirTurn();
     if (!stdin.write(chunk)) {
       await new Promise<void>((fulfil) => {
@@ -108,8 +111,9 @@ export function failure(what: string, { exitCode, signal, message }: Run): Enxam
 }
 
 /**
- * Writes a tar, perhaps compressed, of at most `bytesMax` plain bytes into `folder`/fs. Returns the bytes of its files
- * and the digest of the plain tar. Rejects with the program's words; the folder is then to be thrown away.
+ * Unpacks a tar, compressed or not, of at most `bytesMax` uncompressed bytes into `folder`/fs. Returns the total size
+ * of its files and the digest of the uncompressed tar. Rejects with the program's message, and the caller must then
+ * discard the directory.
  */
 export async function writeLayer(
   program: string,
@@ -136,13 +140,13 @@ export async function writeVolume(
   return result.output !== '';
 }
 
-/** Waits until everything on the folder's file system is on the disk. */
+/** Flushes the directory's whole file system to disk. */
 export async function syncFileSystem(program: string, folder: string): Promise<void> {
   const result = await run(program, ['sync', folder], undefined);
   if (result.exitCode !== 0) throw failure(`cannot write ${folder} to the disk`, result);
 }
 
-/** Removes a folder with all that is in it. Missing is fine. */
+/** Removes a directory recursively. Does nothing if it is missing. */
 export async function removeTree(program: string, folder: string): Promise<void> {
   const result = await run(program, ['remove', folder], undefined);
   if (result.exitCode !== 0) throw failure(`cannot remove ${folder}`, result);
@@ -154,7 +158,7 @@ export async function unmountView(folder: string): Promise<void> {
   if (result.exitCode !== 0) throw failure(`cannot unmount ${folder}`, result);
 }
 
-/** Streams a program's stdout. Fails at the end with the program's words when it did not succeed. */
+/** Streams the program's stdout. If the program fails, throws its message at the end. */
 async function* outputOf(program: string, argv: readonly string[], what: string): AsyncGenerator<Buffer> {
   const child = spawn(program, argv, { stdio: ['ignore', 'pipe', 'pipe'], env: {} });
   let message = '';
@@ -180,7 +184,7 @@ async function* outputOf(program: string, argv: readonly string[], what: string)
   }
 }
 
-/** The upper folder of an overlay as a layer, without those of `places` that are empty. */
+/** Packs an overlay's upper directory as a layer, skipping those mount points in `places` that are empty. */
 export function packLayer(
   program: string,
   upperDir: string,
@@ -189,7 +193,7 @@ export function packLayer(
   return outputOf(program, ['pack', upperDir, ...places], "cannot pack the container's changes");
 }
 
-/** A path of an image, its layers topmost first, as a tar: one file, or the content of a folder. */
+/** Packs a path of an image as a tar: one file, or the contents of a directory. `layers` are topmost first. */
 export function readTree(program: string, layers: readonly string[], path: string): AsyncGenerator<Buffer> {
   return outputOf(program, ['tree', ...layers, '--', path], `cannot read ${path} of the image`);
 }
@@ -203,7 +207,7 @@ export interface FoundName {
   mtimeSeconds: number;
 }
 
-/** Where each path leads in an image, and what the names on the way are, as far as they exist. */
+/** Resolves each path in an image, and returns the metadata of those of its components that exist. */
 export async function lookUp(
   program: string,
   layers: readonly string[],

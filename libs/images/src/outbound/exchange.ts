@@ -1,4 +1,4 @@
-/** An HTTP request with its redirects, followed as Go does, each through the proxy that is meant for its address. */
+/** Sends an HTTP request and follows redirects as Go does, choosing the proxy separately for each URL. */
 import { EnxameError } from '#libs/model';
 import type { Readable } from 'node:stream';
 import { request, type Dispatcher } from 'undici';
@@ -14,22 +14,22 @@ export interface Exchange {
   method: Method;
   url: string;
   headers?: Record<string, string>;
-  /** Made anew for each request: a stream is read once. */
+  /** Called for each request, because a stream can be read only once. */
   body?: (() => Buffer | Readable) | undefined;
   route: Route;
-  /** The `Authorization` header for an address: credentials are for one host alone. */
+  /** Returns the `Authorization` header for a URL, so that credentials go to only one host. */
   authorization?(url: URL): string | undefined;
-  /** How long the head of an answer is waited for, and each next piece of its body. */
+  /** The timeouts for the response headers and for each chunk of the body. */
   headersTimeoutMs: number;
   bodyTimeoutMs: number;
   signal?: AbortSignal | undefined;
-  /** How errors name an address; without its query, which may hold a signature, when this is absent. */
+  /** Formats a URL for error messages. The default omits the query, which may contain a signature. */
   shownAs?(url: URL): string;
 }
 
 export interface Exchanged {
   answer: Answer;
-  /** Where the answer came from. */
+  /** The final URL, after redirects. */
   url: URL;
 }
 
@@ -37,7 +37,7 @@ export function headerOf(answer: Answer, name: string): string | undefined {
   return [answer.headers[name] ?? []].flat()[0];
 }
 
-/** Rejects in Go's words when there is no answer. */
+/** Rejects with Go's error text if there is no response. */
 export async function exchange(asked: Exchange): Promise<Exchanged> {
   let url = new URL(asked.url);
   let { method, body } = asked;
@@ -50,7 +50,7 @@ export async function exchange(asked: Exchange): Promise<Exchanged> {
     if (redirects >= redirectsMax) {
       throw new EnxameError('unavailable', `Get "${shown(url)}": stopped after ${redirectsMax} redirects`);
     }
-    // 307 and 308 mean the same request, the others its result (RFC 9110, 15.4).
+    // 307 and 308 repeat the same request, and the other redirects become a GET (RFC 9110, 15.4).
     if (answer.statusCode < 304 && method !== 'HEAD') {
       method = 'GET';
       body = undefined;

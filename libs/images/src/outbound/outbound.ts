@@ -1,6 +1,6 @@
 /**
- * HTTP client of this node for registries and other servers: proxies by address, and the certificates that the node
- * trusts.
+ * The node's HTTP client for registries and other servers. It chooses a proxy for each URL and uses the certificates
+ * that the node trusts.
  */
 import { ProxyRules, Trust } from '#libs/http';
 import type { ProxySettings } from '#libs/model';
@@ -9,7 +9,7 @@ import type { SecureContext } from 'node:tls';
 import { Agent, ProxyAgent, type Dispatcher } from 'undici';
 import { hostPlatform } from '../content/platform.js';
 
-/** As Go's transport has it, which Docker uses: some registries sign addresses that are longer than Node's limit. */
+/** The limit of Go's transport, which Docker uses. Some registries send signed URLs that exceed Node's limit. */
 export const headerBytesMax = 10 * 1024 * 1024;
 const defaultConnectTimeoutMs = 30_000;
 
@@ -20,7 +20,7 @@ export interface OutboundOptions {
   proxies?: Required<ProxySettings>;
   /** `/etc/docker/certs.d` by default. */
   certsDir?: string;
-  /** Where the system's store is elsewhere: `SSL_CERT_FILE`, `SSL_CERT_DIR`. */
+  /** `SSL_CERT_FILE` and `SSL_CERT_DIR` override the location of the system's trust store. */
   environment?: Readonly<Record<string, string | undefined>>;
   /** Limit for a connection to be established, TLS included. */
   connectTimeoutMs?: number;
@@ -32,7 +32,10 @@ export interface Hop {
   proxy?: URL;
 }
 
-/** Towards one server and all that it refers to: its token service and storage are trusted like itself, as with Docker. */
+/**
+ * The connection settings for one server and every server that it refers to. As in Docker, its token service and
+ * storage are trusted like the server itself.
+ */
 export interface Route {
   readonly userAgent: string;
   to(url: URL): Hop;
@@ -72,7 +75,10 @@ export class Outbound {
     return this.#rules.proxyFor(url);
   }
 
-  /** `host`: a registry as images name it, which may have certificates of its own. `insecure`: any certificate will do. */
+  /**
+   * `host` is a registry as written in image names, and may have its own certificates. `insecure` accepts any
+   * certificate.
+   */
   route({ host, insecure = false }: { host?: string; insecure?: boolean } = {}): Route {
     const secureContext = this.#trust.contextFor({ host, insecure });
     let route = this.#routes.get(secureContext);
@@ -130,7 +136,7 @@ class ProxiedRoute implements Route {
       uri: proxy.href.replace(/^socks5h:/, 'socks5:'),
       // Some proxies take a user name without a password.
       ...(username === '' ? {} : { token: `Basic ${Buffer.from(credentials).toString('base64')}` }),
-      // Plain http requests go to the proxy itself: most allow CONNECT to port 443 alone.
+      // Send plain HTTP requests to the proxy without a tunnel, because most proxies allow CONNECT only to port 443.
       proxyTunnel: false,
       requestTls: { ...this.#tls, timeout },
       proxyTls: { secureContext: this.#tls.secureContext, timeout },

@@ -1,16 +1,16 @@
-/** A request that got no answer, in Go's words, since scripts look for them. */
+/** Errors for requests that got no response. They use Go's wording, because scripts match on it. */
 import { withoutCredentials } from '#libs/http';
 import { EnxameError } from '#libs/model';
 import { errnoOf } from '../content/disk.js';
 
-/** Below an error that says it all: what is left of Node's own error is its code. */
+/** The cause of an error whose message is already complete. It keeps only the code of Node's original error. */
 class NoAnswer extends Error {
   constructor(readonly code: string) {
     super('');
   }
 }
 
-/** The code of a proxy's refusal, among those of the system and of OpenSSL. */
+/** The error code for a refusal by a proxy, used alongside the system's and OpenSSL's codes. */
 const proxyRefusal = 'PROXY_REFUSAL';
 const unknownAuthority =
   "certificate signed by unknown authority (add the CA to the system's trust store or, for a registry, to /etc/docker/certs.d/HOST/ca.crt)";
@@ -38,17 +38,20 @@ const lastingCodes = new Set([
   ...Object.keys(certificateReasons),
 ]);
 
-/** A name or port that is not there will not come up within our patience; the scheduler tries again later. */
+/**
+ * Returns true for failures that a quick retry will not fix, such as an unknown name or a closed port. The scheduler
+ * retries later.
+ */
 export function isLasting(error: unknown): boolean {
   return lastingCodes.has(errnoOf(error instanceof EnxameError ? error.cause : error) ?? '');
 }
 
-/** The connection stood, and no answer came over it. */
+/** Returns true if the connection was established but no response arrived. */
 export function isSilence(error: unknown): boolean {
   return errnoOf(error instanceof EnxameError ? error.cause : error) === 'UND_ERR_HEADERS_TIMEOUT';
 }
 
-/** `Get` as Go's errors have it. */
+/** Capitalizes a method as Go's errors do: `Get`. */
 export function verbOf(method: string): string {
   return `${method.slice(0, 1)}${method.slice(1).toLowerCase()}`;
 }
@@ -80,7 +83,7 @@ function certificateReason(code: string, words: string, { hostname }: URL): stri
   return reason && `tls: failed to verify certificate: x509: ${reason}`;
 }
 
-/** `url` is shown. `proxy`: what the request went through, which may be what failed. */
+/** `url` appears in the message. `proxy` is the proxy that was used, which may be what failed. */
 export function transportError(method: string, url: string, error: unknown, proxy?: URL): EnxameError {
   const words = error instanceof Error ? error.message.trim() : String(error);
   const code = errnoOf(error) ?? '';
@@ -99,7 +102,7 @@ export function transportError(method: string, url: string, error: unknown, prox
   });
 }
 
-/** From undici's words for an answer of the proxy itself. */
+/** Recognizes undici's message for an error response from the proxy itself, and rewords it. */
 function refusalOf(proxy: URL, words: string): string | undefined {
   const status = /^Proxy (?:response|Authentication Required) \((\d{3})\)/.exec(words)?.[1];
   if (status === undefined) return undefined;

@@ -34,8 +34,8 @@ export function isDigest(text: string): text is Digest {
 }
 
 /**
- * Reads a familiar or canonical reference. Throws `invalid-argument` in Docker's words. The work is linear in the
- * text's length: over-long texts are refused before any pattern sees them.
+ * Parses a familiar or canonical reference. Throws `invalid-argument` with Docker's message. Takes linear time, and
+ * rejects overlong input before matching any pattern.
  */
 export function parseReference(text: string): Reference {
   if (text.length > repositoryLengthMax + 128 + 80) throw invalid('the reference is too long');
@@ -88,7 +88,7 @@ function looksLikeDomain(part: string): boolean {
   return /[.:]/.test(part) || part === 'localhost' || part !== part.toLowerCase();
 }
 
-/** The registry a name begins with, Docker's own when it begins with none. */
+/** Splits off the registry at the start of a name. The default is Docker Hub. */
 export function splitDomain(name: string): { domain: string; path: string } {
   const slash = name.indexOf('/');
   const first = name.slice(0, slash);

@@ -6,7 +6,7 @@ import type { Challenge } from './challenge.js';
 import type { Endpoint } from './endpoint.js';
 import { answerError } from './errors.js';
 
-/** Tokens of clouds list their user's permissions, which may be many. */
+/** Tokens from cloud providers list the user's permissions, and so can be large. */
 const tokenBytesMax = 1024 * 1024;
 const tokenTimeoutMs = 60_000;
 const clientId = 'docker';
@@ -20,9 +20,9 @@ export interface AuthorizeOptions {
   endpoint: Endpoint;
   auth: RegistryAuth | undefined;
   repository: string;
-  /** In place of the challenge's own. */
+  /** Overrides the scopes in the challenge. */
   scopes?: readonly string[] | undefined;
-  /** Asks for an identity token, too, which stands for the password from then on. */
+  /** Also request an identity token, which replaces the password from then on. */
   offline?: boolean | undefined;
   signal?: AbortSignal | undefined;
 }
@@ -33,7 +33,7 @@ export interface Authorized {
   identityToken?: string | undefined;
 }
 
-/** Answers a challenge. Throws `unauthorized` when there is nothing to answer it with. */
+/** Answers a challenge. Throws `unauthorized` if the required credentials are missing. */
 export async function authorize(options: AuthorizeOptions): Promise<Authorized> {
   const { challenge, auth } = options;
   if (challenge.scheme === 'basic') {
@@ -45,7 +45,7 @@ export async function authorize(options: AuthorizeOptions): Promise<Authorized> 
   return { header: `Bearer ${token}`, identityToken };
 }
 
-/** Turns http into https for the registry's own host: registries behind a TLS proxy may not know that they are. */
+/** Upgrades http to https for the registry's own host, because a registry behind a TLS proxy may generate http URLs. */
 export function keptSecure(url: URL, registry: URL): URL {
   if (registry.protocol !== 'https:' || url.protocol !== 'http:') return url;
   if (url.hostname !== registry.hostname) return url;
@@ -64,7 +64,7 @@ function realmOf({ challenge, endpoint }: AuthorizeOptions): URL {
     );
   }
   const url = keptSecure(new URL(realm, endpoint.baseUrl), new URL(endpoint.baseUrl));
-  // A password must not go in the clear because a registry says so.
+  // An HTTPS registry must not be able to make us send a password in the clear.
   const allowed = endpoint.baseUrl.startsWith('https:') ? ['https:'] : ['https:', 'http:'];
   if (!allowed.includes(url.protocol)) {
     throw new EnxameError(
@@ -78,7 +78,8 @@ function realmOf({ challenge, endpoint }: AuthorizeOptions): URL {
 async function fetchToken(options: AuthorizeOptions): Promise<{ token: string; identityToken?: string }> {
   const { auth, challenge, endpoint, scopes, offline = false, signal, repository } = options;
   const { service = '', scope = '' } = challenge.parameters;
-  // As Docker: some registries name a repository that is only an example. What is no repository's is theirs to name.
+  // Like Docker, ignore a repository scope in the challenge, because some registries put a mere example there. Other
+  // kinds of scope are used as given.
   const isRepository = scope === '' || scope.startsWith('repository:');
   const wanted = scopes ?? (isRepository ? [`repository:${endpoint.path}:pull`] : scope.split(/\s+/));
   const realm = realmOf(options);

@@ -1,15 +1,15 @@
-/** `WWW-Authenticate` (RFC 9110, 11.6.1), as registries and the proxies before them really write it. */
+/** Parses `WWW-Authenticate` (RFC 9110, 11.6.1) as registries and their proxies actually write it. */
 
 export interface Challenge {
-  /** In small letters. */
+  /** In lower case. */
   scheme: string;
-  /** Names in small letters. */
+  /** The names are in lower case. */
   parameters: Readonly<Record<string, string>>;
 }
 
 const headerLengthMax = 64 * 1024;
 
-/** Several headers, several challenges in one, values with and without quotes, schemes in any case. */
+/** Accepts multiple headers, multiple challenges per header, quoted and unquoted values, and schemes in any case. */
 export function parseChallenges(header: string | string[] | undefined): Challenge[] {
   return [header ?? []].flat().flatMap((text) => parseOne(text.slice(0, headerLengthMax)));
 }
@@ -27,7 +27,7 @@ function parseOne(text: string): Challenge[] {
   return found;
 }
 
-/** Tokens before passwords, as Docker; what else there is (Negotiate, NTLM) nobody here can answer. */
+/** Prefers Bearer to Basic, like Docker. Other schemes (Negotiate, NTLM) are not supported. */
 export function chooseChallenge(challenges: readonly Challenge[]): Challenge | undefined {
   return (
     challenges.find(({ scheme, parameters }) => scheme === 'bearer' && parameters['realm']) ??

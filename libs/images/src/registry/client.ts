@@ -12,7 +12,7 @@ import type { Endpoint } from './endpoint.js';
 import { answerError, isWorthRetrying, pauseMsAfter, refusedAt, retryAfterMsOf } from './errors.js';
 import { pause, retryPauseMs } from './pause.js';
 
-/** `local` or `registry`: how the answering node came to the name that was asked for. */
+/** `local` or `registry`: how the responding node got the requested name. */
 export const originHeader = 'enxame-image-origin';
 /** `true` or `false`: whether the answering node keeps the image from nodes without a task for it. */
 export const privateHeader = 'enxame-image-private';
@@ -23,7 +23,7 @@ export interface FetchedManifest {
   bytes: Buffer;
   mediaType: string | undefined;
   digest: Digest;
-  /** Peers say how they came to the name; see `originHeader`. */
+  /** Set by peers. See `originHeader`. */
   origin: string | undefined;
   /** See `privateHeader`. Undefined from registries, and from nodes before 0.3.0. */
   isPrivate: boolean | undefined;
@@ -42,7 +42,10 @@ export interface ClientOptions {
   attemptsMax: number;
   retryDelayMs: number;
   signal?: AbortSignal | undefined;
-  /** Asked of the token service instead of what the challenge names: pushing needs more than one repository. */
+  /**
+   * The scopes to request from the token service instead of the challenge's, because a push needs more than one
+   * repository.
+   */
   scopes?: readonly string[] | undefined;
   /** See `AuthorizeOptions`. */
   offline?: boolean;
@@ -76,7 +79,7 @@ export class RegistryClient {
     return new RegistryClient({ ...this.#options, scopes: [...(this.#options.scopes ?? []), ...scopes] });
   }
 
-  /** Token that a login has got in place of the password. */
+  /** The token that a login received to replace the password. */
   get identityToken(): string | undefined {
     return this.#credentials.identityToken;
   }
@@ -85,7 +88,7 @@ export class RegistryClient {
     this.#options.signal?.throwIfAborted();
   }
 
-  /** A push or a login: see `FailedAnswer`. */
+  /** True for pushes and logins, which report the registry's errors verbatim. See `FailedAnswer`. */
   get #ownWords(): boolean {
     return this.#options.scopes !== undefined;
   }
@@ -167,14 +170,14 @@ export class RegistryClient {
   }
 
   /**
-   * Opens a blob at an offset; `from` in the answer is where it really begins (a server may not know ranges). One
-   * attempt: who reads it knows how far it came.
+   * Opens a blob at an offset. `from` in the result is the actual offset, because a server may not support ranges.
+   * Makes only one attempt, because only the reader knows where to resume.
    */
   openBlob(digest: Digest, from: number): Promise<OpenedBlob> {
     return this.#open(this.blobUrl(digest), from);
   }
 
-  /** `openBlob` for a URL from a manifest. Credentials go to the registry's own host alone. */
+  /** Like `openBlob`, for a URL from a manifest. Credentials are sent only to the registry's own host. */
   openUrl(url: string, from: number): Promise<OpenedBlob> {
     return this.#open(url, from);
   }
@@ -212,7 +215,7 @@ export class RegistryClient {
     }
   }
 
-  /** Rejects with the registry's words unless the answer has one of the statuses. */
+  /** Rejects with the registry's error message unless the response has one of the statuses. */
   async expect(answer: Answer, statuses: number[], manifest?: string): Promise<void> {
     if (statuses.includes(answer.statusCode)) return;
     const body = await readBounded(answer.body, errorBodyBytesMax, 'the error').catch(() => Buffer.alloc(0));
@@ -227,7 +230,7 @@ export class RegistryClient {
     });
   }
 
-  /** Sends with what authorization there is; answers one challenge. */
+  /** Sends a request with the current authorization, and answers at most one challenge. */
   async send(
     method: Method,
     url: string,
@@ -245,7 +248,7 @@ export class RegistryClient {
       headersTimeoutMs: endpoint.headersTimeoutMs,
       bodyTimeoutMs: endpoint.idleTimeoutMs,
       signal,
-      // The first contact is named by its base, as Docker does.
+      // Like Docker, name the registry by its base URL in errors.
       shownAs: (to) => (this.#isHome(to) ? `${endpoint.baseUrl}/v2/` : shown(to)),
     };
     const first = await exchange(asked);
@@ -263,8 +266,8 @@ export class RegistryClient {
   }
 
   /**
-   * Registries send blobs from elsewhere, and some from another path of their own host, where a signature in the address
-   * stands for the credentials and none may be beside it.
+   * Returns true if credentials may be sent to the URL. Registries redirect blob requests to other hosts, or to other
+   * paths on their own host, where a signature in the URL replaces the credentials and must not be combined with them.
    */
   #isHome(url: URL): boolean {
     const home = new URL(this.#options.endpoint.baseUrl);

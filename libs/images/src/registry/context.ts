@@ -11,12 +11,12 @@ const defaultRetryDelayMs = 250;
 export interface RegistryContext extends EndpointDependencies {
   storage: ImageStorage;
   downloads: Limiter;
-  /** Layers on their way here, each for all pulls that want it. */
+  /** Layer downloads in progress, each shared by all pulls that need the layer. */
   arrivals: SharedWork<void, Progress>;
   log: (message: string, error: unknown) => void;
 }
 
-/** How often a request is tried, and the first pause in between, as the node's settings have it. */
+/** Returns the number of attempts and the first retry delay from the node's settings. */
 export function retriesOf({ options }: Pick<RegistryContext, 'options'>): {
   attemptsMax: number;
   retryDelayMs: number;

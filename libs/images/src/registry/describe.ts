@@ -17,7 +17,7 @@ export interface RemoteDescription {
   platforms: { architecture: string; os: string; variant?: string }[];
 }
 
-/** As its mirrors have it, or else its registry. */
+/** Asks the mirrors first, then the registry. */
 export async function describeRemote(
   context: RegistryContext,
   { reference, auth }: { reference: Reference; auth?: RegistryAuth | undefined },
@@ -56,7 +56,10 @@ export async function describeAtPeers(
   return undefined;
 }
 
-/** What a tag means on a node before 0.3.0. It does not say when the tag was given, so the image's age stands in. */
+/**
+ * Resolves a tag on a node before 0.3.0. Such a node does not report when the tag was set, so the image's creation time
+ * is used instead.
+ */
 export function claimAtPeer(
   context: RegistryContext,
   reference: Reference,
@@ -103,7 +106,7 @@ async function describe(client: RegistryClient, manifest: FetchedManifest): Prom
   const common = { mediaType: document.mediaType, digest, size: bytes.length };
   if (document.kind === 'index') {
     const platforms = document.manifests.flatMap(({ platform }) => platform ?? []);
-    // Attestations are listed as images for a platform that is none.
+    // Skip attestations, which are listed as images for the platform unknown/unknown.
     return { ...common, platforms: platforms.filter(({ os }) => os !== 'unknown') };
   }
   const config = parseImageConfig(await client.smallBlob(document.config.digest, configBytesMax));

@@ -1,4 +1,4 @@
-/** Brings one blob into the content store, going on where a broken connection stopped. */
+/** Downloads one blob into the content store, resuming after broken connections. */
 import { EnxameError } from '#libs/model';
 import type { BlobWriter, ContentStore } from '../content/content-store.js';
 import type { Descriptor } from '../content/manifest.js';
@@ -7,11 +7,11 @@ import { isWorthRetrying, pauseMsAfter } from './errors.js';
 import { pause, retryPauseMs } from './pause.js';
 
 const rateWindowMs = 15_000;
-/** A server that sends a byte per connection makes progress, but not for ever. */
+/** Limits reconnections, because a server that sends one byte per connection would count as progress forever. */
 const connectionsMax = 64;
 
 export interface DownloadOptions {
-  /** Opens the blob at an offset, or before it where that cannot be had. */
+  /** Opens the blob at an offset, or earlier if the server cannot start there. */
   open: (from: number) => Promise<OpenedBlob>;
   /** Below this rate over a while the download counts as stuck. */
   bytesPerSecondMin: number;
@@ -22,19 +22,19 @@ export interface DownloadOptions {
   nowMs: () => number;
   onProgress: (currentBytes: number) => void;
   signal?: AbortSignal;
-  /** Offered the file while it grows. */
+  /** Called with the file's path, to start a reader that follows the download. */
   readAlong?: (path: string) => FileReader | undefined;
 }
 
 /** Reader of a file that is still being written. */
 export interface FileReader {
   grown(): void;
-  /** The bytes are all there, and they are the right ones. */
+  /** Called when the file is complete and verified. */
   whole(): void;
   abandon(): Promise<void>;
 }
 
-/** Rejects with `data-damaged` when the bytes are not the ones the digest names; then nothing is stored. */
+/** Rejects with `data-damaged`, and stores nothing, if the bytes do not match the digest. */
 export async function downloadBlob(options: DownloadOptions): Promise<void> {
   const { content, blob } = options;
   if (content.sizeOf(blob.digest) === blob.size) return;
@@ -75,7 +75,7 @@ async function receiveAll(options: DownloadOptions, writer: BlobWriter): Promise
       );
     } catch (error) {
       if (signal?.aborted === true || !isWorthRetrying(error)) throw error;
-      // Attempts that bring something do not count against a long download over a bad line, but twice in vain do.
+      // Progress resets the failure count, so that a long download over a bad connection can finish.
       failures = writer.sizeBytes > before ? 1 : failures + 1;
       if (failures >= attemptsMax || connections >= connectionsMax) throw error;
       await pause(pauseMsAfter(error, retryPauseMs(failures, retryDelayMs)), signal);
@@ -86,7 +86,8 @@ async function receiveAll(options: DownloadOptions, writer: BlobWriter): Promise
 async function receive(options: DownloadOptions, writer: BlobWriter): Promise<void> {
   const { blob, nowMs, onProgress } = options;
   const { body, from } = await options.open(writer.sizeBytes);
-  // A server that knows no ranges begins again. What it sends a second time is not looked at: the digest tells.
+  // A server without range support restarts from the beginning. Skip the repeated bytes unchecked, because the digest
+  // verifies the result.
   let repeatedBytes = writer.sizeBytes - from;
   const rate = new Rate(options.bytesPerSecondMin, nowMs);
   for await (const chunk of body) {
@@ -107,7 +108,7 @@ async function receive(options: DownloadOptions, writer: BlobWriter): Promise<vo
   }
 }
 
-/** Whether bytes come fast enough, judged once in a while. */
+/** Checks the download rate at the end of each time window. */
 class Rate {
   #windowStartMs: number;
   #windowBytes = 0;
@@ -121,7 +122,7 @@ class Rate {
     this.#windowStartMs = nowMs();
   }
 
-  /** Counts what came; the rate in words when it is below the least. */
+  /** Counts received bytes. Returns a description of the rate if it is below the minimum. */
   tooSlow(bytes: number): string | undefined {
     this.#windowBytes += bytes;
     const elapsedMs = this.#nowMs() - this.#windowStartMs;

@@ -11,22 +11,22 @@ import { defaultDomain, repositoryOf, type Reference } from '../reference/refere
 
 export interface RegistryOptions {
   /**
-   * `host`, `host:port` or a range of addresses (`10.0.0.0/8`) where any certificate will do, and http where nobody speaks
-   * https. The machine's own addresses always are.
+   * Registries, as `host`, `host:port` or an address range (`10.0.0.0/8`), for which any certificate is accepted, and
+   * HTTP is used if HTTPS is unavailable. Loopback addresses are always included.
    */
   insecureHosts?: readonly string[];
-  /** `https://host/path`: asked before Docker's own registry, in this order, for the images that are there. */
+  /** Mirrors of Docker Hub, as `https://host/path`. They are tried in this order before Docker Hub itself. */
   mirrors?: readonly string[];
-  /** How long the first byte of an answer is waited for: a registry that is a cache may have to fetch a layer first. */
+  /** The timeout for the first byte of a response. A caching registry may have to fetch a layer first. */
   headersTimeoutMs?: number;
-  /** The longest silence within an answer. */
+  /** The longest allowed pause within a response. */
   idleTimeoutMs?: number;
   /** How long a start waits for a registry to confirm a tag, when there is an image to fall back on. */
   probeWaitMs?: number;
   /** First pause between attempts; it doubles up to 16 times this. */
   retryDelayMs?: number;
   attemptsMax?: number | undefined;
-  /** Read again for each: they may change. */
+  /** These limits may change, so they are read again for each transfer. */
   downloadsMax?: number | undefined;
   uploadsMax?: number | undefined;
 }
@@ -37,7 +37,7 @@ export interface Endpoint {
   baseUrl: string;
   /** Path of the repository at this endpoint. */
   path: string;
-  /** Peers hold images of every registry: the name's domain goes along, as containerd does it for mirrors. */
+  /** Peers hold images from every registry, so the query carries the name's domain, as containerd does for mirrors. */
   query: string;
   route: Route;
   headersTimeoutMs: number;
@@ -52,7 +52,7 @@ export interface EndpointDependencies {
 }
 
 const dockerHubHost = 'registry-1.docker.io';
-/** Docker waits for ever. A server that is gone is noticed by the kernel, one that hangs by this. */
+/** Docker waits forever. The kernel detects a dead server, and this timeout detects one that hangs. */
 const defaultHeadersTimeoutMs = 30 * 60_000;
 const defaultIdleTimeoutMs = 60_000;
 const greetingTimeoutMs = 10_000;
@@ -67,7 +67,7 @@ function hostnameOf(host: string): string {
   return host.startsWith('[') ? host.slice(1, host.indexOf(']')) : (host.split(':')[0] ?? host);
 }
 
-/** People write `http://registry:5000/` where `registry:5000` is meant; Docker takes both. */
+/** Normalizes `http://registry:5000/` to `registry:5000`. Docker accepts both. */
 export function insecureEntry(text: string): string {
   const bare = text.trim().replace(/^https?:\/\//i, '');
   return rangeOf(bare) === undefined ? bare.replace(/\/+$/, '') : bare;
@@ -91,17 +91,17 @@ export async function isInsecureHost(
   );
 }
 
-/** A name behind a proxy is the proxy's to resolve. */
+/** Returns no addresses for a host that is reached through a proxy, because the proxy resolves its name. */
 function resolver(outbound: Outbound, host: string): Resolve {
   return async (name) => {
     if (outbound.proxyFor(new URL(`https://${host}`)) !== undefined) return [];
-    // A name that is not known is told by the request that needs it.
+    // An unknown name is reported later, by the request itself.
     const found = await lookup(name, { all: true }).catch(() => []);
     return found.map(({ address }) => address);
   };
 }
 
-/** The registry of a name. Of an insecure one it is asked whether it speaks https. */
+/** Returns the endpoint of a name's registry. An insecure registry is probed for HTTPS support. */
 export async function registryEndpoint(
   { options, outbound }: EndpointDependencies,
   reference: Reference,
@@ -142,7 +142,7 @@ async function speaksHttps(route: Route, host: string, signal: AbortSignal | und
   }
 }
 
-/** Docker's rule: a mirror stands for Docker's own registry and for no other. */
+/** As in Docker, mirrors apply only to Docker Hub. */
 export async function mirrorEndpoints(
   { options, outbound }: EndpointDependencies,
   { domain, path }: Reference,
@@ -158,7 +158,7 @@ export async function mirrorEndpoints(
   );
 }
 
-/** The caller closes it. */
+/** The caller must close the endpoint. */
 export function peerEndpoint(
   peer: PeerSource,
   reference: Reference,

@@ -1,4 +1,4 @@
-/** Errors of registries and the network, in the words Docker's users know. */
+/** Registry and network errors, worded as Docker words them. */
 import { EnxameError } from '#libs/model';
 import { isLasting, verbOf } from '../outbound/transport-error.js';
 
@@ -29,17 +29,20 @@ export function registryErrorOf(body: string): { code: string; words: string } |
   return { code: codeText, words: `${codeText.toLowerCase().replaceAll('_', ' ')}: ${messageText}` };
 }
 
-/** The registry itself says when to come again. */
+/** The registry has specified when to retry. */
 export class RetryLater extends Error {
   constructor(readonly afterMs: number) {
     super(`retry after ${Math.ceil(afterMs / 1000)} s`);
   }
 }
 
-/** Longer than this nobody waits in front of a `docker pull`. */
+/** The longest delay that is worth waiting for during a `docker pull`. */
 const retryAfterMsMax = 60_000;
 
-/** `Retry-After`: seconds, or a date (RFC 9110, 10.2.3). Undefined when it says nothing of use. */
+/**
+ * Parses `Retry-After`, which is in seconds or a date (RFC 9110, 10.2.3). Returns undefined if it is missing or
+ * invalid.
+ */
 export function retryAfterMsOf(header: string | undefined, nowMs: number): number | undefined {
   const text = header?.trim() ?? '';
   const isDate = /^[A-Z][a-z]+, /.test(text);
@@ -49,14 +52,14 @@ export function retryAfterMsOf(header: string | undefined, nowMs: number): numbe
 
 export interface FailedAnswer {
   status: number;
-  /** Of the `Retry-After` header. */
+  /** From the `Retry-After` header. */
   retryAfterMs?: number | undefined;
   body: string;
   /** Familiar name without tag. */
   repository: string;
   /** `demo:1`, when a manifest was asked for. */
   image?: string;
-  /** Told in the registry's own words; a pull is told that the image may not be there. */
+  /** Report the registry's message verbatim. Otherwise, as for a pull, the error says that the image may not exist. */
   ownWords?: boolean;
 }
 
@@ -97,7 +100,7 @@ export function answerError(answer: FailedAnswer): EnxameError {
   return new EnxameError(status >= 500 ? 'unavailable' : 'internal', text, { cause });
 }
 
-/** Credentials that were missing or refused, with the address that asked for them. Other errors stay as they are. */
+/** Adds the request's method and URL to an `unauthorized` error. Returns other errors unchanged. */
 export function refusedAt(method: string, url: string, error: unknown): unknown {
   if (!(error instanceof EnxameError) || error.code !== 'unauthorized') return error;
   return new EnxameError(error.code, `${verbOf(method)} "${url}": ${error.message}`, { cause: error });

@@ -1,4 +1,4 @@
-/** Where a layer comes from: a peer that has it, the places that its manifest names, its registry. */
+/** Fetches a layer from a peer that has it, from the URLs in its manifest, or from its registry. */
 import { EnxameError } from '#libs/model';
 import { isForeign, type Descriptor } from '../content/manifest.js';
 import type { Progress } from '../contract.js';
@@ -7,10 +7,13 @@ import { downloadBlob, type DownloadOptions } from './download.js';
 import { retriesOf, type RegistryContext } from './context.js';
 
 const progressPeriodMs = 100;
-/** A peer's body that breaks off is gone on with once; then the next peer or the registry is asked. */
+/** An interrupted download from a peer is resumed once. After that, the next peer or the registry is tried. */
 const peerAttemptsMax = 2;
 
-/** Peers that are asked for single layers; one that fails otherwise than by not having one is not asked again. */
+/**
+ * The peers to ask for individual layers. A peer that fails for any reason other than a missing layer is not asked
+ * again.
+ */
 export class SharingPeers {
   readonly #failed = new Set<RegistryClient>();
   readonly #clients: readonly RegistryClient[];
@@ -38,7 +41,7 @@ export type FetchUse = Required<Pick<DownloadOptions, 'signal' | 'readAlong'>> &
   progress: (line: Progress) => void;
 };
 
-/** Brings a layer's blob into the content store. Rejects with what the registry said last. */
+/** Downloads a layer's blob into the content store. Rejects with the registry's last error. */
 export async function fetchBlob(
   context: RegistryContext,
   { client, sharing }: LayerSources,
@@ -66,7 +69,7 @@ function webUrls({ urls = [] }: Descriptor): string[] {
   return urls.filter((url) => URL.canParse(url) && ['http:', 'https:'].includes(new URL(url).protocol));
 }
 
-/** Undefined when it went well; why not, when another source may do better. */
+/** Returns undefined on success, or the error if another source might succeed. Throws other errors. */
 async function attempt(options: DownloadOptions, { signal }: FetchUse): Promise<unknown> {
   try {
     await downloadBlob(options);

@@ -1,4 +1,4 @@
-/** Whether a registry takes a name and a password: `docker login`. */
+/** `docker login`: checks whether a registry accepts a user name and password. */
 import { EnxameError, isEnxameError } from '#libs/model';
 import { STATUS_CODES } from 'node:http';
 import type { RegistryAuth } from '../contract.js';
@@ -7,19 +7,19 @@ import { RegistryClient } from './client.js';
 import { registryEndpoint } from './endpoint.js';
 import { retriesOf, type RegistryContext } from './context.js';
 
-/** A person waits for the answer. */
+/** No retries, because a user is waiting. */
 const attemptsMax = 1;
 
 export interface LoginRequest {
-  /** `https://index.docker.io/v1/`, `localhost:5000`; empty: Docker's own. */
+  /** For example `https://index.docker.io/v1/` or `localhost:5000`. Empty for Docker Hub. */
   server: string;
   auth: RegistryAuth;
   signal?: AbortSignal;
 }
 
 /**
- * Throws `unauthorized` when it does not, and `unavailable` when it cannot be asked. Returns the identity token that stands
- * for the password from then on; empty when the registry gives none.
+ * Throws `unauthorized` if the registry rejects the credentials, and `unavailable` if it cannot be reached. Returns the
+ * identity token that replaces the password from then on, or an empty string if the registry issues none.
  */
 export async function checkLogin(context: RegistryContext, request: LoginRequest): Promise<string> {
   const host = hostOf(request.server);

@@ -1,10 +1,10 @@
-/** Mirrors of Docker's own registry, which are asked before it. */
+/** Mirrors of Docker Hub, which are tried before it. */
 import { EnxameError } from '#libs/model';
 import { familiarString, type Reference } from '../reference/reference.js';
 import type { RegistryContext } from './context.js';
 import { mirrorEndpoints, registryEndpoint, type Endpoint } from './endpoint.js';
 
-/** Rejects with the registry's own words; errors of mirrors, except `not-found`, go to the log. */
+/** Rejects with the registry's error. Errors from mirrors are logged, except `not-found`. */
 export async function fromMirrorsFirst<T>(
   context: RegistryContext,
   reference: Reference,
@@ -15,7 +15,7 @@ export async function fromMirrorsFirst<T>(
     try {
       return await ask(endpoint);
     } catch (error) {
-      // A full disk or a caller who gave up will not be better at the next one.
+      // The next mirror cannot help if the disk is full or the caller has aborted.
       if (signal?.aborted === true || isFullDisk(error)) throw error;
       if (error instanceof EnxameError && error.code === 'not-found') continue;
       context.log(`cannot fetch ${familiarString(reference)} from ${endpoint.baseUrl}`, error);

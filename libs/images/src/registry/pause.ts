@@ -2,8 +2,8 @@
 const delayFactorMax = 16;
 
 /**
- * Doubles from one attempt to the next, up to a limit; a random half of it keeps a cluster's nodes from asking a
- * registry that just came back all at once.
+ * The delay doubles with each attempt, up to a limit. Half of it is random, so that a cluster's nodes do not all hit a
+ * recovering registry at once.
  */
 export function retryPauseMs(attempt: number, firstMs: number, fraction: number = Math.random()): number {
   const wholeMs = firstMs * Math.min(2 ** (attempt - 1), delayFactorMax);

@@ -25,7 +25,7 @@ import { fromMirrorsFirst, isFullDisk } from './mirrors.js';
 const indexDepthMax = 4;
 /** A peer that fails is not asked again: the next one or the registry is. */
 const peerAttemptsMax = 1;
-/** Of a large cluster only so many are asked for a layer before the registry is. */
+/** In a large cluster, at most this many peers are asked for a layer before the registry. */
 const sharingPeersMax = 8;
 
 export interface PullRequest {
@@ -33,12 +33,12 @@ export interface PullRequest {
   reference: Reference;
   auth?: RegistryAuth | undefined;
   peers: readonly PeerSource[];
-  /** What the tag is already known to mean. */
+  /** The digest that the tag has already been resolved to. */
   digest?: Digest | undefined;
   /** The tag is copied from another node: only peers are asked, for `digest`. */
   copy?: Pick<TagClaim, 'source' | 'namedAtMs'>;
   forTask?: boolean;
-  /** Absent: this machine's. */
+  /** Defaults to this machine's platform. */
   platform?: Platform | undefined;
   /** The image gets no name. */
   keepsNames?: boolean;
@@ -67,9 +67,9 @@ export function clientFor(
 }
 
 /**
- * Peers are only asked by digest, which they cannot forge. Otherwise the manifest comes from a mirror or the registry, and each
- * layer from a peer that has it, whichever image brought it there. Rejects with the registry's own words; what the others
- * answered is in the log.
+ * Peers are only asked by digest, which they cannot forge. Otherwise the manifest comes from a mirror or the registry,
+ * and each layer from any peer that has it, even as part of another image. Rejects with the registry's error, and logs
+ * the errors of other sources.
  */
 export async function pullImage(
   context: RegistryContext,
@@ -155,7 +155,7 @@ class Pull {
     };
     const id = await publish(storage, { ...parts, isPrivate: resolved.isPrivate, forTask }, config, names);
     progress({ status: `Digest: ${resolved.topDigest}` });
-    // The name counts: an image that was there under another one alone is new.
+    // Compare by name: an image that was present only under another name counts as new.
     const verb = before === imageId ? 'Image is up to date for' : 'Downloaded newer image for';
     progress({ status: `Status: ${verb} ${familiarString(reference)}` });
     return id;
@@ -175,7 +175,10 @@ class Pull {
     };
   }
 
-  /** From the name through indexes to the manifest for this machine; each is stored, for peers to ask for. */
+  /**
+   * Follows the name through indexes to the manifest for the platform. Stores each document, so that peers can fetch
+   * it.
+   */
   async #resolve(): Promise<Resolved> {
     const { reference, auth } = this.#request;
     const indexes: Resolved['indexes'] = [];
@@ -230,7 +233,7 @@ class Pull {
     return bytes;
   }
 
-  /** All layers at once, as far as the download limit goes. The first failure ends the others. */
+  /** Fetches all layers concurrently, up to the download limit. The first failure aborts the others. */
   async #fetchLayers(layers: readonly Descriptor[], config: ImageConfig): Promise<void> {
     const abort = new AbortController();
     const signals =
@@ -250,7 +253,7 @@ class Pull {
     signal.throwIfAborted();
   }
 
-  /** Layers are shared one by one: of all pulls that want a layer now, one brings it, and all tell of it. */
+  /** Concurrent pulls that need the same layer share one download, and all report its progress. */
   async #fetchLayer(layer: Descriptor, diffId: Digest, signal: AbortSignal): Promise<void> {
     const { storage, arrivals } = this.#context;
     const { progress } = this.#request;
@@ -259,7 +262,7 @@ class Pull {
     this.#lease.hold(diffId);
     const isStored = storage.content.sizeOf(layer.digest) === layer.size;
     if (isStored && storage.layers.has(diffId)) {
-      // Docker names no layers of an image that it has.
+      // Docker lists no layers for an image that it already has.
       if (!this.#isKnown) progress({ status: 'Already exists', progressDetail: {}, id });
       return;
     }

@@ -29,7 +29,7 @@ interface PushedBlob {
   size: number;
 }
 
-/** Pushes one tag; the registry then knows it by the digest that this returns. */
+/** Pushes one tag, and returns the digest that it has in the registry. */
 export async function pushImage(
   context: RegistryContext & { uploads: Limiter },
   request: PushRequest,
@@ -53,7 +53,7 @@ export async function pushImage(
     record.manifests[0];
   if (stored === undefined) throw new Error(`internal error: image ${record.id} has no manifest`);
   for (const diffId of diffIds) progress({ status: 'Preparing', progressDetail: {}, id: shortId(diffId) });
-  // An index that was made here is sent as it is, with all that it leads to.
+  // A locally built index is pushed unchanged, with everything that it refers to.
   const index = catalog.ownIndexOf({ imageId: record.id, digest: named.name.digest });
   const manifest = index === undefined ? await packed(context, stored, config, lease) : stored;
   const endpoint = await registryEndpoint(context, reference, request.signal);
@@ -86,7 +86,7 @@ export async function pushImage(
     const name = { imageId: record.id, digest: top.digest, ...pushed };
     names.digests[`${repositoryOf(reference)}@${top.digest}`] = name;
     const tag = `${repositoryOf(reference)}:${reference.tag ?? 'latest'}`;
-    // A tag that was moved meanwhile is another image's.
+    // Leave the tag alone if it has been moved to another image meanwhile.
     if (names.tags[tag]?.imageId === record.id) names.tags[tag] = name;
   });
   return { id: record.id, digest: top.digest, size: bytes.length };
@@ -96,7 +96,7 @@ function shortId(digest: Digest): string {
   return digest.slice(7, 19);
 }
 
-/** Layers that were made here are plain on the disk; registries get them as gzip, under a manifest of their own. */
+/** Locally built layers are stored uncompressed. They are pushed as gzip, which needs a new manifest. */
 async function packed(
   { storage }: RegistryContext,
   stored: ManifestRecord,
@@ -165,7 +165,7 @@ class Push {
     });
   }
 
-  /** Sends what an index leads to: blobs before the manifests that name them. */
+  /** Pushes the content of an index: first the blobs, then the manifests that refer to them. */
   async below(
     { others }: Required<IndexRecord>,
     manifest: ManifestRecord,

@@ -1,4 +1,4 @@
-/** A repository of a registry as a place for content that is no image of this node's: build caches, indexes. */
+/** A registry's repository as a store for content other than this node's images, such as build caches and indexes. */
 import type { Digest } from '#libs/model';
 import { Readable } from 'node:stream';
 import { digestOf } from '../content/digest.js';
@@ -11,16 +11,16 @@ import { registryEndpoint, type Endpoint } from './endpoint.js';
 import { fromMirrorsFirst } from './mirrors.js';
 import { uploadBlob } from './upload.js';
 
-/** Repositories that a registry is asked to mount a blob from, before it gets the bytes. */
+/** The maximum number of repositories to try mounting a blob from before uploading it. */
 export const mountsMax = 3;
 
 export interface RepositoryRequest {
   reference: Reference;
   auth?: RegistryAuth | undefined;
   signal?: AbortSignal | undefined;
-  /** Absent: it is only read. */
+  /** If not set, the repository is opened read-only. */
   writes?: boolean;
-  /** Docker Hub has rights of their own for plugins. */
+  /** Docker Hub uses a separate scope for plugins. */
   isPlugin?: boolean;
 }
 

@@ -14,7 +14,7 @@ const answerBytesMax = 4 * 1024 * 1024;
 /** Limit of pages for registries that give only 50 names a page. */
 const pagesMax = 10_000;
 const namesMax = 1_000_000;
-/** A person waits for the answer: a registry that does not come up is said to be away at once. */
+/** Few attempts, because a user is waiting and should learn quickly that the registry is down. */
 const attemptsMax = 2;
 
 export interface SearchRequest {
@@ -89,7 +89,7 @@ export async function tagsOfRepository(
   return fromMirrorsFirst(context, reference, ask, signal);
 }
 
-/** Page by page, each of which says where the next one is. Nothing when the registry does not have that place. */
+/** Yields each page, following the `Link` headers. Yields nothing if the registry responds with 404. */
 async function* pagesOf(client: RegistryClient, first: string, field: string): AsyncGenerator<string[]> {
   const seen = new Set<string>();
   for (let url: string | undefined = first; url !== undefined && !seen.has(url); ) {
@@ -122,7 +122,7 @@ interface Page {
   link: string | undefined;
 }
 
-/** Undefined when the registry does not have that place. */
+/** Returns undefined if the registry responds with 404. */
 async function readJson(client: RegistryClient, url: string): Promise<Page | undefined> {
   return client.retried(async () => {
     const answer = await client.send('GET', url, { accept: 'application/json' });
@@ -142,7 +142,7 @@ async function readJson(client: RegistryClient, url: string): Promise<Page | und
         return { document: document as Record<string, unknown>, link: headerOf(answer, 'link') };
       }
     } catch {
-      // Said below: the place is there, but speaks something else.
+      // Reported below: the URL exists, but its response is not JSON.
     }
     throw new EnxameError('unavailable', `Get "${url}": the registry's response is not JSON`);
   });

@@ -1,4 +1,4 @@
-/** Work that several callers want at once is done once; all hear of its progress, and it ends when none is left. */
+/** Deduplicates concurrent work. All callers receive its progress, and it is aborted when the last caller leaves. */
 import { undivided, type FaultDomains } from '#libs/model';
 
 interface Running<Result, Line> {
@@ -15,7 +15,7 @@ export class SharedWork<Result, Line extends { id?: string; status?: string }> {
   readonly #kind: string;
   readonly #faults: FaultDomains;
 
-  /** `kind`: of the fault domain that each work is. */
+  /** `kind` is the kind of the fault domain in which each piece of work runs. */
   constructor(kind: string, faults: FaultDomains = undivided) {
     this.#kind = kind;
     this.#faults = faults;
@@ -41,7 +41,7 @@ export class SharedWork<Result, Line extends { id?: string; status?: string }> {
     } finally {
       caller.signal?.removeEventListener('abort', leave);
       shared.listeners.delete(caller.listener);
-      // The last caller to leave aborts the work and waits for its end: nothing goes on behind its back.
+      // The last caller to leave aborts the work and waits for it, so that nothing keeps running afterwards.
       if (--shared.waiting === 0) {
         this.#end(key, shared, caller.signal?.reason);
         await shared.result.catch(() => undefined);

@@ -1,7 +1,7 @@
 /**
- * Brings one blob into a registry: not at all when it is there, by a mount when a neighbour has it, else by bytes. These go
- * as Docker sends them, in one stream without a range, which is what every registry takes: some have no second piece,
- * others refuse a range or miscount it.
+ * Uploads one blob to a registry. Skips it if the registry has it, and mounts it if another repository there has it.
+ * Otherwise sends it as Docker does, in one stream without a range, which every registry accepts: some do not support a
+ * second chunk, and others reject or miscount ranges.
  */
 import { EnxameError, type Digest } from '#libs/model';
 import { Readable } from 'node:stream';
@@ -14,7 +14,7 @@ export interface UploadOptions {
   digest: Digest;
   /** Repositories of the same registry that are known to hold the blob. */
   mountFrom: readonly string[];
-  /** All its bytes, each time anew. */
+  /** Opens a new stream of the whole blob on each call. */
   read(): Readable;
   onProgress(currentBytes: number): void;
 }
@@ -29,17 +29,17 @@ export async function uploadBlob(options: UploadOptions): Promise<UploadOutcome>
   let { session } = begun;
   let attempts = 0;
   await client.retried(async () => {
-    // An answer may have been lost on its way here after all had gone well.
+    // The previous attempt may have succeeded even though its response was lost.
     if (attempts++ > 0 && (await isThere(client, digest))) return;
     const place = session ?? (await begin(client, client.uploadsUrl()));
-    // A failed upload is begun anew: few registries know how far it came.
+    // A failed upload restarts from the beginning, because few registries can resume one.
     session = undefined;
     await transfer(options, place);
   });
   return { kind: 'pushed' };
 }
 
-/** Whether the registry has the blob. False when it cannot say: then it is uploaded. */
+/** Returns true if the registry has the blob. Returns false on errors, so that the blob is uploaded. */
 async function isThere(client: RegistryClient, digest: Digest): Promise<boolean> {
   try {
     const answer = await client.send('HEAD', client.blobUrl(digest), {});
@@ -53,7 +53,10 @@ async function isThere(client: RegistryClient, digest: Digest): Promise<boolean>
   }
 }
 
-/** A registry that does not mount begins an upload, which is then used, or refuses, which is no reason not to push. */
+/**
+ * Tries to mount the blob. A registry that does not mount it either starts an upload, which is then used, or refuses,
+ * which does not fail the push.
+ */
 async function mount({
   client,
   digest,
@@ -85,7 +88,7 @@ async function begin(client: RegistryClient, url: string): Promise<URL> {
   return placeOf(client, answer);
 }
 
-/** Where the next request of an upload goes; it stays with the registry unless the registry sends it elsewhere. */
+/** Returns the URL for an upload's next request, from the `Location` header, resolved against the registry's URL. */
 function placeOf(client: RegistryClient, answer: Answer): URL {
   const location = headerOf(answer, 'location') ?? '';
   const { baseUrl } = client.endpoint;

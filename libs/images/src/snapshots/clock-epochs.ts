@@ -24,7 +24,7 @@ export class ClockEpochs {
     const jumps = await watch.ask('?').catch(() => undefined);
     const id = randomBytes(8).toString('hex');
     if (jumps === undefined) {
-      // The watch has been killed. An ID that is used only once promises nothing.
+      // The watcher process was killed. Return a one-off ID, which matches no other epoch.
       if (this.#watch === watch) this.#watch = undefined;
       return id;
     }

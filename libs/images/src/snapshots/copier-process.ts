@@ -55,7 +55,7 @@ export class CopierProcess {
     return answer;
   }
 
-  /** Resolves when the program writes nothing any more. */
+  /** Kills the program, and resolves once it can no longer write anything. */
   async close(): Promise<void> {
     this.#child.kill('SIGKILL');
     await this.#ended;

@@ -1,11 +1,11 @@
-/** What a Dockerfile, or a client, says of its checks: `skip=RuleA,RuleB;error=true`. */
+/** Check options from a Dockerfile or a client, such as `skip=RuleA,RuleB;error=true`. */
 
 export interface CheckOptions {
   isSkipped(rule: string): boolean;
   isError: boolean;
 }
 
-/** `# check=...` at the very top. */
+/** Returns the value of the `# check=...` directive at the top of the file. */
 export function checkDirectiveIn(text: string): string {
   return /^(?:#\s*(?:syntax|escape)\s*=.*\r?\n)*#\s*check\s*=\s*(.*)/i.exec(text)?.[1] ?? '';
 }

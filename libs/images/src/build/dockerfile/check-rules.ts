@@ -23,7 +23,7 @@ export const checkRules = {
 } as const;
 export type CheckRule = keyof typeof checkRules;
 
-/** Docker's page about a rule. */
+/** Returns the URL of Docker's documentation for a rule. */
 export function pageOfRule(rule: CheckRule): string {
   const words = rule.replace('JSONArgs', 'JsonArgs').match(/[A-Z][a-z]*/g) ?? [];
   return `https://docs.docker.com/go/dockerfile/rule/${words.join('-').toLowerCase()}/`;

@@ -1,4 +1,7 @@
-/** `docker build --check`: what a Dockerfile says that works, but hardly as it was meant. Docker's rules, by their names. */
+/**
+ * `docker build --check`: finds Dockerfile constructs that are valid but probably mistakes. Uses Docker's rules and
+ * rule names.
+ */
 import { EnxameError, suggestion } from '#libs/model';
 import { parseReference } from '../../reference/reference.js';
 import { variablesOf } from '../run-config.js';
@@ -12,25 +15,28 @@ import { splitWords } from './words.js';
 
 export interface CheckWarning {
   rule: CheckRule;
-  /** About this place. */
+  /** The message for this particular occurrence. */
   detail: string;
   line: number;
 }
 
 export interface CheckedWith {
   buildArgs?: Readonly<Record<string, string | null>>;
-  /** In place of the file's own `# check=`. */
+  /** Overrides the file's `# check=` directive. */
   options?: string | undefined;
-  /** Variables of an image: `PATH=/bin`. Absent: it is not known here, and what stages on it lack neither. */
+  /**
+   * Returns an image's environment, such as `PATH=/bin`. If it is unknown, stages based on the image are not checked
+   * for undefined variables.
+   */
   envOf?(image: string): readonly string[] | undefined;
 }
 
 export interface Checked {
-  /** In the file's order, without what it says to skip. */
+  /** In file order, without skipped rules. */
   warnings: CheckWarning[];
-  /** The file wants a build with warnings to fail. */
+  /** True if there are warnings and the options say that warnings fail the build. */
   isError: boolean;
-  /** What keeps the file from being read any further. */
+  /** The parse error that stopped the check. */
   error?: DockerfileError;
 }
 
@@ -38,7 +44,7 @@ const platformNames = ['PLATFORM', 'OS', 'ARCH', 'VARIANT'];
 const known = [...platformNames.flatMap((name) => [`TARGET${name}`, `BUILD${name}`]), 'TARGETSTAGE'];
 const secretWord = /(?:^|_)(?:apikey|auth|credentials?|key|password|passwd|pword|secret|token)(?:$|_)/i;
 const notSecret = /(?:^|_)(?:public|file|version)(?:$|_)/i;
-/** Seen while the file is read; the others take a file that can be. */
+/** Rules that are reported even if the file has a parse error. */
 const early: readonly CheckRule[] = ['StageNameCasing', 'FromAsCasing', 'MaintainerDeprecated'];
 
 export function checkDockerfile(text: string, given: CheckedWith = {}): Checked {
@@ -71,21 +77,21 @@ function wordOf({ text }: LogicalLine): string {
   return /^\S*/.exec(text)?.[0] ?? '';
 }
 
-/** Lower case has to win; words of both cases, and what stands before the stages, do not count. */
+/** A tie counts as upper case. Ignores mixed-case keywords and lines before the first stage. */
 function isMostlyUpper(lines: readonly LogicalLine[]): boolean {
   const inStages = lines.slice(lines.findIndex(({ keyword }) => keyword === 'FROM')).map(wordOf);
   const lower = inStages.filter((word) => word === word.toLowerCase()).length;
   return lower <= inStages.filter((word) => word === word.toUpperCase()).length;
 }
 
-/** What later stages take over from the one that they go on from. */
+/** The state that a stage inherits from the stage that it is based on. */
 interface CheckedStage {
   isRooted: boolean;
   hasShell: boolean;
   variables: Map<string, string>;
   /** ARGs, with and without a value. */
   declared: Set<string>;
-  /** The image that it begins from is known. */
+  /** True if the base image's environment is known. */
   isKnown: boolean;
 }
 
@@ -252,7 +258,7 @@ class Checker {
     return { isRooted: false, hasShell: false, variables, declared: new Set(), isKnown: env !== undefined };
   }
 
-  /** Variables in what the builder itself replaces them in: not in commands. */
+  /** Warns of undefined variables in words that the builder expands, which excludes commands. */
   #words(line: LogicalLine, instruction: Instruction): void {
     const stage = this.#stage;
     if (stage?.isKnown !== true) return;
@@ -309,7 +315,7 @@ class Checker {
   #program(line: LogicalLine, { hasShell }: CheckedStage): void {
     const { keyword, rest } = line;
     const before = this.#once.get(keyword);
-    // It is the one before that does not count.
+    // Report the earlier instruction, which is the one without effect.
     if (before !== undefined)
       this.#warn(
         before,

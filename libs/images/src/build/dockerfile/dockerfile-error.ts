@@ -1,6 +1,6 @@
 import { EnxameError } from '#libs/model';
 
-/** A Dockerfile that cannot be read: the line and the rule, in Docker's words. */
+/** A Dockerfile parse error, with the line number and Docker's wording. */
 export class DockerfileError extends EnxameError {
   constructor(
     readonly line: number,

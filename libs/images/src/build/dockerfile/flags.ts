@@ -1,16 +1,16 @@
-/** `--name=value` in front of an instruction's words. */
+/** Parses the `--name=value` flags that precede an instruction's arguments. */
 import { DockerfileError } from './dockerfile-error.js';
 import type { LogicalLine } from './lines.js';
 import { suggestion } from '#libs/model';
 
-/** A switch is on when it has no value; what may be given `often` keeps all its values. */
+/** A `switch` without a value is true. An `often` flag may be repeated and keeps all its values. */
 export type FlagKind = 'once' | 'often' | 'switch';
 
 const notAvailable: Readonly<Record<string, readonly string[]>> = {
   RUN: ['device'],
 };
 
-/** The values of each flag that is there, as written. Throws for those not in `known`. */
+/** Returns the values of each flag on the line, as written. Throws for a flag that is not in `known`. */
 export function readFlags(
   line: LogicalLine,
   known: Readonly<Record<string, FlagKind>>,
@@ -40,13 +40,13 @@ export function readFlags(
   return flags;
 }
 
-/** Flags that are given once each. */
+/** Reads flags that may each be given only once. */
 export function flagsOf(line: LogicalLine, known: readonly string[]): Record<string, string> {
   const flags = readFlags(line, Object.fromEntries(known.map((name) => [name, 'once'])));
   return Object.fromEntries([...flags].map(([name, [value = '']]) => [name, value]));
 }
 
-/** For instructions that have none. */
+/** Throws if the line has any flags. */
 export function refuseFlags(line: LogicalLine): object {
   readFlags(line, {});
   return {};

@@ -17,19 +17,21 @@ export type CommandForm = { kind: 'exec'; words: string[] } | { kind: 'shell'; l
 export interface CopyInstruction {
   sources: string[];
   destination: string;
-  /** Stage, image or number; absent: the build context. */
+  /** A stage name, stage number or image. If absent, the build context. */
   from?: string;
   chown?: string;
   chmod?: string;
   /** `ADD` of a URL: the digest that its content must have. */
   checksum?: string;
-  /** `ADD` of a repository: its `.git` comes along. */
+  /** For `ADD` of a Git repository: also copy its `.git` directory. */
   keepGitDir: boolean;
-  /** `ADD`: whether an archive is unpacked. Absent: one of the context is, a download is not. */
+  /**
+   * For `ADD`: whether to unpack an archive. By default, archives from the context are unpacked and downloads are not.
+   */
   unpack?: boolean;
   /** `COPY --parents`. */
   parents: boolean;
-  /** A layer by itself: links of the image below are not followed. */
+  /** `--link`: the layer is independent, so symbolic links in the image below are not followed. */
   link: boolean;
   /** Patterns of `--exclude`, as in an ignore file. */
   excludes: string[];
@@ -42,7 +44,7 @@ export interface RunInstruction {
   /** Values of `--mount`. */
   mounts: string[];
   network?: 'default' | 'none' | 'host';
-  /** `--security=insecure`: as a privileged container. */
+  /** `--security=insecure`: run in a privileged container. */
   isInsecure?: true;
   heredocs: Heredoc[];
 }
@@ -71,7 +73,7 @@ export type InstructionBody =
 
 export type Instruction = InstructionBody & {
   line: number;
-  /** As the build shows it. */
+  /** The instruction as shown in the build's output. */
   text: string;
 };
 
@@ -128,7 +130,7 @@ function spaced(text: string): string[] {
   return text.split(/\s+/).filter((word) => word !== '');
 }
 
-/** Undefined for what is no list from end to end: a line for the shell may begin with a bracket. */
+/** Returns undefined unless the whole text is a JSON array, because a shell command may also begin with a bracket. */
 function listOf(text: string): unknown[] | undefined {
   if (!text.startsWith('[')) return undefined;
   try {
@@ -138,7 +140,7 @@ function listOf(text: string): unknown[] | undefined {
   }
 }
 
-/** The list of a JSON form; undefined when it is none. */
+/** Returns the words of an instruction in JSON form, or undefined if it is not in that form. */
 function jsonWords(line: LogicalLine): string[] | undefined {
   const list = listOf(line.rest.trim());
   if (list === undefined) return undefined;
@@ -257,7 +259,7 @@ function atLine<T>(line: LogicalLine, read: () => T): T {
   }
 }
 
-/** Undefined: the switch is not there. */
+/** Returns undefined if the switch is absent. */
 function isOn(flags: ReadonlyMap<string, readonly string[]>, name: string): boolean | undefined {
   const [value] = flags.get(name) ?? [];
   return value === undefined ? undefined : value.toLowerCase() === 'true';
@@ -352,7 +354,7 @@ function readOnbuild(line: LogicalLine): InstructionBody {
   if (keyword === 'FROM' || keyword === 'MAINTAINER') {
     throw new DockerfileError(line.line, `${keyword} isn't allowed as an ONBUILD trigger`);
   }
-  // Whether there is such an instruction is seen by the build that it runs in.
+  // The trigger's instruction is validated later, by the build that runs it.
   const body = line.heredocs.map(({ content, name }) => `\n${content}${name}`).join('');
   return { kind: 'ONBUILD', trigger: trigger + body };
 }

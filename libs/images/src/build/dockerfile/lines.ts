@@ -7,17 +7,17 @@ import { DockerfileError } from './dockerfile-error.js';
 import { splitWords } from './words.js';
 
 export interface Heredoc {
-  /** `EOF` of `<<EOF`: a COPY names the file so. */
+  /** The `EOF` in `<<EOF`. COPY uses it as the file's name. */
   name: string;
-  /** Variables in it are the builder's to replace: its name was not quoted. */
+  /** True if the name was unquoted, so that the builder expands variables in the content. */
   expand: boolean;
   content: string;
 }
 
 export interface LogicalLine {
-  /** Of its first physical line, from 1. */
+  /** The number of the first physical line, starting at 1. */
   line: number;
-  /** Its last one, without here-documents. */
+  /** The number of the last physical line, excluding here-documents. */
   lastLine: number;
   /** Upper case. */
   keyword: string;
@@ -25,10 +25,10 @@ export interface LogicalLine {
   flags: string[];
   /** Text after keyword and flags, continuations joined. */
   rest: string;
-  /** The whole instruction, as the build shows it. */
+  /** The whole instruction, as shown in the build's output. */
   text: string;
   heredocs: Heredoc[];
-  /** Its last physical line, where one in between is empty. */
+  /** The number of the last physical line, set only if the instruction continues across an empty line. */
   goesOnOverNothing?: number;
 }
 
@@ -76,7 +76,7 @@ function withoutComment(line: string): string {
   return line.startsWith('#') ? '' : line.trim() === '' ? '' : line;
 }
 
-/** Directives stand at the very top: the first line that is none ends them. */
+/** Directives must be at the very top. The first line that is not a directive ends them. */
 function readEscape(physical: readonly string[]): string {
   let escape: string | undefined;
   const seen = new Set<string>();
@@ -132,7 +132,7 @@ function splitFlags(text: string, escape: string): { flags: string[]; rest: stri
   }
 }
 
-/** What a word such as `<<-"EOF"` opens: undefined for other words. */
+/** Parses a here-document opener such as `<<-"EOF"`. Returns undefined for any other word. */
 export function heredocOpenedBy(
   word: string,
 ): { name: string; expand: boolean; dropsTabs: boolean } | undefined {
@@ -142,7 +142,7 @@ export function heredocOpenedBy(
   return { name, expand: !/["']/.test(written), dropsTabs: dash !== '' };
 }
 
-/** Takes the here-documents that a line opens from the lines below it. Returns where the next instruction begins. */
+/** Reads the here-documents that a line opens from the following lines. Returns the index of the line after them. */
 function readHeredocs(line: LogicalLine, physical: readonly string[], from: number, escape: string): number {
   let at = from;
   const isNested = line.keyword === 'ONBUILD';

@@ -1,9 +1,9 @@
-/** Stages that the last one depends on. The classic builder makes all stages, BuildKit these alone. */
+/** Finds the stages that the last stage depends on. The classic builder builds all stages, and BuildKit only these. */
 import type { Stage, StageInstruction } from './stages.js';
 
 /**
- * The last stage, the stages that it refers to, and those that these refer to. `isGiven`: the client gave something to
- * take the place of the stage of that name.
+ * Returns the last stage and all stages that it refers to, directly or indirectly. `isGiven` returns true if the client
+ * supplied a replacement for the stage with that name.
  */
 export function neededStages(
   stages: readonly Stage[],
@@ -30,7 +30,7 @@ function namesIn({ from, instructions }: Stage): string[] {
   return [from.image, ...instructions.flatMap(stagesNamedBy)].filter((name) => name !== '');
 }
 
-/** What an instruction takes files from: stages, contexts and images. */
+/** Returns the stages, contexts and images from which an instruction takes files. */
 export function stagesNamedBy(instruction: StageInstruction): string[] {
   if (instruction.kind === 'COPY' || instruction.kind === 'ADD') return [instruction.from ?? ''];
   if (instruction.kind !== 'RUN') return [];

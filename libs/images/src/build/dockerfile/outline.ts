@@ -1,6 +1,7 @@
 /**
- * What a Dockerfile takes, for `docker build --call=outline` and `--call=targets`. A comment right above an instruction that
- * begins with the name of its stage or argument describes it. Fields are those of BuildKit's answers. Pure.
+ * Describes a Dockerfile's inputs and targets, for `docker build --call=outline` and `--call=targets`. A comment
+ * directly above an instruction is its description if it begins with the name of the stage or argument. The fields
+ * match BuildKit's responses. Pure.
  */
 import type { Instruction } from './instructions.js';
 import { neededStages } from './needs.js';

@@ -11,18 +11,18 @@ export type RunMount =
       id: string;
       sharing: CacheSharing;
       readOnly: boolean;
-      /** Of the folder when it is made. */
+      /** The mode of the directory when it is created. */
       mode: number;
       uid: number;
       gid: number;
-      /** What it begins with: a folder of a stage or an image. */
+      /** The stage or image whose `source` directory provides the cache's initial content. */
       from?: string;
       source: string;
     }
   | {
       type: 'bind';
       target: string;
-      /** Stage, image or number; absent: the build context. */
+      /** A stage name, stage number or image. If absent, the build context. */
       from?: string;
       source: string;
       readOnly: boolean;
@@ -32,9 +32,9 @@ export type RunMount =
       type: 'secret';
       id: string;
       required: boolean;
-      /** Of the file; absent: it is given in a variable alone. */
+      /** The path of the secret's file. If absent, the secret is only passed in an environment variable. */
       target?: string;
-      /** The variable. */
+      /** The name of the environment variable. */
       env?: string;
       mode: number;
       uid: number;
@@ -44,7 +44,7 @@ export type RunMount =
       type: 'ssh';
       id: string;
       required: boolean;
-      /** Of the agent's socket; empty: wherever the builder puts it. */
+      /** The path of the SSH agent's socket. If empty, the builder chooses one. */
       target: string;
       mode: number;
       uid: number;
@@ -59,7 +59,7 @@ const names: Readonly<Record<string, string>> = {
   rw: 'readwrite',
 };
 const secretsFolder = '/run/secrets';
-/** Taken for every type, also where they say nothing. */
+/** Keys that every mount type accepts, even if they have no effect on it. */
 const common = ['type', 'target', 'source', 'from', 'id', 'readonly', 'readwrite'];
 const ownership = ['mode', 'uid', 'gid'];
 const known: Readonly<Record<RunMount['type'], readonly string[]>> = {
@@ -71,7 +71,10 @@ const known: Readonly<Record<RunMount['type'], readonly string[]>> = {
 };
 const knownToAny = [...new Set(Object.values(known).flat())];
 
-/** The value of one `--mount`, its variables replaced. A target may be relative, or nothing: the working directory. Throws `invalid-argument`. */
+/**
+ * Parses the value of one `--mount`, after variable expansion. The target may be relative to the working directory, or
+ * empty for that directory itself. Throws `invalid-argument`.
+ */
 export function readRunMount(text: string): RunMount {
   const fields = fieldsOf(text);
   const type = (fields.get('type') ?? 'bind').toLowerCase();

@@ -38,7 +38,7 @@ export function parseDockerfile(text: string, name = 'Dockerfile'): Dockerfile {
   return { escape, globalArgs, stages };
 }
 
-/** The stages up to the one that `target` names or numbers; all of them when it is empty. */
+/** Returns the stages up to and including `target`, a name or number. Returns all stages if `target` is empty. */
 export function stagesUpTo(stages: readonly Stage[], target: string): Stage[] {
   if (target === '') return [...stages];
   const wanted = target.toLowerCase();
@@ -51,7 +51,7 @@ export function stagesUpTo(stages: readonly Stage[], target: string): Stage[] {
   return stages.slice(0, at + 1);
 }
 
-/** A trigger of a base image as instructions of the image built on it. */
+/** Parses an ONBUILD trigger of a base image into an instruction. */
 export function readTrigger(trigger: string): StageInstruction {
   const { escape, lines } = readLines(trigger);
   const line = lines[0];

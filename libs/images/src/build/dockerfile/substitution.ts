@@ -9,7 +9,7 @@ export type Variables = ReadonlyMap<string, string>;
 /** Limit on braces within braces, which are read by recursion. */
 const depthMax = 100;
 const resultLengthMax = 1024 * 1024;
-/** Letters of any script; a number, or one of the shell's own parameters. */
+/** A variable name: an identifier in any script, a number, or one of the shell's special parameters. */
 const namePattern = /^(?:[\p{L}_][\p{L}\p{Nd}_]*|\p{Nd}+|[@*#?$!-])/u;
 
 /** Removes quotes and replaces variables in a word, which stays one word; unknown variables are empty. */
@@ -17,7 +17,7 @@ export function substitute(word: string, variables: Variables, escape: string): 
   return named(word, () => new Lexer(word, variables, escape).run());
 }
 
-/** An error says which word it is about. */
+/** Calls `read`, and adds the word to the message of any error. */
 function named<Result>(word: string, read: () => Result): Result {
   try {
     return read();
@@ -27,17 +27,17 @@ function named<Result>(word: string, read: () => Result): Result {
   }
 }
 
-/** As `substitute`, but white space outside quotes, a variable's own included, makes several words; none is empty. */
+/** Like `substitute`, but splits at unquoted white space, including that in a variable's value. Drops empty words. */
 export function substituteWords(word: string, variables: Variables, escape: string): string[] {
   return named(word, () => new Lexer(word, variables, escape).runWords());
 }
 
-/** Replaces variables in a text whose quotes are its own: a here-document. Its escape is always the backslash. */
+/** Expands variables in a here-document, where quotes are literal. The escape character is always the backslash. */
 export function substituteText(text: string, variables: Variables): string {
   return new Lexer(text, variables, '\\', { hasQuotes: false }).run();
 }
 
-/** Names that a word refers to and that stand for nothing; none for a word that cannot be read. */
+/** Returns the undefined variables that a word refers to. Syntax errors are ignored. */
 export function missingIn(word: string, variables: Variables, escape: string): string[] {
   const lexer = new Lexer(word, variables, escape);
   try {
@@ -77,7 +77,7 @@ class Lexer {
     return this.#words.filter((word) => word !== '');
   }
 
-  /** Up to `end`, or the end of the text when it is empty. */
+  /** Processes the text up to the character `end`, or to the end of the text if `end` is empty. */
   #process(end: string, splits = false): string {
     let result = '';
     const add = (text: string, isQuoted: boolean): void => {
@@ -136,7 +136,7 @@ class Lexer {
     return inner;
   }
 
-  /** `keepsEscapes`: in a pattern, which has escapes of its own. */
+  /** `keepsEscapes` is for patterns, which interpret escapes themselves. */
   #doubleQuoted(keepsEscapes = false): string {
     let result = '';
     this.#at++;
@@ -202,7 +202,7 @@ class Lexer {
       return trimmed(value ?? '', this.#rawUntilBrace(), operator);
     }
     const word = this.#process('}');
-    // The colon makes an empty value count as none.
+    // With a colon, an empty value counts as unset.
     const isSet = value !== undefined && (!operator.startsWith(':') || value !== '');
     switch (operator.at(-1)) {
       case '-':
@@ -252,7 +252,7 @@ function trimmed(value: string, pattern: string, operator: string): string {
   const source = patternSource(pattern, isGreedy);
   if (operator.startsWith('#')) return value.replace(new RegExp(`^(?:${source})`, 'u'), '');
   const whole = new RegExp(`^(?:${source})$`, 'u');
-  // From the end: the longest suffix begins first, the shortest last.
+  // The longest suffix starts earliest, so a greedy match searches from the start and a lazy one from the end.
   const starts = Array.from({ length: value.length + 1 }, (_none, i) => i);
   for (const start of isGreedy ? starts : starts.reverse()) {
     if (whole.test(value.slice(start))) return value.slice(0, start);

@@ -1,4 +1,4 @@
-/** Splits by white space as a shell does: quotes and escapes hold a word together, and stay in it. */
+/** Splits at white space like a shell. Quotes and escapes prevent a split, and are kept in the word. */
 export function splitWords(text: string, escape: string): string[] {
   const words: string[] = [];
   let word = '';

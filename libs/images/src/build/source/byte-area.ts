@@ -1,4 +1,4 @@
-/** Bytes in the order they came: in memory while they are few, in one temporary file when they are many. */
+/** An append-only byte store that is kept in memory while small, and in one temporary file once large. */
 import { link, open, type FileHandle } from 'node:fs/promises';
 import { diskError, errnoOf, isZeros } from '../../content/disk.js';
 
@@ -13,7 +13,7 @@ export class ByteArea {
   #file: FileHandle | undefined;
   readonly #path: string;
 
-  /** The file at `path` is made when it is needed; whoever made the folder removes it. */
+  /** The file at `path` is created only if needed. The owner of its directory removes it. */
   constructor(path: string) {
     this.#path = path;
   }
@@ -48,7 +48,7 @@ export class ByteArea {
     this.#waitingBytes = 0;
   }
 
-  /** No bytes come any more. */
+  /** Call after the last `append`. */
   async finish(): Promise<void> {
     if (this.#file !== undefined && this.#waitingBytes > 0) await this.#flush();
     else this.#waiting = [Buffer.concat(this.#waiting)];
@@ -68,7 +68,10 @@ export class ByteArea {
     }
   }
 
-  /** Another name for the file, which stays when this one goes. False: there is none, or not on that file system. */
+  /**
+   * Hard-links the file to `path`. Returns false if the bytes are only in memory, or if `path` is on another file
+   * system.
+   */
   async linkTo(path: string): Promise<boolean> {
     if (this.#file === undefined) return false;
     try {

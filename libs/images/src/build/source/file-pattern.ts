@@ -1,6 +1,7 @@
 /**
- * Go's filepath.Match: `*` and `?` stop at a slash, `[a-z]` and `[^a-z]` are classes, a backslash takes the next as it
- * is. A `*` is tried anew only from the last one, so the time is at most pattern times text.
+ * Implements Go's filepath.Match: `*` and `?` do not match a slash, `[a-z]` and `[^a-z]` are character classes, and a
+ * backslash escapes the next character. Only the most recent `*` is backtracked, so the time is at most the pattern's
+ * length times the text's.
  */
 export function matchesPattern(pattern: string, text: string): boolean {
   const patterns = pattern.split('/');
@@ -23,7 +24,7 @@ function matchesPart(pattern: string, text: string): boolean {
       token++;
       at++;
     } else if (retryToken >= 0 && retryAt < text.length) {
-      // The last star takes one character more.
+      // Backtrack: let the last star match one more character.
       token = retryToken + 1;
       at = ++retryAt;
     } else {

@@ -1,6 +1,9 @@
-/** Paths inside a tree of files that is known by name alone. */
+/** Operations on paths as strings, without access to a file system. */
 
-/** Without `.`, `..`, empty parts and slashes at the ends; undefined when it leaves the tree. */
+/**
+ * Normalizes a path by resolving `.` and `..` and removing extra slashes. Returns undefined if the path leaves the
+ * tree.
+ */
 export function insidePath(path: string): string | undefined {
   const parts: string[] = [];
   for (const part of path.split('/')) {
@@ -11,7 +14,7 @@ export function insidePath(path: string): string | undefined {
   return parts.join('/');
 }
 
-/** The same, but what would leave the tree stays at its top, as in a root file system. */
+/** Like `insidePath`, but `..` at the top stays at the top, as in a root file system. */
 export function rootedPath(path: string): string {
   const parts: string[] = [];
   for (const part of path.split('/')) {
@@ -29,7 +32,7 @@ export function baseOf(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1);
 }
 
-/** All folders above a path, the nearest last; the root is not among them. */
+/** Returns all parent directories of a path except the root, outermost first. */
 export function foldersAbove(path: string): string[] {
   const parts = path.split('/').slice(0, -1);
   return parts.map((_part, i) => parts.slice(0, i + 1).join('/'));

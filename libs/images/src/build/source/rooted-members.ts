@@ -1,11 +1,11 @@
-/** A part of an image by its names from the root. */
+/** Yields a subtree of an image, with names relative to the image's root. */
 import { readArchive } from '../../archive/tar-reader.js';
 import type { CopyTarget } from '../copy.js';
 import type { SourceMember } from './source-tree.js';
 
 const membersMax = 4_000_000;
 
-/** `tar`: what is at the last name of `onTheWay`; the others are the folders above it. */
+/** `tar` holds the contents of the last entry in `onTheWay`. The other entries are its parent directories. */
 export async function* membersFromRoot(
   tar: AsyncIterable<Buffer>,
   onTheWay: CopyTarget['existing'],

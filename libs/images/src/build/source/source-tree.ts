@@ -1,6 +1,6 @@
 /**
- * Where COPY and ADD take from: a build context, a part of another image, an archive. It is known by an index of what
- * came in a tar stream; nothing is unpacked, so there is no path on the disk that a hostile archive could lead astray.
+ * A source for COPY and ADD: a build context, a part of another image, or an archive. It is an index of a tar stream.
+ * Nothing is unpacked, so a malicious archive cannot redirect any path on disk.
  */
 import { EnxameError } from '#libs/model';
 import { createHash } from 'node:crypto';
@@ -12,7 +12,7 @@ import { foldersAbove, parentOf, rootedPath } from './path-walk.js';
 const membersMax = 4_000_000;
 const linksMax = 40;
 
-/** A file as it comes: out of an archive, or from a client that sends its folder. */
+/** An incoming file, from an archive or from a client that sends its directory. */
 export type SourceMember = Omit<ArchiveMember, 'sizeBytes'>;
 
 export interface SourceEntry {
@@ -63,8 +63,8 @@ export class SourceTree {
   }
 
   /**
-   * `scratchFile` is where the files' content goes when it is much; it must not exist, and is to be removed after
-   * `close`.
+   * `scratchFile` holds the files' content if it is too large for memory. It must not exist, and the caller must remove
+   * it after `close`.
    */
   static async take(members: AsyncIterable<SourceMember>, scratchFile: string): Promise<SourceTree> {
     const tree = new SourceTree(new ByteArea(scratchFile));
@@ -81,7 +81,7 @@ export class SourceTree {
   async #add(member: SourceMember): Promise<void> {
     const path = rootedPath(member.name);
     const { type } = member;
-    // A pax comment, a volume label: nothing that could be copied.
+    // Skip the root, and entries that cannot be copied, such as pax comments and volume labels.
     if (type === 'other' || path === '') return;
     if (type === 'link') {
       const found = this.#entries.get(rootedPath(member.link));
@@ -140,7 +140,7 @@ export class SourceTree {
     else siblings.add(entry.path);
   }
 
-  /** With all that is below it. */
+  /** Removes an entry and everything below it. */
   remove(path: string): void {
     const going = [path];
     for (let next = going.pop(); next !== undefined; next = going.pop()) {
@@ -163,7 +163,7 @@ export class SourceTree {
     return [...(this.#names.get(path) ?? [])].sort().flatMap((name) => this.#entries.get(name) ?? []);
   }
 
-  /** An entry and all below it, parents first. */
+  /** Yields an entry and everything below it, parents first. */
   *walk(path: string): Generator<SourceEntry> {
     const entry = this.#entries.get(path);
     if (entry === undefined) return;
@@ -174,7 +174,7 @@ export class SourceTree {
     }
   }
 
-  /** Follows links, none of which leads out of the tree. Undefined when nothing is there. */
+  /** Follows symbolic links, never out of the tree. Returns undefined if the path does not exist. */
   resolve(path: string): SourceEntry | undefined {
     const rest = path.split('/');
     let at = '';
@@ -202,7 +202,10 @@ export class SourceTree {
     return this.#entries.get(at);
   }
 
-  /** The files of one of its folders, for as long as this tree lasts. Undefined: there is no such folder. */
+  /**
+   * Returns the subtree of a directory, which is valid until this tree is closed. Undefined if there is no such
+   * directory.
+   */
   below(folder: string): SourceTree | undefined {
     const top = this.resolve(folder);
     if (top?.type !== 'folder') return undefined;
@@ -213,12 +216,15 @@ export class SourceTree {
     return tree;
   }
 
-  /** Paths that a pattern with wildcards fits, in order. */
+  /** Returns the paths that match a wildcard pattern, sorted. */
   match(pattern: string): string[] {
     return [...this.#entries.keys()].filter((path) => path !== '' && matchesPattern(pattern, path)).sort();
   }
 
-  /** Of what a copy of the path brings along: names, kinds, modes, attributes and contents, and owners if it keeps them. */
+  /**
+   * Hashes everything that a copy of the path includes: names, types, modes, attributes, contents and optionally
+   * owners.
+   */
   hashOf(path: string, { withOwners }: { withOwners: boolean }): string {
     const hash = createHash('sha256');
     const root = this.#entries.get(path);
@@ -232,12 +238,14 @@ export class SourceTree {
     return hash.digest('hex');
   }
 
-  /** A file's content. */
   content({ offset, sizeBytes }: SourceEntry): AsyncGenerator<Buffer> {
     return this.#area.read(offset, sizeBytes);
   }
 
-  /** Keeps all content under a path, by the entries' offsets. False: it is little, and in no file. */
+  /**
+   * Hard-links the content file, which the entries' offsets refer to, to `path`. Returns false if the content is only
+   * in memory or on another file system.
+   */
   keepContent(path: string): Promise<boolean> {
     return this.#area.linkTo(path);
   }
