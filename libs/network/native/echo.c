@@ -78,7 +78,10 @@ int send_echoes(const char *host, size_t bytes, uint32_t mark) {
     request.icmp.un.echo.sequence = htons(number);
     request.icmp.checksum = 0;
     request.icmp.checksum = checksum();
-    /* A packet that this machine's firewall or MTU refuses is as lost as one that is dropped on the way. */
+    /*
+     * Errors are ignored: a packet rejected by this machine's firewall or MTU counts as lost, like one dropped in
+     * transit.
+     */
     send(peer, &request, length, 0);
     if (is_answered(peer, length)) return ANSWERED;
   }

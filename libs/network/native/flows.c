@@ -1,4 +1,4 @@
-/* UDP: a socket of its own for every client, by which an answer finds back to it. */
+/* Relays UDP. Each client gets its own socket to the server, so that replies can be routed back to that client. */
 #include "ports.h"
 
 #include <stdlib.h>
@@ -12,7 +12,7 @@ struct flow {
   struct flow *next;
   const struct port *port;
   struct sockaddr_in6 client;
-  /* Which address of the node it has written to, and is to hear from. */
+  /* The node address that the client sent to, which replies must come from. */
   struct in6_pktinfo place;
   time_t last;
 };
@@ -58,7 +58,7 @@ void end_flows_of(const struct port *port) {
   }
 }
 
-/* An answer. A server that is not there shows as an error of the socket, which is no news for a client of UDP. */
+/* Relays a reply. If no server listens, the socket reports an error, which is not passed on to the UDP client. */
 static void flow_ready(struct source *source, uint32_t events) {
   static uint8_t data[DATAGRAM_BYTES];
   (void)events;

@@ -1,4 +1,4 @@
-/* TCP: two connections joined, each end closed when the other has nothing more to say. */
+/* Relays TCP between two connections. Each side is shut down for writing when the other has finished sending. */
 #include "ports.h"
 
 #include <errno.h>
@@ -9,18 +9,20 @@
 #include <unistd.h>
 
 enum { READ_BYTES = 65536 };
-/* A container's program may have started just now: so often, and so far apart, it is asked whether it listens. */
+/*
+ * The container's program may have only just started, so a refused connection is retried this often, at this interval.
+ */
 enum { TRIES_MAX = 25, PAUSE_NANOSECONDS = 20000000 };
 
 struct end {
   struct source source;
   struct end *other;
-  /* Bytes that this end has not taken yet; the other end is not read until it has. */
+  /* Bytes not yet written to this end. The other end is not read until they are. */
   uint8_t *rest;
   size_t rest_start;
   size_t rest_end;
   bool connecting;
-  /* This end has sent its last byte; `told`: it was told that the other end has, too. */
+  /* `ended`: this end has sent its last byte. `told`: it has been sent a FIN, because the other end has finished. */
   bool ended;
   bool told;
 };
@@ -28,12 +30,12 @@ struct end {
 struct link {
   struct end client;
   struct end server;
-  /* Where the server is; the port itself may close meanwhile. */
+  /* A copy of the port, which has the server's address, because the original may be closed meanwhile. */
   struct port port;
   int tries;
 };
 
-/* `broken` resets both connections, so that neither end takes a part for the whole. */
+/* If `broken`, resets both connections, so that neither end mistakes a truncated stream for a complete one. */
 static void close_link(struct end *end, bool broken) {
   struct end *ends[] = {end, end->other};
   struct link *link = (struct link *)(end < end->other ? end : end->other);
@@ -46,7 +48,7 @@ static void close_link(struct end *end, bool broken) {
   free(link);
 }
 
-/* False: the connection is broken. */
+/* Returns false if the connection is broken. */
 static bool write_rest(struct end *end) {
   while (end->rest) {
     ssize_t sent = send(end->source.fd, end->rest + end->rest_start, end->rest_end - end->rest_start, MSG_NOSIGNAL);
@@ -81,7 +83,7 @@ static bool read_end(struct end *end) {
   return true;
 }
 
-/* Waits for whatever this end can do now. */
+/* Updates the events that this end waits for, and forwards its end of stream. */
 static void settle(struct end *end) {
   struct end *other = end->other;
   uint32_t events = 0;
@@ -108,7 +110,7 @@ static void connect_again(struct source *source, uint32_t events) {
   connect_server(server);
 }
 
-/* False: it has been asked often enough. */
+/* Schedules another connection attempt. Returns false if no attempts are left. */
 static bool wait_for_server(struct end *server) {
   struct link *link = (struct link *)server->other;
   struct itimerspec pause = {.it_value = {.tv_nsec = PAUSE_NANOSECONDS}};
@@ -146,7 +148,10 @@ static void end_ready(struct source *source, uint32_t events) {
   if (end->told && end->other->told) close_link(end, false);
 }
 
-/* A client that gets no descriptor would wake us for ever: the descriptor in reserve takes and refuses it. */
+/*
+ * A client that cannot be accepted for lack of descriptors would wake epoll forever, so a reserved descriptor is used
+ * to accept and close it.
+ */
 static int accept_client(int listener) {
   static int reserve = -1;
   if (reserve < 0) reserve = open("/dev/null", O_RDONLY | O_CLOEXEC);

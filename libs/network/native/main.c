@@ -1,11 +1,11 @@
 /*
- * Answers IPv6 clients of published ports whose containers have IPv4 alone, and those that come through ::1, which the
- * kernel translates for nobody. Its agent says on a socket which ports there are; they stay when the agent dies.
+ * Relays IPv6 clients of published ports whose containers have only IPv4, and clients that connect to ::1, which the
+ * kernel never translates. The agent sends the list of ports over a socket. The ports stay open if the agent dies.
  *
- *   tcp :: 8080 127.0.0.1 8080     a port, and where it leads
- *   .                              the list is whole: what is not in it is closed. Answered by one line, `ok` when every
- *                                  port is open, else how many are not, and why the first is not
- *   end                            instead of a list: the program ends
+ *   tcp :: 8080 127.0.0.1 8080     a port and its target
+ *   .                              ends the list; ports that are not in it are closed. The reply is one line: `ok` if
+ *                                  every port is open, or else the first error and the number of further failures
+ *   end                            instead of a list: the program exits
  */
 #include "ports.h"
 
@@ -20,7 +20,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* The agent that starts this program is connected already. */
+/* The descriptor of the connection to the agent that started this program. */
 enum { FIRST_AGENT = 3 };
 enum { BACKLOG = 4096, LIST_BYTES_MAX = 16 << 20, READ_BYTES = 65536, TURN_MS = 10000, WORDS_BYTES = 256 };
 
@@ -68,7 +68,7 @@ static int compare(const void *left, const void *right) {
   return memcmp(&a->address.sin6_addr, &b->address.sin6_addr, sizeof a->address.sin6_addr);
 }
 
-/* NULL: no port, or no memory. */
+/* Returns NULL if the line is invalid or memory runs out. */
 static struct port *read_port(const char *line) {
   char protocol[4], address[INET6_ADDRSTRLEN], target[INET6_ADDRSTRLEN];
   unsigned short number, target_number;
@@ -93,12 +93,15 @@ static struct port *read_port(const char *line) {
   return NULL;
 }
 
-/* Opens a port's socket. -1: errno says why. */
+/* Opens a port's socket. Returns -1 and sets errno on failure. */
 static int open_port(struct port *port) {
   int on = 1, mark = LISTENER_MARK;
   int fd = socket(AF_INET6, port->type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return -1;
-  /* IPv4 is the kernel's, but for ports that name an address of it: ::ffff:0.0.0.0 is every one. */
+  /*
+   * The kernel forwards IPv4 itself, so listen only on IPv6 unless the address is IPv4-mapped. ::ffff:0.0.0.0 means all
+   * IPv4 addresses.
+   */
   int only = !IN6_IS_ADDR_V4MAPPED(&port->address.sin6_addr);
   setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &only, sizeof only);
   setsockopt(fd, SOL_SOCKET, SO_MARK, &mark, sizeof mark);
@@ -122,7 +125,7 @@ static void close_port(struct port *port) {
   free(port);
 }
 
-/* Ports that were refused are tried again with every list. `words`: the answer. */
+/* Ports that failed to open are retried with every list. Writes the reply to `words`. */
 static void open_all(struct ports *wanted, char words[static WORDS_BYTES]) {
   size_t failures = 0;
   snprintf(words, WORDS_BYTES, "ok\n");
@@ -140,7 +143,10 @@ static void open_all(struct ports *wanted, char words[static WORDS_BYTES]) {
   snprintf(words + length, WORDS_BYTES - length, ", and %zu more\n", failures - 1);
 }
 
-/* Ports that stay keep their sockets with the clients waiting there; both lists are in order. */
+/*
+ * Replaces the open ports with `wanted`. Ports in both lists keep their sockets and waiting clients. Both lists are
+ * sorted.
+ */
 static void bring(struct ports *wanted, char words[static WORDS_BYTES]) {
   size_t next = 0;
   for (size_t i = 0; i < open_ports.count; i++) {
@@ -175,7 +181,7 @@ static void take_list(char *list, char words[static WORDS_BYTES]) {
     if (port) wanted.all[wanted.count++] = port;
   }
   qsort(wanted.all, wanted.count, sizeof *wanted.all, compare);
-  /* Twice the same: the first counts. */
+  /* Remove duplicates, keeping the first. */
   size_t kept = 0;
   for (size_t i = 0; i < wanted.count; i++) {
     if (kept > 0 && compare(&wanted.all[kept - 1], &wanted.all[i]) == 0) free(wanted.all[i]);

@@ -8,18 +8,18 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-/* The mark by which firewalls know packets for a published port (src/kernel/names.ts has the same number). */
+/* The mark by which firewall rules recognize packets for a published port. src/kernel/names.ts has the same number. */
 enum { LISTENER_MARK = 0x0de00006 };
 
-/* Sources are woken one at a time, so that each may free any other. */
+/* Events are handled one at a time, so that a handler may free any other source. */
 struct source {
   int fd;
-  /* Events that wake the source. 0: it is not in the set, and errors do not wake it either. */
+  /* The events to wait for. If 0, the source is not in the epoll set, and even errors do not wake it. */
   uint32_t events;
   void (*ready)(struct source *source, uint32_t events);
 };
 
-/* A port of the node's IPv6 addresses, and where it leads. */
+/* A listening port on the node's IPv6 addresses, and the target that it forwards to. */
 struct port {
   struct source source;
   /* SOCK_STREAM or SOCK_DGRAM. */
@@ -32,17 +32,17 @@ struct port {
   } target;
 };
 
-/* Sources begin with nothing to wait for. */
+/* Sets the events that a source waits for. A new source waits for none. */
 void wait_for(struct source *source, uint32_t events);
 void close_source(struct source *source);
 
-/* Returns a socket of the target's kind, connected or on the way. -1: errno. */
+/* Returns a socket that is connected or connecting to the port's target, or -1 with errno set. */
 int connect_to(const struct port *port);
 
 void accept_link(struct source *source, uint32_t events);
 
 void take_datagram(struct source *source, uint32_t events);
-/* Ends flows that were silent for long. To be called now and then. */
+/* Closes flows that have been idle for too long. Call it periodically. */
 void end_silent_flows(void);
 void end_flows_of(const struct port *port);
 

@@ -118,7 +118,7 @@ static int refused(void) {
   return errno <= ERRNO_MAX ? FIRST_ERRNO + errno : BROKEN;
 }
 
-/* As gosu and su-exec: gives a file to another user, and becomes that user for good. */
+/* Like gosu and su-exec: gives a file to another user, then becomes that user irreversibly. */
 static int change_user(void) {
   gid_t group = OTHER_USER;
   int file = open("/data", O_CREAT | O_WRONLY, 0600);

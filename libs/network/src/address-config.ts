@@ -1,4 +1,6 @@
-/** `--subnet`, `--gateway`, `--ip-range` and `--aux-address`: checked together, all that is wrong told at once. Pure. */
+/**
+ * Validates `--subnet`, `--gateway`, `--ip-range` and `--aux-address` together, and reports all errors at once. Pure.
+ */
 import { EnxameError } from '#libs/model';
 import { contains, formatIpv4, formatPrefix, isEnd, parseIpv4, parsePrefix } from './ipv4.js';
 import { formatIpv6, formatIpv6Prefix, ipv6Contains, isIpv6, parseIpv6, parseIpv6Prefix } from './ipv6.js';
@@ -15,15 +17,15 @@ export function isIpv6Config({ Subnet = '', IPRange = '', Gateway = '' }: Addres
   return isIpv6(Subnet || IPRange || Gateway);
 }
 
-/** Form that subnets of both address families have in common. */
+/** A subnet of either address family. */
 interface Subnet {
-  /** The subnet in its usual form. */
+  /** The subnet in canonical form. */
   text: string;
-  /** The address is that of the subnet, not of somebody in it. */
+  /** True if the subnet was written with its base address, without host bits. */
   isExact: boolean;
   length: number;
   first: string;
-  /** Undefined: it is no address of the family. */
+  /** Returns undefined if the text is not an address of the subnet's family. */
   holds(address: string): boolean | undefined;
 }
 
@@ -55,7 +57,7 @@ function subnetOf(text: string): Subnet | undefined {
   };
 }
 
-/** Throws `invalid-argument` in Docker's words. */
+/** Throws `invalid-argument` with Docker's messages. */
 export function checkAddresses(config: AddressConfig): void {
   const { Subnet: subnet = '', IPRange: range, Gateway: gateway } = config;
   const parent = subnetOf(subnet);
@@ -77,7 +79,7 @@ export function checkAddresses(config: AddressConfig): void {
   if (wrong.length > 0) throw invalid(wrong);
 }
 
-/** Throws where two subnets of a network have addresses in common. */
+/** Throws if two subnets of a network overlap. */
 export function requireApart(subnets: readonly string[]): void {
   const areApart = subnets.every((one, i) => subnets.slice(i + 1).every((other) => !haveCommon(one, other)));
   if (areApart) return;
@@ -92,7 +94,7 @@ function haveCommon(one: string, other: string): boolean {
   return a !== undefined && b !== undefined && (a.holds(baseOf(b)) === true || b.holds(baseOf(a)) === true);
 }
 
-/** The node's own address: the one that was asked for, or the first. */
+/** Returns the gateway address: the requested one, or else the subnet's first usable address. */
 export function gatewayIn(subnet: string, asked: string | undefined): string {
   const parent = subnetOf(subnet);
   if (asked && parent?.holds(asked)) {
@@ -104,13 +106,13 @@ export function gatewayIn(subnet: string, asked: string | undefined): string {
   return parent.first;
 }
 
-/** IPv6 has no such ends. */
+/** Returns true for an IPv4 subnet's network or broadcast address. IPv6 has neither. */
 function isEndOf(subnet: string, address: string): boolean {
   const [parent, value] = [parsePrefix(subnet), parseIpv4(address)];
   return parent !== undefined && value !== undefined && isEnd(parent, value);
 }
 
-/** IPv6 addresses and subnets have many; they are compared as texts. */
+/** Returns the canonical form of an IPv6 address or subnet. They have many spellings, and are compared as strings. */
 export function inOneWriting(text: string): string {
   const prefix = parseIpv6Prefix(text);
   if (prefix !== undefined) return formatIpv6Prefix(prefix);

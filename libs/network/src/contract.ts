@@ -25,7 +25,7 @@ export interface NetworkProgram {
   networks: readonly NetworkItem[];
   peers: readonly PeerItem[];
   balance: readonly BalanceItem[];
-  /** Containers outside services on networks of the cluster. Absent in copies of earlier versions. */
+  /** Standalone containers on cluster networks. Absent in programs saved by earlier versions. */
   attachments?: readonly AttachmentItem[];
 }
 
@@ -33,34 +33,34 @@ export interface NetworkProgram {
 export interface AddressPlan {
   /** CIDR. */
   subnet: string;
-  /** The node's own address in the subnet; with a parent that of the router there. */
+  /** The node's own address in the subnet. If the network has a parent device, the router's address instead. */
   gateway: string;
-  /** CIDR in the subnet from which addresses are given. Absent: all of it. */
+  /** The CIDR range in the subnet from which addresses are allocated. Defaults to the whole subnet. */
   addressRange?: string;
-  /** Addresses that no container gets, by what they are for. */
+  /** Addresses that no container gets, by name. */
   auxiliaryAddresses?: Record<string, string>;
 }
 
 /** Addresses of the node's own `bridge`. */
 export type BridgePlan = Pick<AddressPlan, 'subnet' | 'gateway'> & { ipv6?: AddressPlan };
 
-/** A network that only this node has, beside its own `bridge`. */
+/** A node-local network other than the default `bridge`. */
 export interface LocalNetworkItem extends AddressPlan {
   id: string;
   name?: string;
   internal: boolean;
   ipv6?: AddressPlan;
-  /** Subnets of either family that give addresses once the first one has none left. */
+  /** Additional subnets of either family, used once the first is full. */
   further?: readonly AddressPlan[];
-  /** Containers have no IPv4 there: `subnet` is one that nobody else sees, for the node to tell them apart by. */
+  /** Containers have no IPv4 address. `subnet` is then internal to the node, which uses it to identify them. */
   isIpv6Only?: true;
-  /** Link-local addresses of its containers, beside those of the subnet. */
+  /** Link-local addresses that the containers have in addition to those from the subnet. */
   linkLocalAddresses?: readonly string[];
   /** Containers of the network may not talk to each other. */
   isClosed?: boolean;
   /** Containers keep their own source addresses outside, instead of the node's. */
   keepsSource?: boolean;
-  /** The network lies beyond a device of the node, which does not route it. */
+  /** Set if the network is attached directly to a device of the node, and the node does not route it. */
   parent?: NetworkParent;
   /** Containers are ports of a Linux bridge. Absent: the node routes to each of them. */
   bridge?: NetworkBridge;
@@ -68,7 +68,7 @@ export interface LocalNetworkItem extends AddressPlan {
 
 export interface NetworkBridge {
   device: string;
-  /** The device is there for the network alone, and goes with it. */
+  /** True if the device is created for this network and removed with it. */
   isMade: boolean;
   /** Containers reach each other directly, as on a LAN. Absent: the ports are isolated, and the node routes between them. */
   isSwitched?: true;
@@ -78,44 +78,47 @@ export interface NetworkBridge {
 export interface NetworkParent {
   device: string;
   kind: ParentKind;
-  /** The device is there for the network alone, and goes with it. */
+  /** Set if the device is created for this network and removed with it. */
   made?: MadeDevice;
 }
 
-/** A VLAN of another device, a bridge with these addresses, or a device that leads nowhere. */
+/** A VLAN on another device, a bridge with these addresses, or else a dummy device. */
 export interface MadeDevice {
   vlan?: { of: string; id: number };
   bridge?: { macAddress: string; addresses: string[] };
 }
 
-/** A running container outside services: where it is, and how others on its networks call it. */
+/** A running standalone container: its addresses, and its DNS names on each network. */
 export interface LocalEndpoint {
   addresses: readonly {
     networkId: string;
     address: string;
     ipv6Address?: string;
     names: readonly string[];
-    /** Aliases that this container alone uses there (`--link`): its word, then the other's name. */
+    /** Aliases that only this container sees on the network (`--link`), mapped to the other containers' names. */
     links?: Readonly<Record<string, string>>;
   }[];
-  /** Container id and all addresses, on the node's own network, too: questions may come from any. */
+  /**
+   * The container's ID and all its addresses, including that on the node's `bridge`. DNS queries may come from any of
+   * them.
+   */
   asksFrom: readonly string[];
   ports: readonly LocalPort[];
 }
 
-/** A port of the node that leads to a container. */
+/** A port on the node that is forwarded to a container. */
 export interface LocalPort {
   protocol: 'tcp' | 'udp' | 'sctp';
-  /** Absent: every address of the node. `0.0.0.0` and `::`: every one of their family. */
+  /** If absent, every address of the node. `0.0.0.0` and `::` mean every address of that family. */
   hostAddress?: string;
   hostPort: number;
   address: string;
-  /** Absent: connections to IPv6 addresses of the node do not lead there. */
+  /** If absent, connections to the node's IPv6 addresses are not forwarded to the container's IPv6 address. */
   ipv6Address?: string;
   port: number;
 }
 
-/** Networks and containers that this node has for itself, outside the cluster. */
+/** The node-local networks and standalone containers of this node. */
 export interface LocalProgram {
   networks: readonly LocalNetworkItem[];
   endpoints: readonly LocalEndpoint[];
@@ -126,21 +129,21 @@ export interface LocalProgram {
 }
 
 export interface ConnectionCount {
-  /** Open, and moved data in the last `idleMs`. */
+  /** Open connections that transferred data in the last `idleMs`. */
   active: number;
-  /** Open connections, silent ones as well, and those that ended in the last minutes. */
+  /** All open connections, including idle ones, and those that ended in the last few minutes. */
   known: number;
   /**
-   * `address port` of the clients of known connections that a container may have opened to the address itself, without a
-   * balancer. One that came through a virtual address on another node looks the same here.
+   * The clients, as `address port`, of known connections that a container may have opened directly to the address,
+   * without a balancer. A connection through a virtual address on another node looks the same here.
    */
   direct: string[];
 }
 
-/** Answers IPv6 clients where the kernel cannot: `enxame-ports`. */
+/** The `enxame-ports` program, which relays IPv6 clients that the kernel cannot forward. */
 export interface PortsProgram {
   binaryPath: string;
-  /** Socket of a program that an earlier agent has left; 107 bytes at most. */
+  /** The control socket, through which a program started by an earlier agent is found. At most 107 bytes. */
   socketPath: string;
 }
 
@@ -151,7 +154,10 @@ export interface GatewayPort {
 }
 
 export interface NodeNetworkOptions {
-  /** Names kernel objects; clusters on one machine differ in it. At most 8 characters `[a-z0-9]`. */
+  /**
+   * Part of the names of kernel objects, so that several clusters can share one machine. At most 8 characters of
+   * `[a-z0-9]`.
+   */
   tag: string;
   /** Where files live (rendered nft scripts, state). */
   stateDir: string;
@@ -160,17 +166,17 @@ export interface NodeNetworkOptions {
   /** First of the firewall marks and routing tables this node may use, e.g. 0x0e000000; see `markMask`. */
   markBase: number;
   /**
-   * CIDRs that the machine itself reaches through its default route, where its own programs never look for containers. Absent:
-   * the private addresses (RFC 1918, 6598) of its own kind.
+   * CIDR ranges that the machine reaches through its default route. The machine's own programs never reach containers
+   * at these addresses. Defaults to the private range (RFC 1918, 6598) that the machine's address is in.
    */
   siteNetworks?: readonly string[];
   /** The administrator's settings for the node's own networks. */
   own?: OwnNetworkDefaults;
   /** Underlay address of this node. */
   address: string;
-  /** Absent: the name servers of the machine, as its files say at any moment. */
+  /** Defaults to the machine's name servers, following changes to its configuration files. */
   dnsUpstreams?: string[];
-  /** Where shims bring the questions of their containers; 107 bytes at most. Absent: none do. */
+  /** The socket on which shims forward their containers' DNS queries, at most 107 bytes. If absent, there is none. */
   resolverSocket?: string;
   /** Absent: containers without IPv6 have no published ports on IPv6 addresses. */
   ports?: PortsProgram;
@@ -179,9 +185,9 @@ export interface NodeNetworkOptions {
    * the gateway gives way to those.
    */
   gatewayPorts?(): readonly GatewayPort[];
-  /** Every DNS client connection gets a domain. Default: a fault ends the process. */
+  /** Each DNS client connection runs in its own fault domain. By default, a fault ends the process. */
   faults?: FaultDomains;
-  /** Told what of its programs this node cannot do; each reason once. */
+  /** Called once per distinct reason when the node cannot apply part of a program. */
   warn?(reason: string): void;
 }
 
@@ -209,26 +215,26 @@ export interface ServicePort {
   addresses?: readonly string[];
 }
 
-/** A port at which other nodes ask this one. */
+/** A port on which other nodes connect to this one. */
 export interface NodePort {
   protocol: 'tcp' | 'udp';
   port: number;
 }
 
-/** The way to another node of the cluster. */
+/** The network path to another node of the cluster. */
 export interface PeerLink {
   nodeId: NodeId;
   hostname: string;
-  /** Where its ports are. */
+  /** The address on which the peer's ports listen. */
   address: string;
-  /** Its own address in the overlays. */
+  /** The peer's own address in the overlay networks. */
   overlayAddress: string;
   overlayPort: number;
   /** Its TCP ports are reached by the same encrypted link. */
   isLinked?: boolean;
-  /** Mark of packets that go there through the overlay. */
+  /** The firewall mark that routes packets to the peer through the overlay. */
   mark: number;
-  /** The largest that containers may send. */
+  /** The largest packet that containers may send. */
   packetBytes: number;
 }
 
@@ -241,40 +247,46 @@ export interface LearnedLinks {
 export interface LinkKeys {
   /** Undefined where this machine has no WireGuard. */
   readonly publicKey: string | undefined;
-  /** Makes another one, which counts once the program names it. */
+  /** Generates a new key, which takes effect once the program contains it. */
   renew(): Promise<void>;
-  /** As the newest program says. */
+  /** Describes the encryption that the latest program specifies. */
   traffic(): EncryptedTraffic;
 }
 
 export interface EncryptedTraffic {
-  /** What of this node's traffic with the others goes encrypted, in a few words. Absent: none of it. */
+  /** A short description of which traffic with other nodes is encrypted. Absent if none is. */
   what?: string;
-  /** What does not, and should. */
+  /** Warnings about traffic that should be encrypted but is not. */
   warnings: string[];
 }
 
 export interface NodeNetwork {
-  /** Makes the table, rules and DNS server; recovers from what an earlier run left. */
+  /** Creates the table, the rules and the DNS server, and recovers any state left by an earlier run. */
   start(): Promise<void>;
   /**
-   * The node has another underlay address from now on, and is reached at this one beside it, where that is another. The
-   * next program is built with it.
+   * Changes the node's underlay address and, if it differs, the advertised address at which it is also reached. Takes
+   * effect with the next program.
    */
   useAddress(address: string, advertisedAddress?: string): void;
-  /** MTU of the device that has the node's underlay address; the other nodes go by the smallest of all. */
+  /** Returns the MTU of the device with the node's underlay address. All nodes use the smallest MTU in the cluster. */
   underlayMtu(): number;
-  /** Encrypted ones to the other nodes. */
+  /** The keys of the encrypted links to the other nodes. */
   readonly links: LinkKeys;
-  /** Managers' links as one of them tells, for a node that has yet to reach the one that leads. */
+  /** Sets up links to the managers as one of them reports them, for a node that has not reached the leader yet. */
   learnLinks(links: LearnedLinks): Promise<void>;
-  /** No manager is heard: the others may know the node by its next key already. */
+  /**
+   * Call when no manager responds. Switches to the node's other key, because the others may already expect its next
+   * one.
+   */
   turnToOtherKey(): Promise<void>;
   /** Stops the DNS server only; the kernel keeps balancing. */
   close(): Promise<void>;
   /** Removes every kernel object of this node. */
   destroy(): Promise<void>;
-  /** Brings the kernel to this program, atomically for the balancer. Resolves when the kernel has it. Calls queue; only the newest runs. */
+  /**
+   * Applies the program to the kernel, atomically for the balancer, and resolves when done. Of several queued calls,
+   * only the newest program is applied.
+   */
   apply(program: NetworkProgram): Promise<void>;
   /** Interfaces of a task's container, for `ContainerConfig.network.interfaces`. */
   interfacesFor(options: {
@@ -283,11 +295,14 @@ export interface NodeNetwork {
     stack?: string | undefined;
     networks: readonly TaskNetwork[];
   }): ContainerInterface[];
-  /** As `apply`, for the node's own networks; before the first cluster program it only takes note. */
+  /** Like `apply`, for node-local networks. Before the first cluster program, it only stores the program. */
   applyLocal(program: LocalProgram): Promise<void>;
-  /** The node's own network, for containers outside services; absent until the first program is in place. */
+  /** Returns the node's `bridge` network for standalone containers. Undefined until the first program is applied. */
   localNetwork(): BridgePlan | undefined;
-  /** A subnet for a further network, or the wanted one when nothing on this node overlaps it. Throws `forbidden`. */
+  /**
+   * Returns a free subnet for a new local network, or `wanted` if nothing on this node overlaps it. Throws `forbidden`
+   * otherwise.
+   */
   findSubnet(wanted?: string): Promise<string>;
   findIpv6Subnet(wanted?: string): Promise<string>;
   /**
@@ -295,33 +310,45 @@ export interface NodeNetwork {
    * answer those with the subnet on their link, so such a network must be routed.
    */
   findBridge(network: { id: string; subnet: string }): string | undefined;
-  /** For the networks of a cluster that begins on this node: addresses that neither the site nor this node uses. */
+  /**
+   * Chooses the address pool for a cluster that is created on this node, avoiding addresses that the site or the node
+   * uses.
+   */
   findAddressPool(): string;
-  /** Resolves when `localInterface` has what it needs, or has been without it for too long. */
+  /** Resolves when `localInterface` can be called, or after a timeout. */
   ready(): Promise<void>;
   /**
-   * Interface of a container outside services. `network`: another one than the node's own. `taken`: addresses that other
-   * containers of this node have; `wanted`: an address of its own choice.
+   * Returns the interface for a standalone container. `network` defaults to the node's `bridge`. `taken` holds the
+   * addresses of the node's other containers, and `wanted` is a requested address.
    */
   localInterface(options: LocalInterfaceRequest): ContainerInterface;
-  /** Gives a running container an interface beside the `others`; `pid` is one of its processes. */
+  /**
+   * Adds an interface to a running container. `others` are its existing interfaces, and `pid` is one of its processes.
+   */
   plug(pid: number, link: ContainerInterface, others: readonly ContainerInterface[]): Promise<void>;
-  /** Takes an interface from a container; `left` are its other ones, with the default routes that they have then. */
+  /**
+   * Removes an interface from a container. `left` are the remaining interfaces, with the default routes that they
+   * should have afterwards.
+   */
   unplug(pid: number, link: ContainerInterface, left: readonly ContainerInterface[]): Promise<void>;
-  /** A dead local endpoint leaves this node's balancer at once, before the leader hears of it; undone by the next program. */
+  /**
+   * Removes a dead local endpoint from this node's balancer immediately, before the leader knows. The next program
+   * overrides this.
+   */
   withdraw(taskId: string): Promise<void>;
   /**
-   * For a machine that shuts down: all nodes stop sending new connections to its tasks, where a service has others. Needs no
-   * leader. Resolves when they have had the time to notice. Open connections and forwarding are not affected.
+   * Called when the machine shuts down. Makes all nodes stop sending new connections to its tasks, if their services
+   * have other tasks. Needs no leader. Resolves once the nodes have had time to notice. Open connections and forwarding
+   * are not affected.
    */
   announceStopping(): Promise<void>;
-  /** Connections to an address and to its IPv6 twin, as the kernel remembers them. */
+  /** Counts the connections to an address and its IPv6 twin that conntrack knows of. */
   countConnections(address: string, idleMs: number): Promise<ConnectionCount>;
-  /** Addresses DNS gives containers. */
+  /** Returns the name server addresses to give to containers. */
   nameservers(): string[];
-  /** The cluster's networks, as the newest program says. */
+  /** Returns the cluster's networks, according to the latest program. */
   clusterNetworks(): readonly NetworkItem[];
-  /** Ports of this node that services have, as the newest program says. */
+  /** Returns the ports that services publish on this node, according to the latest program. */
   publishedPorts(): ServicePort[];
   /** Published ports that something else on this node uses too. */
   portConflicts(): Promise<PortConflict[]>;
@@ -329,7 +356,7 @@ export interface NodeNetwork {
   requireFreePorts(ports: readonly Pick<PortConflict, 'protocol' | 'port'>[]): Promise<void>;
   /** The programs and containers of this node that use these TCP ports. */
   portHolders(ports: readonly number[]): Promise<Pick<PortConflict, 'port' | 'address' | 'holder'>[]>;
-  /** Resolves when the machine's firewall follows `gatewayPorts`. */
+  /** Updates the machine's firewall to match `gatewayPorts`. */
   updateFirewall(): Promise<void>;
   /**
    * Calls the listener, after each change of the kernel, with the endpoints that this node's balancer leaves out: dead tasks, and
@@ -337,16 +364,16 @@ export interface NodeNetwork {
    */
   watchWithdrawn(listener: (taskIds: ReadonlySet<string>) => void): () => void;
   /**
-   * Ports that the machine's own firewall closes to the cluster's other nodes, in words for the user. `tcpPorts`: those at
-   * which other nodes reach this one.
+   * Returns warnings about ports that the machine's firewall blocks for other nodes. `tcpPorts` are the ports on which
+   * other nodes connect to this one.
    */
   firewallWarnings(tcpPorts: readonly number[]): string[];
-  /** About overlays whose subnets contain a name server or another node. */
+  /** Returns warnings about overlay networks whose subnets contain a name server or another node. */
   subnetWarnings(): string[];
   /** Calls the listener while containers use or wait for services that may sleep. Returns a function that stops watching. */
   watchCalls(listener: (report: CallReport) => void): () => void;
-  /** Ways to all other nodes, as the newest program says. */
+  /** Returns the paths to all other nodes, according to the latest program. */
   peerLinks(): PeerLink[];
-  /** Whether published ports are there for IPv6 clients of the node, too. */
+  /** Returns true if published ports also accept IPv6 clients. */
   answersIpv6(): boolean;
 }

@@ -1,4 +1,6 @@
-/** The last step of every way an image comes in: unpack and check its layers, then make it visible under its names. */
+/**
+ * The last step of every pull or load: unpacks and verifies an image's layers, then makes it visible under its names.
+ */
 import { EnxameError, type Digest, type ImageId } from '#libs/model';
 import type { ContentStore } from '../content/content-store.js';
 import { parseImageConfig, type ImageConfig } from '../content/image-config.js';

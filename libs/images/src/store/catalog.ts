@@ -1,4 +1,6 @@
-/** The images of this node and their names: in memory for readers, on the disk before a change counts. */
+/**
+ * This node's images and their names. Reads are served from memory, and a change takes effect only once it is on disk.
+ */
 import { EnxameError, type Digest, type ImageId } from '#libs/model';
 import { parseImageConfig, type ImageConfig } from '../content/image-config.js';
 import type { ContentStore } from '../content/content-store.js';
@@ -35,12 +37,12 @@ export interface NewImage {
   manifest: ManifestRecord;
   parent?: ImageId;
   buildKey?: string;
-  /** Known for pulled images. Absent: it is private if it is built on a private image. */
+  /** Set for pulled images. If absent, the image is private if it is built on a private image. */
   isPrivate?: boolean | undefined;
   forTask?: boolean | undefined;
 }
 
-/** All blobs an image needs to be whole on this node and for its peers. */
+/** Returns all blobs that this node needs to run the image and serve it to peers. */
 export function blobsOf(record: ImageRecord): Digest[] {
   return [
     record.id as string as Digest,
@@ -59,7 +61,7 @@ export class Catalog {
   readonly #entries = new Map<ImageId, Entry>();
   #names: Names = { tags: {}, digests: {} };
   readonly #changes = new Limiter(1);
-  /** Cached answer of `referenced`, until an image comes or goes. */
+  /** The cached result of `referenced`. Cleared when images change. */
   #needed: Set<string> | undefined;
   readonly #records: ImageRecords;
   readonly #content: ContentStore;
@@ -78,7 +80,9 @@ export class Catalog {
     this.#log = log;
   }
 
-  /** Takes over what the disk has whole. An image with a missing or damaged blob is dropped: it can be pulled again. */
+  /**
+   * Loads the catalog from disk. An image with a missing or damaged blob is dropped, because it can be pulled again.
+   */
   async start(): Promise<void> {
     const { images, names } = await this.#records.readAll();
     for (const record of images) {
@@ -145,7 +149,7 @@ export class Catalog {
   }
 
   #present({ record, config }: Entry): Image {
-    // In Docker's order, by the full names: many clients show the first one alone.
+    // Sorted by full name, as in Docker, because many clients show only the first.
     const namesOf = (names: Record<string, NameRecord>): string[] =>
       Object.entries(names)
         .flatMap(([text, name]) => (name.imageId === record.id ? [text] : []))
@@ -179,7 +183,7 @@ export class Catalog {
     };
   }
 
-  /** A full id, else a name, else a unique beginning of an id: Docker's order. */
+  /** Tries a full ID, then a name, then a unique ID prefix, in the same order as Docker. */
   find(text: string): Image | undefined {
     const whole = this.#entries.get((isDigest(text) ? text : `sha256:${text}`) as string as ImageId);
     if (whole !== undefined) return this.#present(whole);
@@ -203,7 +207,7 @@ export class Catalog {
       throw error;
     }
     if (reference.digest === undefined) return own(this.#names.tags, canonicalString(reference));
-    // Docker ignores the tag beside a digest: the digest says it all.
+    // Docker ignores the tag if there is also a digest.
     return own(this.#names.digests, `${repositoryOf(reference)}@${reference.digest}`);
   }
 
@@ -245,7 +249,10 @@ export class Catalog {
     });
   }
 
-  /** Old records do not say whether credentials were used: an image that only has names of a registry may have needed them. */
+  /**
+   * Old records do not say whether credentials were used, so assume that they were if all the image's names came from a
+   * registry.
+   */
   #isPrivate({ id, isPrivate }: ImageRecord): boolean {
     if (isPrivate !== undefined) return isPrivate;
     const names = [...Object.values(this.#names.tags), ...Object.values(this.#names.digests)].filter(
@@ -263,7 +270,7 @@ export class Catalog {
     );
   }
 
-  /** The tags a text means: one when it names a tag, all of its repository when it names none. */
+  /** Returns the tag that `text` names, or all tags of the repository if it names none. */
   tagsOf(text: string): { imageId: ImageId; name: { reference: Reference; digest: Digest } }[] {
     let wanted: Reference;
     try {
@@ -310,7 +317,7 @@ export class Catalog {
     return this.#entries.get(id)?.record;
   }
 
-  /** The index that a name stands for, when this node has all that it leads to. */
+  /** Returns the index that a name refers to, if this node has all of its content. */
   ownIndexOf({ imageId, digest }: Pick<NameRecord, 'imageId' | 'digest'>): Required<IndexRecord> | undefined {
     const manifests = this.#entries.get(imageId)?.record.manifests ?? [];
     const index = manifests.flatMap(({ indexes }) => indexes).find((each) => each.digest === digest);
@@ -318,8 +325,8 @@ export class Catalog {
   }
 
   /**
-   * Takes indexes that were made here off an image when no tag stands for them any more: each build of the same image may
-   * make another one. Returns the blobs they had.
+   * Removes an image's locally built indexes that no tag refers to any more, because each build of the same image may
+   * add one. Returns their blobs.
    */
   async forgetIndexes(id: ImageId): Promise<string[]> {
     return this.#changes.run(async () => {
@@ -348,7 +355,7 @@ export class Catalog {
     });
   }
 
-  /** Images that a name leads to beside its own: those of its index for other platforms. */
+  /** Returns the images for other platforms in the name's index. */
   furtherImages(name: NameRecord): ImageId[] {
     const blobs = (this.ownIndexOf(name)?.others ?? []).map((blob) => blob.digest as string as ImageId);
     return blobs.filter((id) => id !== name.imageId && this.#entries.has(id));
@@ -363,7 +370,7 @@ export class Catalog {
     const found = [...this.#entries.values()].filter(
       ({ record }) => record.parent === parent && record.buildKey === buildKey,
     );
-    // The newest: an older one may have been made before what it was made of changed.
+    // Use the newest, because the inputs of an older one may have changed since.
     return found.sort((a, b) => b.record.addedAtMs - a.record.addedAtMs)[0]?.record.id;
   }
 
@@ -420,7 +427,7 @@ export class Catalog {
     });
   }
 
-  /** Changes names by a function from a copy; the copy counts once it is on the disk. */
+  /** Applies `change` to a copy of the names. The copy takes effect once it is on disk. */
   async changeNames(change: (names: Names) => void): Promise<void> {
     await this.#changes.run(async () => {
       const names = this.#copyNames();
@@ -435,8 +442,8 @@ export class Catalog {
   }
 
   /**
-   * Takes an image off the books unless a name has been given to it meanwhile. Returns the blobs and diff ids it had,
-   * undefined when it stays.
+   * Removes an image from the catalog, unless it has been named meanwhile. Returns its blobs and diff IDs, or undefined
+   * if it was not removed.
    */
   async drop(id: ImageId): Promise<string[] | undefined> {
     return this.#changes.run(async () => {
@@ -451,7 +458,7 @@ export class Catalog {
   }
 }
 
-/** Names come from outside: `constructor` must not find what every object has. */
+/** Names are user input, so `constructor` must not find an inherited property. */
 function own(names: Record<string, NameRecord>, key: string): NameRecord | undefined {
   return Object.hasOwn(names, key) ? names[key] : undefined;
 }

@@ -11,17 +11,18 @@ export class Garbage {
     this.#storage = storage;
   }
 
-  /** Content held by a lease stays until `collect` gets what the lease releases. */
+  /** Leased content is protected. Pass the digests that the lease releases to `collect`. */
   lease(): Lease {
     return this.#leases.open();
   }
 
-  /** Gives those of the blobs and layers that are gone. */
+  /** Removes the candidates that are neither leased nor referenced, and returns them. */
   async collect(candidates: readonly string[]): Promise<Set<string>> {
     const { content, layers, catalog } = this.#storage;
     const gone = new Set<string>();
     for (const digest of candidates as readonly Digest[]) {
-      // Asked anew for each: a pull may have begun to count on it while the one before was removed.
+      // Check each one just before its removal, because a pull may have leased it while the previous one was being
+      // removed.
       if (this.#leases.isHeld(digest) || catalog.referenced().has(digest)) continue;
       const removals: Promise<void>[] = [];
       if (content.has(digest)) removals.push(content.remove(digest));

@@ -10,7 +10,10 @@ import type { IndexedBlob, TagSource } from '../contract.js';
 import { hexOf } from '../content/digest.js';
 import { errnoOf, writeFileWhole } from '../content/disk.js';
 
-/** A manifest this node can serve, with the indexes that led to it: all content, none of it computed. */
+/**
+ * A manifest that this node can serve, with the indexes through which it was reached. All of them are stored blobs, not
+ * generated on demand.
+ */
 export interface ManifestRecord {
   digest: Digest;
   mediaType: string;
@@ -19,27 +22,27 @@ export interface ManifestRecord {
 }
 
 export interface IndexRecord extends IndexedBlob {
-  /** All else that the index leads to, where this node has it: an index that was made here. */
+  /** The rest of the index's content. Present only for locally built indexes, for which this node has all of it. */
   others?: IndexedBlob[];
 }
 
 export interface ImageRecord {
   id: ImageId;
   addedAtMs: number;
-  /** The image it was built on here. */
+  /** The image that this one was built on. */
   parent?: ImageId;
-  /** Key of the build cache: names the step that made the image of its parent. */
+  /** The build cache key of the step that produced this image from its parent. */
   buildKey?: string;
   lastTaggedAtMs?: number;
   /** See `Image.isFetchedForTask`. */
   fetchedForTask?: true;
   /** Pulled with credentials, or built on an image that was. Absent in records from before 0.3.0. */
   isPrivate?: boolean;
-  /** The same config can stand in several manifests (other compression). The first one is the image's. */
+  /** One config can appear in several manifests, with different compression. The first is the image's main manifest. */
   manifests: ManifestRecord[];
 }
 
-/** How a name came to this node: a name that came from a registry is asked about there. */
+/** How a name reached this node. A name that came from a registry is resolved there again. */
 export type Origin = 'registry' | 'local';
 
 export interface NameRecord {
@@ -87,7 +90,7 @@ export class ImageRecords {
     return { images, names: { tags: names?.tags ?? {}, digests: names?.digests ?? {} } };
   }
 
-  /** A file that cannot be read is set aside: the image can be pulled again, the node must start. */
+  /** An unreadable file is renamed and skipped, because the node must start and the image can be pulled again. */
   async #readJson<T>(path: string): Promise<T | undefined> {
     try {
       const document: unknown = JSON.parse(await readFile(path, 'utf8'));
@@ -112,7 +115,7 @@ export class ImageRecords {
     await rm(join(this.#imageDir, `${hexOf(id)}.json`), { force: true });
   }
 
-  /** The caller sees to it that an older state is not written after a newer one. */
+  /** The caller must serialize calls, so that an older state never overwrites a newer one. */
   async writeNames(names: Names): Promise<void> {
     const bytes = Buffer.from(JSON.stringify({ version: formatVersion, ...names }));
     await writeFileWhole(this.#namesPath, bytes, this.#temporaryDir);

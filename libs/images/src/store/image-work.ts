@@ -1,4 +1,4 @@
-/** A piece of work that makes images on this node: a build, a commit, an import. */
+/** An operation that creates images on this node: a build, a commit or an import. */
 import { EnxameError, type Digest, type ImageId } from '#libs/model';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -34,7 +34,7 @@ export interface ImageWorkDependencies {
   lease: Lease;
   program: string;
   temporaryDir: string;
-  /** Gives up what is held and collects what nothing needs. */
+  /** Releases the lease and collects the garbage. */
   release(): Promise<void>;
 }
 
@@ -129,14 +129,14 @@ export class DiskImageWork implements ImageWork {
   }
 
   imageTree(layers: readonly string[], path: string, onTheWay?: CopyTarget['existing']): Promise<SourceTree> {
-    // An image of nothing has an empty root.
+    // An image without layers has an empty root.
     const tar = layers.length === 0 ? Readable.from([]) : readTree(this.#dependencies.program, layers, path);
     return onTheWay === undefined ? this.sourceTree(tar) : this.sourceTreeOf(membersFromRoot(tar, onTheWay));
   }
 
   async lookUp(layers: readonly string[], path: string): Promise<CopyTarget> {
     if (layers.length === 0) {
-      // An image of nothing has nothing on the way.
+      // In an image without layers, no component of the path exists.
       return {
         path: path
           .split('/')
@@ -188,7 +188,7 @@ export class DiskImageWork implements ImageWork {
     return id;
   }
 
-  /** Several outputs of a build take the same layers. */
+  /** Cached, because several outputs of a build share the same layers. */
   packedLayer(layer: PackableLayer, compression: Compression): Promise<PackableLayer> {
     const { storage, lease } = this.#dependencies;
     const key = JSON.stringify([layer.digest, compression]);
@@ -272,7 +272,7 @@ export class DiskImageWork implements ImageWork {
   }
 }
 
-/** The config of an image that is one step on from its parent. */
+/** Returns the config of the image that results from applying one step to its parent. */
 function configDocument(step: NewImageStep, parent: ImageConfig | undefined): Record<string, unknown> {
   const created = new Date(step.createdAtMs).toISOString();
   const platform = hostPlatform();

@@ -12,9 +12,9 @@ import {
 
 export interface RemovalPlan {
   id: ImageId;
-  /** Canonical names to take off, with the familiar form that is answered. */
+  /** The canonical names to remove, each with the familiar form for the response. */
   untag: { canonical: string; familiar: string }[];
-  /** The image goes with its names. */
+  /** True if the image is deleted along with its names. */
   deleteImage: boolean;
 }
 
@@ -31,7 +31,7 @@ function named(familiar: string): { canonical: string; familiar: string } {
   return { canonical: canonicalString(parseReference(familiar)), familiar };
 }
 
-/** Throws `conflict` in Docker's words when only force would do, or not even that. */
+/** Throws `conflict` with Docker's message if the removal needs `force`, or is impossible even with it. */
 export function planRemoval(
   text: string,
   image: Image,
@@ -44,7 +44,7 @@ export function planRemoval(
     untag: untag.map(named),
     deleteImage,
   });
-  // A name wins over an id that looks the same, as in every other place.
+  // As everywhere else, a name takes precedence over an ID that looks the same.
   const byName = nameAmong(text, all);
   if (byName === undefined && isId(text, image)) {
     if (options.hasChildren) {
@@ -67,13 +67,14 @@ export function planRemoval(
         `unable to delete ${short} (must be forced) - image is being used by stopped container ${use.container.slice(0, 12)}`,
       );
     }
-    // The layers below a stopped container stay with it: the image loses its names and goes with the container.
+    // A stopped container still needs the layers, so the image only loses its names now and is removed with the
+    // container.
     return plan(all, use === undefined);
   }
   const name = byName ?? text;
   const repository = repositoryOf(parseReference(name));
   const othersTagged = image.tags.filter((tag) => tag !== name);
-  // The digests of a repository go with its last tag.
+  // A repository's digests are removed with its last tag.
   const digests = othersTagged.some((tag) => repositoryOf(parseReference(tag)) === repository)
     ? []
     : image.repoDigests.filter((digest) => repositoryOf(parseReference(digest)) === repository);

@@ -1,4 +1,4 @@
-/** `docker rmi`: takes names off an image, and removes it with the unnamed ones that it was made from. */
+/** `docker rmi`: removes an image's names, and then the image and its unnamed parents. */
 import { EnxameError, type ImageId } from '#libs/model';
 import type { Image, ImageEvent, ImageUse } from '../contract.js';
 import type { ImageStorage } from './assembly.js';
@@ -58,14 +58,14 @@ export async function removeImage(
   return lines;
 }
 
-/** An image that never was in a registry has its digest from this node: Docker tells of the tag alone. */
+/** Returns the names to report as untagged. Like Docker, omits the digest of an image that was never in a registry. */
 function namesToTell(untag: RemovalPlan['untag'], isLocal: (name: string) => boolean): string[] {
   const names = untag.map(({ familiar }) => familiar);
   const others = names.filter((name) => !name.includes('@') || !isLocal(name));
   return others.length > 0 ? others : names;
 }
 
-/** Undefined when it has been given a name meanwhile and stays. */
+/** Returns undefined, and keeps the image, if it has been named meanwhile. */
 async function dropImage(
   { storage, garbage, emit }: ImageRemover,
   image: Image,

@@ -1,7 +1,7 @@
 /**
- * How one subnet is cut up. A large subnet is made of blocks: the first holds the gateway and the services' virtual
- * addresses, the others are handed to nodes one by one, so that other nodes need one route per node and network.
- * A small subnet has no blocks; its addresses are given out singly.
+ * Divides a subnet. A large subnet consists of blocks: the first holds the gateway and the services' virtual addresses,
+ * and the others are assigned to nodes, so that other nodes need only one route per node and network. A small subnet
+ * has no blocks, and its addresses are allocated individually.
  */
 import type { NetworkSpec } from '#libs/model';
 import { isIpv6 } from '../ipv6.js';
@@ -21,9 +21,9 @@ export function blockLength(subnet: Prefix): number | undefined {
 }
 
 /**
- * A free address of the range, probing linearly from a place the hash chooses: an address that was just freed is
- * then rarely the next one given out, and late packets for its old owner find nobody.
- * The first and last address of a range are left out; some software takes them for network and broadcast.
+ * Finds a free address in the range by linear probing from a hashed position. A just-freed address is then rarely
+ * reused at once, so late packets for its old owner reach nobody. Skips the range's first and last addresses, which
+ * some software treats as network and broadcast addresses.
  */
 export function probe(range: Prefix, hash: number, isFree: (address: number) => boolean): number | undefined {
   const usable = range.size - 2;
@@ -35,12 +35,12 @@ export function probe(range: Prefix, hash: number, isFree: (address: number) => 
   return undefined;
 }
 
-/** The subnet's own gateway address; nothing else may have it. `asked`: as the user wants it. */
+/** Returns the subnet's gateway address, which is reserved. `asked` is the user's choice, if any. */
 export function gatewayOf(subnet: Prefix, asked = ''): number {
   return parseIpv4(asked) ?? subnet.base + 1;
 }
 
-/** What the API shows as the gateways of a network's subnets, those of IPv6 by their twins. */
+/** Returns the gateways of a network's subnets as the API shows them. Each IPv6 gateway is the twin of the IPv4 one. */
 export function gatewaysOf(network: {
   id: string;
   spec: NetworkSpec;
@@ -53,16 +53,16 @@ export function gatewaysOf(network: {
   });
 }
 
-/** A subnet of a network, and what of it is given out. */
+/** A subnet of a network, and the part of it that can be allocated. */
 export interface AddressPool {
   subnet: Prefix;
   /** Part of the subnet that addresses come from (`--ip-range`), or all of it. */
   range: Prefix;
-  /** The gateway, and addresses that the user keeps for others. Those of IPv6 count by their twins. */
+  /** The gateway and the user's auxiliary addresses. IPv6 addresses are represented by their IPv4 twins. */
   reserved: ReadonlySet<number>;
 }
 
-/** In the order in which they are used up. */
+/** Returns a network's pools in the order in which they are used. */
 export function poolsOf(network: { id: string; spec: NetworkSpec; subnet: string }): AddressPool[] {
   const configs = network.spec.IPAM?.Config ?? [];
   const ipv4 = configs.filter(({ Subnet = '' }) => !isIpv6(Subnet));
@@ -83,22 +83,28 @@ export function poolsOf(network: { id: string; spec: NetworkSpec; subnet: string
   });
 }
 
-/** Where single addresses are looked for: `probe` leaves out the ends, which only a whole subnet does not give. */
+/**
+ * Returns the range to probe for single addresses. `probe` skips both ends, which is right only for a whole subnet, so
+ * a smaller range is widened.
+ */
 export function singlesOf({ subnet, range }: AddressPool): Prefix {
   return range.length === subnet.length ? subnet : withEnds(range);
 }
 
-/** For `probe`, to give out all of a range, also where it has one address. */
+/** Widens a range by one at each end, so that `probe` can return any of its addresses, even if it has only one. */
 export function withEnds({ base, size, length }: Prefix): Prefix {
   return { base: base - 1, size: size + 2, length };
 }
 
-/** Whether the address is neither the first nor the last of the subnet, nor kept for somebody. */
+/** Returns true if the address is in the subnet and is neither its first, its last nor reserved. */
 export function mayHave({ subnet, reserved }: AddressPool, address: number): boolean {
   return contains(subnet, address) && !isEnd(subnet, address) && !reserved.has(address);
 }
 
-/** The ranges where virtual addresses live, best first: the first block, those taken from the far end, then any address. */
+/**
+ * Yields the ranges for virtual addresses in order of preference: the first block, free blocks from the high end, then
+ * any address.
+ */
 export function* virtualIpRanges(pool: AddressPool, blocks: ReadonlySet<string>): Generator<Prefix> {
   const { range: subnet } = pool;
   const length = blockLength(subnet);
@@ -132,7 +138,7 @@ export function blocksTaken(blocks: Readonly<Record<string, readonly string[]>>)
   return new Set(Object.values(blocks).flat());
 }
 
-/** A stored prefix; the store holds only what this library wrote, so anything else is a programming error. */
+/** Parses a prefix from the store. Only this library writes those, so an invalid one is a programming error. */
 export function storedPrefix(text: string): Prefix {
   const prefix = parsePrefix(text);
   if (!prefix) throw new Error(`internal error: the stored address range "${text}" is not an IPv4 CIDR`);

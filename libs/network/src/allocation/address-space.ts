@@ -1,4 +1,4 @@
-/** The addresses of one network while some are given out: who has which, and which node has which block. */
+/** Tracks one network's addresses and per-node blocks during allocation. */
 import type { Change, ClusterView, Network, NetworkId, NodeId } from '#libs/model';
 import { hash32 } from '../hash.js';
 import { contains, formatIpv4, formatPrefix } from '../ipv4.js';
@@ -20,7 +20,7 @@ export class AddressSpace {
   readonly #free: FreeAddresses;
   readonly #view: ClusterView;
   readonly #newBlocks = new Map<NodeId, string[]>();
-  /** Each search goes on where the last one of this pass ended. */
+  /** Each search resumes where the previous one in this pass stopped. */
   readonly #freeBlocks = new Map<AddressPool, Generator<Prefix, void>>();
 
   constructor(
@@ -42,8 +42,9 @@ export class AddressSpace {
   }
 
   /**
-   * An address on this node, of the first subnet that has one: from the node's blocks, from a further one, or, where other
-   * nodes have all blocks and in small subnets, a single one, which each node then has a route to.
+   * Allocates an address for a node from the first subnet that has one, or returns an error message. Tries the node's
+   * blocks, then a new block. In small subnets, or if other nodes own all blocks, takes a single address, to which
+   * every node then needs a route.
    */
   allocate(ownerId: string, nodeId: NodeId): number | string {
     const hash = hash32(ownerId);
@@ -90,7 +91,10 @@ export class AddressSpace {
     return address !== undefined && this.#poolWith(address) !== undefined;
   }
 
-  /** Whether other nodes look for the address at this one without being told of it. */
+  /**
+   * Returns true if the address is in one of the node's blocks, so that other nodes already route it there, or if its
+   * subnet has no blocks.
+   */
   belongsTo(address: number, nodeId: NodeId): boolean {
     const pool = this.#poolWith(address);
     if (pool === undefined || blockLength(pool.range) === undefined) return true;
@@ -111,7 +115,7 @@ export class AddressSpace {
   }
 }
 
-/** The networks that have a subnet. */
+/** Returns the address spaces of those wanted networks that have a subnet. */
 export function addressSpaces(view: ClusterView, wanted: Iterable<NetworkId>): Map<NetworkId, AddressSpace> {
   const spaces = new Map<NetworkId, AddressSpace>();
   for (const id of wanted) {

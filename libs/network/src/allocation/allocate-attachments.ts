@@ -1,4 +1,4 @@
-/** Addresses for containers outside services, which their nodes have put on networks of the cluster. */
+/** Allocates addresses for standalone containers that are attached to cluster networks. */
 import type { Attachment, Change, ClusterView, Network, NetworkId } from '#libs/model';
 import { formatIpv4, parseIpv4 } from '../ipv4.js';
 import { isIpv6 } from '../ipv6.js';
@@ -7,8 +7,8 @@ import { subnetsOf } from '../subnet-parts.js';
 import { addressSpaces, type AddressSpace } from './address-space.js';
 
 /**
- * Gives an address to each attachment that lacks one, from the blocks of its node as for tasks. A refusal has its reason
- * and is final: the next start of the container asks anew.
+ * Allocates an address for each attachment that lacks one, from its node's blocks, as for tasks. A failure is recorded
+ * with its reason and is final. The container's next start requests an address again.
  */
 export function allocateAttachments(view: ClusterView): Change[] {
   const waiting = view.waitingAttachments();
@@ -17,7 +17,7 @@ export function allocateAttachments(view: ClusterView): Change[] {
   const changes: Change[] = [];
   for (const attachment of waiting) {
     const space = spaces.get(attachment.networkId);
-    // A new network has its subnet in the next pass.
+    // A new network gets its subnet in the next pass.
     if (space === undefined) continue;
     const address = addressFor(space, withIpv4(view.networks.get(attachment.networkId), attachment));
     const fields = typeof address === 'string' ? { error: address } : { address: formatIpv4(address) };
@@ -27,7 +27,7 @@ export function allocateAttachments(view: ClusterView): Change[] {
   return changes;
 }
 
-/** A container that asks for an IPv6 address gets it by that of IPv4 which it goes with. */
+/** A request for an IPv6 address is converted into one for its IPv4 twin. */
 function withIpv4(
   network: Readonly<Network> | undefined,
   attachment: Readonly<Attachment>,

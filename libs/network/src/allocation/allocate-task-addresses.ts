@@ -14,7 +14,7 @@ export interface TaskAddresses {
   networks: Map<TaskId, TaskNetwork[]>;
   /** Block patches; they belong in the transaction that places the tasks. */
   changes: Change[];
-  /** Words for each task that must wait. */
+  /** The reason why each remaining task must wait. */
   failures: Map<TaskId, string>;
 }
 

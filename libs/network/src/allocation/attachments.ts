@@ -1,4 +1,4 @@
-/** Which networks a service or task is on. */
+/** Resolves the networks that a service or task is attached to. */
 import {
   bridgeNetwork,
   hostNetwork,
@@ -12,10 +12,10 @@ import {
   type Task,
 } from '#libs/model';
 
-/** Overlays in the order of the spec, each once; or the words for the first that is not there. */
+/** The overlay networks in the spec's order, without duplicates, or an error message if they cannot be resolved. */
 export type Attachments = { networks: Readonly<Network>[] } | { missing: string };
 
-/** The network of services that name none: the one made with the cluster. */
+/** Returns the ingress network, which is created with the cluster and used by services that name no network. */
 export function ingressNetwork(view: ClusterView): Readonly<Network> | undefined {
   return view.networksOfKind('ingress')[0];
 }
@@ -37,7 +37,7 @@ function resolve(
   if (configs.length === 0) {
     const ingress = ingressNetwork(view);
     if (ingress !== undefined) return { networks: [ingress] };
-    // Each node then has a place for the task on its own bridge.
+    // Without an ingress network, the task uses its node's own bridge, unless it publishes ports.
     return isPublished(spec) ? { missing: 'the cluster has no ingress network' } : { networks: [] };
   }
   const isOnHost = configs.some(({ Target: target }) => target === hostNetwork);
@@ -62,18 +62,23 @@ function resolve(
     if (isNodeLocal(network.spec)) isOnNodeLocal = true;
     else networks.set(network.id, network);
   }
-  // Published ports lead to addresses that every node finds.
+  // Published ports need addresses that every node can reach, so use the ingress network.
   if (networks.size === 0 && isOnNodeLocal && isPublished(spec)) return resolve(view, [], spec);
   return { networks: [...networks.values()] };
 }
 
-/** Networks of a service as the API reads them: the task template's, else the service's older field of the same meaning. */
+/**
+ * Returns a service's networks: those of the task template, or else those in the spec's deprecated `Networks` field.
+ */
 export function networksOfService(view: ClusterView, service: Readonly<Service>): Attachments {
   const { TaskTemplate: template, Networks: networks } = service.spec;
   return resolve(view, template.Networks?.length ? template.Networks : (networks ?? []), service.spec);
 }
 
-/** Finds the networks of tasks, once for all of a revision: a task keeps those of its own while its service moves on. */
+/**
+ * Returns a function that resolves a task's networks, cached per revision. A task keeps its revision's networks when
+ * the service is updated.
+ */
 export function networksOfTasks(view: ClusterView): (task: Readonly<Task>) => Attachments {
   const known = new Map<RevisionId, Attachments>();
   return ({ serviceId, revisionId }) => {

@@ -1,4 +1,7 @@
-/** The free addresses of one network during a pass: those that nobody holds in the view, and that the pass has not given out. */
+/**
+ * The free addresses of one network during a pass: those that are neither held in the view nor allocated earlier in the
+ * pass.
+ */
 import type { ClusterView, NetworkId } from '#libs/model';
 import { formatIpv4, type Prefix } from '../ipv4.js';
 import { mayHave, probe, type AddressPool } from './address-plan.js';
@@ -9,7 +12,7 @@ export class FreeAddresses {
   readonly #view: ClusterView;
   readonly #networkId: NetworkId;
   readonly #given = new Set<number>();
-  /** Sizes of ranges that were found full, by their first address: each further task or service passes them at once. */
+  /** The sizes of ranges known to be full, by first address, so that later allocations skip them immediately. */
   readonly #full = new Map<number, number>();
 
   constructor(view: ClusterView, networkId: NetworkId) {
@@ -17,7 +20,7 @@ export class FreeAddresses {
     this.#networkId = networkId;
   }
 
-  /** Gives out an address of the range, the one that `probe` finds. */
+  /** Allocates the address that `probe` finds in the range. */
   take(pool: AddressPool, range: Prefix, hash: number): number | undefined {
     if (this.#full.get(range.base) === range.size || range.size <= 2) return undefined;
     const first = range.base + 1 + (hash % (range.size - 2));
@@ -29,7 +32,7 @@ export class FreeAddresses {
     return address;
   }
 
-  /** Gives out this address if it is free. */
+  /** Allocates this address if it is free. */
   claim(pool: AddressPool, address: number): boolean {
     if (!mayHave(pool, address) || this.#given.has(address) || this.#held(address, address) > 0) return false;
     this.#given.add(address);
@@ -41,7 +44,10 @@ export class FreeAddresses {
     this.#full.clear();
   }
 
-  /** In the view, between the range's ends. Counts in steps: a large range that has room shows it in the first. */
+  /**
+   * Returns true if the view leaves a free address between the range's ends. Counts in batches, so that a large range
+   * with room is recognized after the first.
+   */
   #hasRoom({ reserved }: AddressPool, { base, size }: Prefix): boolean {
     const end = base + size - 2;
     for (let first = base + 1; first <= end; first += countedAtOnce) {

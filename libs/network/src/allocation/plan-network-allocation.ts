@@ -19,7 +19,10 @@ import { FreeAddresses } from './free-addresses.js';
 import { PortRegistry } from './ports.js';
 import { planSubnets, type NetworkPlan } from './subnets.js';
 
-/** Blocks of nodes that have left the cluster come back once none of their tasks can run any more. */
+/**
+ * Returns the network's blocks without those of nodes that have left the cluster and have no tasks that can still run.
+ * Undefined if nothing changes.
+ */
 function blocksKept(view: ClusterView, network: Readonly<Network>): Record<NodeId, string[]> | undefined {
   const entries = Object.entries(network.blocks) as [NodeId, string[]][];
   const kept = entries.filter(
@@ -34,13 +37,13 @@ function blocksKept(view: ClusterView, network: Readonly<Network>): Record<NodeI
 export interface AllocationScope {
   /** Services whose endpoints may have to change. */
   services: Iterable<Readonly<Service>>;
-  /** Nodes may have left that had blocks of addresses. */
+  /** True if nodes that own address blocks may have left. */
   nodesHaveLeft: boolean;
 }
 
 export interface AllocationPlan {
   changes: Change[];
-  /** Services that cannot have what their spec asks for now: what they lack may become free at any time. */
+  /** Services whose spec cannot be satisfied now. The resources that they lack may become free at any time. */
   refused: ServiceId[];
 }
 
@@ -53,7 +56,7 @@ interface Pass {
   networksOf(task: Readonly<Task>): Attachments;
 }
 
-/** The network's subnet once the pass has been written. */
+/** Returns the subnet that the network will have once this pass is committed. */
 function subnetOf({ subnets }: Pass, network: Readonly<Network>): string | undefined {
   return subnets.subnets.get(network.id)?.subnet ?? (network.vni === undefined ? undefined : network.subnet);
 }
@@ -79,7 +82,7 @@ function allocateVirtualIp(
   return undefined;
 }
 
-/** The endpoint the spec asks for, keeping every address and number the service has; or why it cannot be had. */
+/** Returns the endpoint for the service's spec, keeping its existing addresses and ports, or an error message. */
 function endpointFor(pass: Pass, service: Readonly<Service>): ServiceEndpoint | string {
   const attachments = networksOfService(pass.view, service);
   if ('missing' in attachments) return attachments.missing;
@@ -88,8 +91,8 @@ function endpointFor(pass: Pass, service: Readonly<Service>): ServiceEndpoint | 
   const virtualIps: VirtualIp[] = [];
   for (const network of attachments.networks) {
     if (subnetOf(pass, network) === undefined) return lacksSubnet(pass, network);
-    // As in Docker, the ingress network is no meeting place: a service that publishes nothing is not balanced there,
-    // and no node's kernel hears of it.
+    // As in Docker, services do not talk to each other over the ingress network. A service that publishes nothing gets
+    // no virtual address there, and so no rules in any node's kernel.
     if (mode === 'dnsrr' || (network.spec.Ingress && !isPublished)) continue;
     const old = service.endpoint?.virtualIps.find((vip) => vip.networkId === network.id);
     const address = old?.address ?? allocateVirtualIp(pass, service, network);
@@ -112,7 +115,10 @@ function sameEndpoint(a: ServiceEndpoint | undefined, b: ServiceEndpoint): boole
   return a !== undefined && text(a) === text(b);
 }
 
-/** Words for a task that cannot leave `new` yet, or undefined when everything it needs is allocated. */
+/**
+ * Returns the reason why a task cannot leave the `new` state yet, or undefined if everything that it needs is
+ * allocated.
+ */
 function taskBlocker(
   pass: Pass,
   task: Readonly<Task>,
@@ -126,7 +132,7 @@ function taskBlocker(
   return waiting && lacksSubnet(pass, waiting);
 }
 
-/** The subnets that networks get, and the blocks that come back. */
+/** Returns the changes that assign subnets to networks and release blocks. */
 function planNetworks(view: ClusterView, subnets: NetworkPlan, nodesHaveLeft: boolean): Change[] {
   const changes: Change[] = [];
   const given = [...subnets.subnets.keys()].sort().flatMap((id) => view.networks.get(id) ?? []);
@@ -141,11 +147,12 @@ function planNetworks(view: ClusterView, subnets: NetworkPlan, nodesHaveLeft: bo
 }
 
 /**
- * One pass of the allocator: subnets and identifiers for new networks, endpoints of services that lack one or whose
- * spec moved, and `new` tasks to `pending` as soon as what they need is there. All of it can go in one transaction.
- * A service whose request cannot be met keeps its old allocation, and its new tasks say why in their error.
+ * Plans one pass of the allocator: assigns subnets and VNIs to new networks, updates the endpoints of new and changed
+ * services, and moves `new` tasks to `pending` once they have what they need. All changes can go in one transaction. A
+ * service whose request cannot be met keeps its old allocation, and its new tasks carry the reason as their error.
  *
- * `nowMs` stamps the statuses; without it a task keeps the time it was made at, so that the plan stays pure.
+ * `nowMs` is the timestamp for task statuses. Without it, a task keeps its current timestamp, so that the plan stays
+ * pure.
  */
 export function planNetworkAllocation(
   view: ClusterView,
@@ -167,7 +174,7 @@ export function planNetworkAllocation(
     if (typeof endpoint === 'string') {
       refused.set(service.id, endpoint);
     } else if (!sameEndpoint(service.endpoint, endpoint)) {
-      // The guard keeps an endpoint from landing on a spec that moved on meanwhile; the next pass sees both.
+      // The version guard fails the patch if the spec has changed meanwhile. The next pass then uses the new spec.
       const { id, version } = service;
       changes.push({ op: 'patch', table: 'services', id, fields: { endpoint }, ifVersion: version });
     }

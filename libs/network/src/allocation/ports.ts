@@ -1,4 +1,4 @@
-/** Published ports: who has which, and the numbers of those that users left open. */
+/** Tracks which service owns each published port, and assigns numbers to ports that the user left unspecified. */
 import { dynamicPortRange } from '#libs/model';
 import type { ClusterView, PortConfig, Service, ServiceEndpoint, ServiceSpec } from '#libs/model';
 
@@ -13,15 +13,19 @@ function publishMode(port: PortConfig): 'ingress' | 'host' {
   return port.PublishMode ?? 'ingress';
 }
 
-/** A service's published ports as others must respect them: what is allocated, and what its spec asks by number. */
+/**
+ * Returns the ports that other services must avoid: those allocated to the service, and those that its spec requests by
+ * number.
+ */
 function claimedPorts(service: Readonly<Service>): PortConfig[] {
   const asked = (service.spec.EndpointSpec?.Ports ?? []).filter((port) => port.PublishedPort);
   return [...asked, ...(service.endpoint?.ports ?? [])];
 }
 
 /**
- * The words that refuse a spec's ports, or undefined when they are free. An ingress port is taken on every node, so
- * it excludes every other use; host ports of two services may meet, and the scheduler keeps them on different nodes.
+ * Returns an error message if the spec's ports conflict, or undefined if they are free. An ingress port is taken on
+ * every node, so it excludes every other use. Two services may share a host port, because the scheduler keeps them on
+ * different nodes.
  */
 export function findPortConflict(
   view: ClusterView,
@@ -54,7 +58,7 @@ export function findPortConflict(
   return undefined;
 }
 
-/** Ports of the cluster during an allocation pass: those of the view, and on top those that the pass has given out. */
+/** The cluster's ports during an allocation pass: those in the view, plus those allocated in the pass. */
 export class PortRegistry {
   readonly #view: ClusterView;
   /** Ports of services resolved in this pass, which replace those in the view. */
@@ -78,7 +82,7 @@ export class PortRegistry {
     }
   }
 
-  /** How each service has the port. */
+  /** Yields each service that holds the port, with its publish mode. */
   *#holdersOf(key: PortKey): Generator<{ id: string; mode: ResolvedPort['PublishMode'] }> {
     const portsOf = new Map<string, readonly ResolvedPort[]>();
     for (const { id, endpoint } of this.#view.servicesOfPort(key)) portsOf.set(id, endpoint?.ports ?? []);
@@ -88,7 +92,7 @@ export class PortRegistry {
     }
   }
 
-  /** Looked up once for every port of a service that may have thousands. */
+  /** Cached, because it is consulted for every port and a service may have thousands. */
   #modesOf(ports: readonly ResolvedPort[]): ReadonlyMap<PortKey, ResolvedPort['PublishMode'][]> {
     const known = this.#modes.get(ports);
     if (known !== undefined) return known;
@@ -120,8 +124,8 @@ export class PortRegistry {
   }
 
   /**
-   * The spec's ports with every number filled in, claimed for the service; or the words for what is in the way, and
-   * then the service keeps what it had. A dynamic port stays with the same target while the service lives.
+   * Assigns a number to each of the spec's ports and claims them for the service. On a conflict, returns an error
+   * message, and the service keeps its old ports. A dynamic port stays with the same target for the service's lifetime.
    */
   resolve(service: Readonly<Service>): ResolvedPort[] | string {
     const before = service.endpoint?.ports ?? [];

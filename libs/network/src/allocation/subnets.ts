@@ -23,11 +23,14 @@ function takenIn(view: ClusterView): TakenAddresses {
   return taken;
 }
 
-/** By object: those of a view never change, and each new network keeps away from all of them. */
+/**
+ * Cached by object identity, because a view's objects are immutable and every new network is checked against all of
+ * them.
+ */
 const prefixes = new WeakMap<Readonly<Network>, Prefix[]>();
 const nodeAddresses = new WeakMap<ClusterView['nodes'], Uint32Array>();
 
-/** Of all its subnets, once it has them. */
+/** Returns the prefixes of all the network's subnets, or none before they are allocated. */
 function prefixesOf(network: Readonly<Network>): readonly Prefix[] {
   let found = prefixes.get(network);
   if (found === undefined) {
@@ -50,12 +53,12 @@ function addressesOf(nodes: ClusterView['nodes']): Uint32Array {
   return found;
 }
 
-/** In IPv4. */
+/** Returns only the IPv4 subnets. */
 function requestedSubnets({ IPAM }: NetworkSpec): string[] {
   return (IPAM?.Config ?? []).flatMap(({ Subnet = '' }) => (Subnet === '' || isIpv6(Subnet) ? [] : Subnet));
 }
 
-/** The first of the subnets, if the network may have all of them. */
+/** Returns the first requested subnet if all of them are available, or else an error message. */
 function checkAllRequested(spec: NetworkSpec, taken: TakenAddresses): Prefix | string {
   const own: Prefix[] = [];
   for (const text of requestedSubnets(spec)) {
@@ -83,8 +86,8 @@ function checkRequested(text: string, taken: TakenAddresses): Prefix | string {
 }
 
 /**
- * The words that refuse a network's own subnet, or undefined when it may be had. The API asks before it proposes;
- * the allocator checks again, since two networks may be asked for at once.
+ * Returns an error message if the network cannot get its subnets, or else undefined. The API checks before proposing,
+ * and the allocator checks again, because two networks may be requested concurrently.
  */
 export function findSubnetConflict(
   view: ClusterView,
@@ -97,7 +100,10 @@ export function findSubnetConflict(
   return typeof result === 'string' ? result : undefined;
 }
 
-/** Why a further network would get no subnet, once all that wait for one have theirs. */
+/**
+ * Returns an error message if the pools would have no subnet left for one more network, after all waiting networks get
+ * theirs.
+ */
 function findPoolConflict(view: ClusterView): string | undefined {
   if (view.cluster === undefined) return undefined;
   const taken = takenIn(view);
@@ -119,11 +125,11 @@ function freeSubnet({ cluster }: ClusterView, taken: TakenAddresses): Prefix | s
 export interface NetworkPlan {
   /** New subnet and identifier by network id. */
   subnets: Map<string, { subnet: string; vni: number }>;
-  /** Reason by the id of each network that stays without a subnet. */
+  /** The reason why each remaining network got no subnet, by network ID. */
   failures: Map<string, string>;
 }
 
-/** The words that refuse a network's IPv6 subnet, where one of the `others` has part of it. */
+/** Returns an error message if one of the network's IPv6 subnets overlaps a subnet of the `others`. */
 export function findIpv6Conflict(
   network: { id: string; spec: NetworkSpec },
   others: Iterable<Readonly<Network>>,
@@ -138,7 +144,7 @@ export function findIpv6Conflict(
   return undefined;
 }
 
-/** Those that the user names, or the network's own. */
+/** Returns the IPv6 subnets that the user specified, or else the generated one. */
 function ipv6SubnetsOf(network: { id: string; spec: NetworkSpec }): Ipv6Prefix[] {
   const first = ipv6SubnetOf(network);
   if (first === undefined) return [];
@@ -146,7 +152,10 @@ function ipv6SubnetsOf(network: { id: string; spec: NetworkSpec }): Ipv6Prefix[]
   return [first, ...more.map(({ Subnet = '' }) => Subnet)].flatMap((text) => parseIpv6Prefix(text) ?? []);
 }
 
-/** Gives every network that lacks one a subnet and an identifier, in ascending order of id. `known`: what is taken in the view, which these are added to. */
+/**
+ * Assigns a subnet and a VNI to every network that lacks them, in ascending order of ID. `known` holds what is taken in
+ * the view, and the new assignments are added to it.
+ */
 export function planSubnets(view: ClusterView, known?: TakenAddresses): NetworkPlan {
   const plan: NetworkPlan = { subnets: new Map(), failures: new Map() };
   const waiting = [...view.networksOfKind('waiting')];

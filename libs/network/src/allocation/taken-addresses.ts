@@ -1,4 +1,4 @@
-/** Subnets, node addresses and identifiers that a new network must keep away from. */
+/** The subnets, node addresses and VNIs that a new network must avoid. */
 import { contains, overlap } from '../ipv4.js';
 import type { Prefix } from '../ipv4.js';
 
@@ -7,7 +7,10 @@ interface TakenSubnet {
   owner: string;
 }
 
-/** The pools cut into subnets of one size: which are taken, by number, and what takes more than a few of them. */
+/**
+ * The address space divided into subnets of one size: the indexes of those that are taken, and the prefixes that cover
+ * too many to list.
+ */
 interface Cut {
   numbers: Set<number>;
   large: Prefix[];
@@ -15,8 +18,8 @@ interface Cut {
 
 const numbersMax = 256;
 /**
- * Ours are larger, so that each node has a part of its own. They are taken from the end of a pool: stack files name subnets
- * at its beginning (`10.0.9.0/24`), between those that Docker gives.
+ * The prefix length of Docker's subnets. Enxame's are larger, so that each node gets its own block. They are taken from
+ * the end of a pool, because stack files name subnets near its start (`10.0.9.0/24`), among those that Docker assigns.
  */
 const dockersLength = 24;
 

@@ -1,11 +1,11 @@
-/** Answers one DNS question from the zone, or leaves it to others. Pure: the order of addresses is the caller's. */
+/** Answers one DNS query from the zone, or decides to forward it. Pure: the caller supplies the order of addresses. */
 import dnsPacket from 'dns-packet';
 import type { Answer, DecodedPacket, Packet } from 'dns-packet';
 import { formatIpv6, isIpv6 } from '../ipv6.js';
 import { headerBytes } from './message.js';
 import type { Zone } from './zone.js';
 
-/** Short, so that a program that asks again follows the cluster closely. */
+/** Short, so that clients notice changes in the cluster quickly. */
 export const recordTtlSeconds = 5;
 /** Fits any path without fragments; larger answers go over TCP. */
 const datagramBytesMax = 1232;
@@ -67,13 +67,13 @@ function hasEdns(query: DecodedPacket): boolean {
   return edns(query) !== undefined;
 }
 
-/** The largest datagram this client takes. */
+/** Returns the size of the largest datagram that this client accepts. */
 export function datagramLimitBytes(query: DecodedPacket): number {
   const offered = edns(query)?.udpPayloadSize ?? plainDatagramBytes;
   return Math.min(datagramBytesMax, Math.max(plainDatagramBytes, offered));
 }
 
-/** The address whose name is asked for: of IPv4 by bytes, of IPv6 by half bytes, the last first. */
+/** Returns the address in a PTR query's name, which lists IPv4 bytes or IPv6 nibbles in reverse order. */
 function addressOfPointer(name: string): string | undefined {
   const match = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.in-addr\.arpa$/i.exec(name);
   if (match) return `${match[4]}.${match[3]}.${match[2]}.${match[1]}`;
@@ -81,7 +81,7 @@ function addressOfPointer(name: string): string | undefined {
   return digits === undefined ? undefined : formatIpv6(BigInt(`0x${digits}`));
 }
 
-/** The response, or `forward` when the name is none of the cluster's. */
+/** Returns the response, or `forward` if the query is not for the cluster's zone. */
 export function answerFromZone(
   zone: Zone,
   query: DecodedPacket,

@@ -29,7 +29,7 @@ export class DnsServer {
     this.#responder = responder;
   }
 
-  /** Binds; an earlier process of this node may take a moment to let go of the address. */
+  /** Retries binding, because an earlier process on this node may take a moment to release the address. */
   async start(): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
@@ -48,7 +48,7 @@ export class DnsServer {
 
   async #bind(): Promise<void> {
     const { address, port, faults = undivided } = this.#options;
-    // A fault loses one query, which the resolver of its client repeats.
+    // A fault loses one query, which the client's resolver retries.
     const domain = { kind: 'names', name: 'datagrams', isOpen: () => true };
     const datagrams = faults.within(domain, () => createSocket('udp4'));
     this.#datagrams = datagrams;
@@ -59,11 +59,11 @@ export class DnsServer {
         resolve();
       });
     });
-    // A later error concerns one datagram (an unreachable client); the next one may well arrive.
+    // Later errors affect only one datagram, such as one to an unreachable client.
     datagrams.on('error', () => undefined);
     datagrams.on('message', (message, remote) => {
       void this.#responder.reply(message, remote, 'udp').then((response) => {
-        // Nothing can be sent to port 0, which some senders have.
+        // Some senders use source port 0, to which nothing can be sent.
         if (response && remote.port > 0 && this.#datagrams === datagrams)
           datagrams.send(response, remote.port, remote.address);
       });
@@ -77,7 +77,7 @@ export class DnsServer {
       streams.once('error', reject);
       streams.listen({ host: address, port: datagrams.address().port }, () => {
         streams.off('error', reject);
-        // No descriptor for one client is no reason to leave the others.
+        // Keep serving the other clients if one cannot be accepted for lack of descriptors.
         streams.on('error', () => undefined);
         resolve();
       });

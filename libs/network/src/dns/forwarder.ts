@@ -1,34 +1,34 @@
-/** Questions about the rest of the world, passed on word for word to name servers. */
+/** Forwards queries for external names to upstream name servers, unchanged. */
 import { connect, isIP } from 'node:net';
 import { headerBytes, isFailure, isTruncated, messageBytesMax, sameQuestion } from './message.js';
 import { QuestionSockets } from './question-sockets.js';
 import type { Upstream } from './question-sockets.js';
 
 const upstreamTimeoutMsDefault = 2000;
-/** Further questions are refused at once instead of growing a queue nobody waits for. */
+/** Beyond this limit queries fail immediately, instead of queueing until their clients have given up. */
 const inFlightMax = 1024;
-/** Leaves room for the others beside a container that asks without end. */
+/** The limit per client, so that one container cannot crowd out the others. */
 const inFlightOfOneMax = 256;
 const dnsPort = 53;
 
-/** An address, with `:port` behind an IPv4 one. */
+/** Parses an address. An IPv4 address may be followed by `:port`. */
 export function parseUpstream(text: string): Upstream {
   if (isIP(text.replace(/%.*/, '')) !== 0) return { host: text, port: dnsPort };
   const [host = '', port] = text.split(':');
   return { host, port: Number(port ?? dnsPort) };
 }
 
-/** Sends a question to a server and gives its answer, or undefined when there is none in time. Never rejects. */
+/** Sends a query to a server and returns its response, or undefined on a timeout. Never rejects. */
 export type Ask = (upstream: Upstream, message: Buffer, timeoutMs: number) => Promise<Buffer | undefined>;
 
 export interface ForwardOptions {
   upstreams: readonly string[];
   transport: 'udp' | 'tcp';
-  /** Key of the client, for its share of questions. */
+  /** Identifies the client, for the per-client limit. */
   asker: string;
-  /** Sends datagrams. Absent: from the node's network. */
+  /** Sends UDP queries. By default they are sent from the node's network. */
   ask?: Ask | undefined;
-  /** Nothing may be sent from the node's network: the client has no way out. */
+  /** True if the client has no external access, so that nothing may be sent for it from the node's network. */
   isIsolated?: boolean;
 }
 
@@ -46,7 +46,10 @@ export class Forwarder {
     this.#sockets.close();
   }
 
-  /** The first upstream's answer that is no failure. Undefined if there is none in time, or too many questions are open. */
+  /**
+   * Returns the first upstream response that is not a failure. Undefined if none arrives in time, or if too many
+   * queries are in flight.
+   */
   async forward(message: Buffer, options: ForwardOptions): Promise<Buffer | undefined> {
     const { asker, upstreams } = options;
     const own = this.#inFlightOf.get(asker) ?? 0;

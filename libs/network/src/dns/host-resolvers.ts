@@ -1,8 +1,8 @@
-/** The name servers that the machine itself uses, followed as its files change. */
+/** The machine's own name servers, reloaded when its configuration files change. */
 import { isLoopbackAddress, parseResolverConfig, resolvedFile, resolverFile } from '#libs/model';
 import { readFileSync, statSync } from 'node:fs';
 
-/** Laptops change networks, and DHCP its mind; a look costs some microseconds. */
+/** Name servers change with the network or the DHCP lease, and a check takes only microseconds. */
 const lookIntervalMs = 1000;
 const serversMax = 3;
 
@@ -25,7 +25,7 @@ export class HostResolvers {
     const now = this.#nowMs();
     if (now - this.#lookedAtMs < lookIntervalMs) return this.#servers;
     this.#lookedAtMs = now;
-    // resolv.conf and hosts are often links to files that other programs replace: stamp the target.
+    // resolv.conf is often a link to a file that other programs replace, so stat the link's target.
     const seen = this.#files.map(stampOf).join();
     if (seen === this.#seen) return this.#servers;
     this.#seen = seen;
@@ -35,8 +35,8 @@ export class HostResolvers {
 }
 
 /**
- * Name servers of /etc/resolv.conf, on the machine's loopback as well. Behind them come those that systemd-resolved asks: a
- * node in a network namespace of its own does not reach the machine's loopback.
+ * Returns the name servers in /etc/resolv.conf, including loopback ones. If all are on loopback, appends
+ * systemd-resolved's upstream servers, because a node in its own network namespace cannot reach the machine's loopback.
  */
 export function serversOf([own = '', resolved = '']: readonly string[]): string[] {
   const servers = parseResolverConfig(own).nameservers;
@@ -53,7 +53,7 @@ function readOrEmpty(file: string): string {
   try {
     return readFileSync(file, 'utf8');
   } catch {
-    // Gone between two looks, or nobody's: the next change is seen.
+    // The file is missing or unreadable. It is read again when it next changes.
     return '';
   }
 }

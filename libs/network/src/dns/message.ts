@@ -1,14 +1,14 @@
-/** DNS messages as bytes, where a decoded one is not needed. */
+/** Helpers for raw DNS messages, for cases that need no decoding. */
 export const headerBytes = 12;
 
-/** True for an answer whose rest must be asked for over TCP. */
+/** Returns true if the response is truncated, so that the query must be repeated over TCP. */
 export function isTruncated(message: Buffer): boolean {
   return ((message[2] ?? 0) & 2) !== 0;
 }
 
 export const messageBytesMax = 65_535;
 
-/** True for SERVFAIL and REFUSED: the next server may know better. */
+/** Returns true for SERVFAIL and REFUSED, after which the next server is worth trying. */
 export function isFailure(message: Buffer): boolean {
   return [2, 5].includes((message[3] ?? 0) & 15);
 }
@@ -19,7 +19,7 @@ export function withId(message: Buffer, id: number): Buffer {
   return copy;
 }
 
-/** Compares the question's name, type and class, ignoring case; a server that drops the question says so by count 0. */
+/** Compares the question's name, type and class, ignoring case. A response with no question section also matches. */
 export function sameQuestion(asked: Buffer, answered: Buffer): boolean {
   if (answered.length < headerBytes) return false;
   if (answered.readUInt16BE(4) === 0) return true;

@@ -1,4 +1,6 @@
-/** Names for a node's containers: asked at the node's own address, and through the sockets that shims hold for them. */
+/**
+ * The DNS service for a node's containers. Queries arrive at the node's own address, or through the containers' shims.
+ */
 import { dnsServerPort } from '#libs/balancer';
 import { describeError, type ServiceId } from '#libs/model';
 import type { NodeNetworkOptions } from '../contract.js';
@@ -8,11 +10,11 @@ import { Responder, type ResponderOptions } from './responder.js';
 import { ShimQuestions } from './shim-questions.js';
 import type { Zone } from './zone.js';
 
-/** Containers whose addresses are remembered before the cluster lists them; the oldest are forgotten first. */
+/** The limit on containers that are remembered before the cluster lists them. The oldest are evicted first. */
 const rememberedAddressesMax = 10_000;
 
 export class NameService {
-  /** The name servers that the node asks now. */
+  /** Returns the node's current upstream name servers. */
   readonly upstreams: () => readonly string[];
   readonly #responder: Responder;
   readonly #server: DnsServer;
@@ -44,7 +46,7 @@ export class NameService {
   }
 
   async start(): Promise<void> {
-    // Only containers of the first version ask here: the node is of use without it.
+    // Only containers from the first version use this server, so a failure is just a warning.
     await this.#server.start().catch((error: unknown) => this.#warn?.(describeError(error)));
     await this.#shimQuestions?.start();
   }
@@ -55,7 +57,7 @@ export class NameService {
     this.#responder.close();
   }
 
-  /** The node has other addresses now. */
+  /** Called when the node's addresses change. */
   useAddresses(addresses: readonly string[]): void {
     const own = [this.#gateway, '127.0.0.1', ...new Set(addresses)];
     this.#nodeAddresses.splice(0, this.#nodeAddresses.length, ...own);

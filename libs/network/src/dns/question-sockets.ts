@@ -1,7 +1,7 @@
 /**
- * Sockets for questions to name servers. Each has one question at a time: its random port and a fresh id are what keeps
- * others from forging the answer, which must also carry the question it was asked. Making a socket costs more than all the
- * rest of a question, so those that are free are used again for a while.
+ * Sockets for queries to name servers. Each carries one query at a time. A random port and a fresh ID protect against
+ * forged responses, which must also repeat the question. Creating a socket costs more than the rest of a query, so idle
+ * sockets are reused for a while.
  */
 import { randomInt } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
@@ -21,7 +21,7 @@ class QuestionSocket {
 
   constructor(upstream: Upstream) {
     this.#socket = createSocket(isIPv6(upstream.host.replace(/%.*/, '')) ? 'udp6' : 'udp4');
-    // No server listens there, or no route leads there.
+    // The server is not listening or is unreachable.
     this.#socket.on('error', () => this.fail());
     this.#socket.on('message', (answer) => this.#hear(answer));
     this.#connected = new Promise((resolve) => {
@@ -51,7 +51,7 @@ class QuestionSocket {
     pending.resolve(withId(answer, pending.message.readUInt16BE(0)));
   }
 
-  /** An answer that still comes must not meet the next question. */
+  /** Closes the socket, so that a late response cannot be mistaken for that of the next query. */
   fail(): void {
     this.#pending?.resolve(undefined);
     this.#pending = undefined;
@@ -83,7 +83,7 @@ export class QuestionSockets {
     this.#idleTimer ??= setTimeout(() => this.close(), idleMs).unref();
   }
 
-  /** Sockets in use close with their question. */
+  /** Closes the idle sockets. Those in use are unaffected. */
   close(): void {
     clearTimeout(this.#idleTimer);
     this.#idleTimer = undefined;

@@ -1,4 +1,4 @@
-/** Answers questions, whichever way they come: from the zone, or from name servers. */
+/** Answers DNS queries from any transport, from the zone or through upstream servers. */
 import type { ServiceId } from '#libs/model';
 import dnsPacket from 'dns-packet';
 import type { DecodedPacket, Packet } from 'dns-packet';
@@ -10,7 +10,7 @@ import { Zone } from './zone.js';
 export interface ResponderOptions {
   /** The node's name servers, as they are now. */
   upstreams(): readonly string[];
-  /** How long one upstream may take; the default suits the world, tests wait less. */
+  /** The timeout for each upstream server. Tests use less than the default. */
   upstreamTimeoutMs?: number;
   /** Networks of a container of this node, known before the cluster lists it as an endpoint. */
   networksOf(address: string): readonly string[] | undefined;
@@ -18,7 +18,7 @@ export interface ResponderOptions {
   serviceOf?(containerId: string): ServiceId | undefined;
   /** The stack of such a container, known before the cluster lists it as an endpoint. */
   stackOf?(containerId: string): string | undefined;
-  /** Addresses of the node itself: it may ask for every name. */
+  /** The node's own addresses, from which names on all networks can be resolved. */
   nodeAddresses: readonly string[];
   /** Waits a short time for a service that may be asleep. Resolves to whether it has an endpoint. */
   wake?(id: ServiceId): Promise<boolean>;
@@ -26,7 +26,7 @@ export interface ResponderOptions {
 
 export interface Asker {
   address: string;
-  /** Container id, where the question came through a shim. */
+  /** The container's ID, if the query came through a shim. */
   container?: string;
   /** Name servers of the container, instead of the node's. */
   servers?: readonly string[];
@@ -48,7 +48,7 @@ export class Responder {
     this.#forwarder = new Forwarder(options.upstreamTimeoutMs);
   }
 
-  /** Names change far more often than anyone asks, so the zone is made when the next question comes. */
+  /** Names change far more often than they are queried, so the zone is built lazily, at the next query. */
   setZone(makeZone: () => Zone): void {
     this.#makeZone = makeZone;
     this.#zone = undefined;
@@ -58,13 +58,13 @@ export class Responder {
     this.#forwarder.close();
   }
 
-  /** Undefined for a message that is no question. Never rejects: a failure concerns this question alone. */
+  /** Returns undefined if the message is not a query. Never rejects, because a failure affects only this query. */
   async reply(message: Buffer, asker: Asker, transport: Transport): Promise<Buffer | undefined> {
     let query: DecodedPacket;
     try {
       query = dnsPacket.decode(message);
     } catch {
-      // No DNS message: an answer would only help someone who forges the sender.
+      // Not a DNS message. A reply would only help someone who forges the source address.
       return undefined;
     }
     if (query.type !== 'query') return undefined;
@@ -127,7 +127,9 @@ export class Responder {
   }
 }
 
-/** Without upstreams a single label certainly names nobody; any other name may exist, and we cannot ask. */
+/**
+ * With no upstream servers, a single-label name certainly does not exist. Any other name might, but cannot be checked.
+ */
 function failureFor(query: DecodedPacket, upstreams: readonly string[]): 'nameError' | 'serverFailure' {
   const name = query.questions?.[0]?.name.replace(/\.$/, '') ?? '';
   return name.includes('.') || upstreams.length > 0 ? 'serverFailure' : 'nameError';

@@ -1,6 +1,6 @@
 /**
- * Questions that containers ask on 127.0.0.11 in their own network: their shims bring them over a unix socket, which no
- * firewall of the node is between. The other end, and the frames, are those of libs/runtime/native/src/resolver.h.
+ * Serves the queries that containers send to 127.0.0.11 in their own network. Their shims forward them over a Unix
+ * socket, which bypasses the node's firewall. libs/runtime/native/src/resolver.h defines the other end and the frames.
  */
 import { EnxameError, undivided, type FaultDomains, type ResolverAsker } from '#libs/model';
 import { randomInt } from 'node:crypto';
@@ -16,9 +16,9 @@ const frameTypes = { asker: 64, question: 65, answer: 66, ask: 67, heard: 68, re
 const frameHeaderBytes = 8;
 const frameBytesMax = 1 << 20;
 const placeBytes = 8;
-/** Keeping an idle connection costs more than a new one at the next question. */
+/** Keeping an idle connection costs more than reconnecting for the next query. */
 const idleMs = 30_000;
-/** Answers that a shim does not take are thrown away, as datagrams are. */
+/** If a shim stops reading, responses beyond this limit are dropped like datagrams. */
 const unsentBytesMax = 1 << 20;
 
 interface Frame {
@@ -32,7 +32,7 @@ export class ShimQuestions {
   readonly #faults: FaultDomains;
   #server: Server | undefined;
   readonly #connections = new Set<Socket>();
-  /** Channels by container, to ask servers from its network. */
+  /** The channels by container, for querying servers from that container's network. */
   readonly #channels = new Map<string, DatagramChannel>();
 
   constructor(socketPath: string, responder: Responder, faults: FaultDomains = undivided) {
@@ -45,7 +45,7 @@ export class ShimQuestions {
     const server = createServer({ allowHalfOpen: true }, (socket) => {
       containStream(this.#faults, socket, () => this.#serve(socket));
     });
-    // Left by an agent that was killed: the node has one agent, which has made sure of that.
+    // Remove a socket left by a killed agent. This agent has already ensured that it is the only one on the node.
     rmSync(this.#socketPath, { force: true });
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
@@ -120,12 +120,12 @@ function whoIs(
   };
 }
 
-/** Datagrams of one container: questions of its clients, and what name servers in its network say. */
+/** Carries one container's datagrams: its clients' queries, and responses from name servers in its network. */
 class DatagramChannel {
   readonly #socket: Socket;
   readonly #reply: (message: Buffer) => Promise<Buffer | undefined>;
   #pending: Buffer = Buffer.alloc(0);
-  /** Frames that have come on this connection. */
+  /** The number of frames received on this connection. */
   #heard = 0;
   readonly #asked = new Map<number, (from: string, answer: Buffer) => void>();
 
@@ -134,7 +134,7 @@ class DatagramChannel {
     this.#reply = reply;
     socket.on('data', (chunk: Buffer) => this.hear(chunk));
     socket.on('end', () => socket.destroy());
-    // The shim closes, and only if no question is on its way.
+    // Ask the shim to close the connection, which it does only if no query is in flight.
     socket.setTimeout(idleMs, () => this.#send(frameTypes.rest, u32(this.#heard)));
   }
 
@@ -213,7 +213,7 @@ function takeFrame(bytes: Buffer): { frame: Frame; rest: Buffer } | 'damaged' | 
   };
 }
 
-/** Undefined for what no shim says. */
+/** Returns undefined if the frame is not a valid greeting from a shim. */
 function askerOf({ type, payload }: Frame): ResolverAsker | undefined {
   if (type !== frameTypes.asker && type !== frameTypes.streamAsker) return undefined;
   try {

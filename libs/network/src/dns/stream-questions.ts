@@ -1,4 +1,4 @@
-/** DNS over a stream: each message behind its length (RFC 1035, section 4.2.2). */
+/** DNS over a stream, where each message is preceded by its length (RFC 1035, section 4.2.2). */
 import type { FaultDomains } from '#libs/model';
 import type { Socket } from 'node:net';
 
@@ -19,8 +19,8 @@ export function containStream(faults: FaultDomains, socket: Socket, serve: () =>
 }
 
 /**
- * Answers what comes on a connection, one question at a time: a client that sends without reading is held back by its own
- * socket. `first`: what was read of it already.
+ * Answers the queries on a connection one at a time, which applies backpressure to a client that sends without reading.
+ * `first` holds bytes that were already read.
  */
 export function serveQuestions(
   socket: Socket,

@@ -1,4 +1,4 @@
-/** The names of the cluster, by network: what a container may ask for is what its networks hold. Pure. */
+/** The cluster's DNS names, by network. A container can resolve only the names on its own networks. Pure. */
 import {
   endpointsInUse,
   taskNameOf,
@@ -30,14 +30,17 @@ type Names = Map<string, Map<string, Entry>>;
 export class Zone {
   /** Lower-case name to addresses, by network. */
   readonly #names: Names = new Map();
-  /** Hostnames of tasks. A service of the same name goes first: `db` is often the hostname of the service `db`. */
+  /**
+   * The hostnames of tasks. A service with the same name takes precedence, because `db` is often the hostname of the
+   * service `db`.
+   */
   readonly #hostnames: Names = new Map();
-  /** By network: its name, and its place among those of a container. */
+  /** Each network's name, and a sort key for its lookup order among a container's networks. */
   readonly #places = new Map<string, { name: string; place: string }>();
   readonly #pointers = new Map<string, { name: string; networkId: string }[]>();
   readonly #networksOfAddress = new Map<string, string[]>();
   readonly #stackOfAddress = new Map<string, string>();
-  /** Names that containers give others by their own `--link`, by address and network. */
+  /** The aliases that containers have defined with `--link`, by address and network. */
   readonly #links = new Map<string, { networkId: string; names: Readonly<Record<string, string>> }[]>();
   readonly #subnets: { id: string; prefix: ReturnType<typeof parsePrefix> }[] = [];
   readonly #isolated: ReadonlySet<string>;
@@ -89,7 +92,7 @@ export class Zone {
     this.#places.set(id, { name, place: `${of} ${internal ? 'then' : 'first'} ${name}` });
   }
 
-  /** An address on a network of the cluster, with that of IPv6 where it has one. */
+  /** Returns an address on a cluster network together with its IPv6 twin, if it has one. */
   #both(networkId: string, address: string): string[] {
     const network = this.#twins.get(networkId);
     const twin = network && twinOn(network, address);
@@ -119,7 +122,7 @@ export class Zone {
     }
   }
 
-  /** Adds names alone: the node of the attachment knows by its local endpoints who asks from the address. */
+  /** Adds only the names. The attachment's node identifies queries from that address through its local endpoints. */
   #addAttachment({ networkId, address, names }: AttachmentItem): void {
     if (address === undefined) return;
     const both = this.#both(networkId, address);
@@ -171,8 +174,8 @@ export class Zone {
   }
 
   /**
-   * Networks of the container that asks from this address: what the balance items say of it, else the network whose
-   * subnet holds it. Empty for a stranger.
+   * Returns the networks of the container with this address: those in the balance items, or else the network whose
+   * subnet contains it. Empty for an unknown address.
    */
   networksOf(address: string): readonly string[] {
     const known = this.#networksOfAddress.get(address);
@@ -186,12 +189,18 @@ export class Zone {
     return this.#stackOfAddress.get(address);
   }
 
-  /** A container by its id: it may ask as soon as the node's program has it. */
+  /**
+   * Returns true if the zone knows this container ID, which it does as soon as the node's program includes the
+   * container.
+   */
   knows(asker: string): boolean {
     return this.#networksOfAddress.has(asker);
   }
 
-  /** The name that the container at this address means, and on which of its networks: links hold on their own. */
+  /**
+   * Resolves a `--link` alias of the querying container. Returns the real name and the networks to search, because an
+   * alias applies only on its own networks.
+   */
   meant(
     name: string,
     asker: string,

@@ -79,7 +79,7 @@ export type Instruction = InstructionBody & {
 
 type Reader = (line: LogicalLine, escape: string) => InstructionBody;
 
-/** `--link` is accepted and changes nothing: no layer depends on those below it anyway. */
+/** The flags that COPY and ADD have in common. */
 const copyFlags: Readonly<Record<string, FlagKind>> = {
   chown: 'once',
   chmod: 'once',

@@ -1,4 +1,7 @@
-/** Sets the machine's clock, so only an emulated machine runs it. Prints what views make of that. The argument is a directory on ext4. */
+/**
+ * Prints how views react to clock jumps. It sets the machine's clock, so run it only in an emulated machine. The
+ * argument is a directory on ext4.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
