@@ -1,6 +1,6 @@
 /**
- * FNV-1a, 32 bits, followed by murmur3's final mix so that near-equal ids start far apart.
- * Not for anything an attacker gains from guessing.
+ * 32-bit FNV-1a, followed by murmur3's final mix so that similar IDs hash far apart. Not for cases where an attacker
+ * would gain from predicting the result.
  */
 export function hash32(text: string): number {
   let hash = 0x811c9dc5;
@@ -16,6 +16,6 @@ export function hash32(text: string): number {
 export function hashName(text: string, length: number): string {
   const high = hash32(text).toString(36).padStart(7, '0');
   const low = hash32(`${text}#`).toString(36).padStart(7, '0');
-  // The first digit of seven is nearly always 0 or 1; it carries no weight.
+  // The first of the seven digits is nearly always 0 or 1, so drop it.
   return (high.slice(1) + low.slice(1)).slice(0, length);
 }

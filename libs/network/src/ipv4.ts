@@ -24,7 +24,7 @@ export function formatIpv4(value: number): string {
   return `${value >>> 24}.${(value >>> 16) & 255}.${(value >>> 8) & 255}.${value & 255}`;
 }
 
-/** The prefix that `A.B.C.D/L` names; host bits in the text are cleared. Undefined when it is no CIDR text. */
+/** Parses `A.B.C.D/L` and clears the host bits. Returns undefined if the text is not in CIDR form. */
 export function parsePrefix(text: string): Prefix | undefined {
   const slash = text.indexOf('/');
   if (slash < 0) return undefined;
@@ -50,7 +50,7 @@ export function contains(prefix: Prefix, address: number): boolean {
   return address >= prefix.base && address < prefix.base + prefix.size;
 }
 
-/** The first and the last address are the network's own and that of everybody on it. */
+/** Returns true for the prefix's network address or broadcast address. */
 export function isEnd({ base, size }: Prefix, address: number): boolean {
   return address === base || address === base + size - 1;
 }

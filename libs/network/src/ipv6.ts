@@ -10,7 +10,7 @@ const addressBits = 128;
 const groupCount = 8;
 const groupBits = 16n;
 
-/** Undefined when the text is no address. Zones (`%eth0`) and embedded IPv4 are none here. */
+/** Returns undefined if the text is not an IPv6 address. Zones (`%eth0`) and embedded IPv4 are not accepted. */
 export function parseIpv6(text: string): bigint | undefined {
   const halves = text.split('::').map((half) => (half === '' ? [] : half.split(':')));
   const [head = [], tail] = halves;
@@ -33,7 +33,7 @@ export function formatIpv6(value: bigint): string {
   return `${text.slice(0, at).replace(/:$/, '')}::${text.slice(at + longest.length).replace(/^:/, '')}`;
 }
 
-/** The prefix that the text names, with its host bits cleared. Undefined when it is no CIDR text. */
+/** Parses a prefix and clears the host bits. Returns undefined if the text is not in CIDR form. */
 export function parseIpv6Prefix(text: string): Ipv6Prefix | undefined {
   const [address = '', length = '', more] = text.split('/');
   const value = parseIpv6(address);

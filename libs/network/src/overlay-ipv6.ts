@@ -1,6 +1,6 @@
 /**
- * IPv6 on networks of the cluster. Every IPv4 address of such a network has one of IPv6 with it, at the same place of the
- * other subnet: whoever knows one knows both, and nobody has to give out or remember the second. Pure.
+ * IPv6 on cluster networks. Every IPv4 address on such a network has an IPv6 twin at the same offset in the IPv6
+ * subnet. Each can be computed from the other, so IPv6 addresses are never allocated or stored. Pure.
  */
 import type { NetworkSpec, TwinSubnets } from '#libs/model';
 import { hash32 } from './hash.js';
@@ -11,7 +11,10 @@ const addressBits = 128;
 const ipv4Bits = 32;
 const ownLength = 64;
 
-/** Undefined: the network has none. One whose user names none gets a subnet of RFC 4193 that follows from its id. */
+/**
+ * Returns undefined if the network has no IPv6. If the user specified no subnet, an RFC 4193 subnet is derived from the
+ * network's ID.
+ */
 export function ipv6SubnetOf({
   id,
   spec,
@@ -28,8 +31,8 @@ export function ipv6SubnetOf({
 }
 
 /**
- * What goes with a further IPv4 subnet: the IPv6 subnet of the same number, else a part of the first one that no IPv4 subnet
- * before this reaches.
+ * Returns the IPv6 range for the network's nth IPv4 subnet: the nth IPv6 subnet, or else a part of the first one that
+ * no earlier IPv4 subnet maps to.
  */
 export function ipv6PartOf(
   network: Parameters<typeof ipv6SubnetOf>[0],
@@ -48,7 +51,7 @@ export function ipv6PartOf(
   };
 }
 
-/** Whether every address of an IPv4 subnet of this length has a place in the other one. */
+/** Returns true if the IPv6 subnet has room for a twin of every address in an IPv4 subnet of this length. */
 export function hasRoomFor(
   { ipv6Subnet = '', ipv6Start }: Pick<TwinSubnets, 'ipv6Subnet' | 'ipv6Start'>,
   ipv4Length: number,
@@ -60,13 +63,13 @@ export function hasRoomFor(
   return start + (1n << BigInt(ipv4Bits - ipv4Length)) <= end;
 }
 
-/** The IPv6 address that goes with an IPv4 address of the network. */
+/** Returns the IPv6 twin of an IPv4 address of the network. */
 export function twinAddress(subnets: TwinSubnets, address: string): string | undefined {
   const value = twinValue(subnets, address);
   return value === undefined ? undefined : formatIpv6(value);
 }
 
-/** The IPv4 address that an IPv6 address of the network goes with: the first of the larger subnet have one. */
+/** Returns the IPv4 twin of an IPv6 address. The IPv6 subnet is larger, so only its first addresses have one. */
 export function ipv4TwinOf(subnets: TwinSubnets, address: string): string | undefined {
   const [ipv4, start, value] = [parsePrefix(subnets.subnet), startOf(subnets), parseIpv6(address)];
   if (ipv4 === undefined || start === undefined || value === undefined) return undefined;
@@ -74,7 +77,7 @@ export function ipv4TwinOf(subnets: TwinSubnets, address: string): string | unde
   return place < 0n || place >= BigInt(ipv4.size) ? undefined : formatIpv4(ipv4.base + Number(place));
 }
 
-/** The IPv6 prefix that goes with a part of the IPv4 subnet. */
+/** Returns the IPv6 prefix that corresponds to a block of the IPv4 subnet. */
 export function twinBlock(network: TwinSubnets, block: string): string | undefined {
   const [address = '', length = ''] = block.split('/');
   const value = twinValue(network, address);
@@ -94,7 +97,7 @@ function startOf({ ipv6Subnet = '', ipv6Start = '' }: TwinSubnets): bigint | und
   return parseIpv6(ipv6Start) ?? parseIpv6Prefix(ipv6Subnet)?.base;
 }
 
-/** Where the other nodes find this one on an overlay's link. */
+/** Returns a node's link-local address on the overlays, which other nodes use as their next hop. */
 export function nodeLinkAddress(nodeIndex: number): string {
   return `fe80::2:${nodeIndex.toString(16)}`;
 }

@@ -1,10 +1,12 @@
-/** Networks of the cluster with several subnets: one device and one name, and a way to each of the subnets. Pure. */
+/**
+ * Cluster networks with several subnets. Such a network has one device and one name, and routes for each subnet. Pure.
+ */
 import type { NetworkItem, NetworkSpec, TwinSubnets } from '#libs/model';
 import { contains, formatPrefix, parseIpv4, parsePrefix } from './ipv4.js';
 import { isIpv6 } from './ipv6.js';
 import { ipv6PartOf, twinAddress } from './overlay-ipv6.js';
 
-/** IPv4 subnets as the user asked for them, in their usual form. */
+/** Returns the IPv4 subnets that the user requested, in canonical form. */
 export function askedSubnets({ IPAM }: Pick<NetworkSpec, 'IPAM'>): string[] {
   return (IPAM?.Config ?? []).flatMap(({ Subnet = '' }) => {
     const prefix = isIpv6(Subnet) ? undefined : parsePrefix(Subnet);
@@ -20,7 +22,7 @@ export function subnetsOf(network: { id: string; spec: NetworkSpec; subnet: stri
   }));
 }
 
-/** The network subnet by subnet, each with the blocks that are in it. */
+/** Splits a network into one item per subnet, each with that subnet's blocks. */
 export function partsOf(network: NetworkItem): NetworkItem[] {
   const { moreSubnets, subnet, ipv6Subnet, ipv6Start, ...common } = network;
   if (moreSubnets === undefined) return [network];
@@ -41,13 +43,13 @@ export function partsOf(network: NetworkItem): NetworkItem[] {
   }));
 }
 
-/** The subnet that has the address; the first where none has. */
+/** Returns the subnet that contains the address, or else the first. */
 export function partWith<T extends TwinSubnets>(parts: readonly T[], address: string): T {
   const [first, ...others] = parts;
   return others.find((part) => isIn(part, address)) ?? first!;
 }
 
-/** The IPv6 address that goes with an IPv4 address of the network. */
+/** Returns the IPv6 twin of an IPv4 address of the network. */
 export function twinOn(network: NetworkItem, address: string): string | undefined {
   const { moreSubnets = [] } = network;
   return twinAddress(

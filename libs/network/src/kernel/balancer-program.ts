@@ -1,4 +1,4 @@
-/** A network program as the balancer's: addresses and ports with their backends. Pure. */
+/** Converts a network program into the balancer's program: addresses and ports with their backends. Pure. */
 import {
   portKey,
   type BalancedNetwork,
@@ -64,10 +64,10 @@ function backendsOf(
   };
 }
 
-/** Published connections go straight to a task's first address; which of its networks that is makes no difference. */
+/** Connections to published ports go directly to a task's first address, on whichever network that is. */
 function publishedPorts(item: BalanceItem, isHostMode: boolean): PublishedPort[] {
   const to = backendsOf(item, ({ networks }) => networks[0]?.address);
-  // A host port exists only where the task is; elsewhere the port is the node's own.
+  // A host-mode port exists only on nodes that run a task. On other nodes it stays free for the node's own use.
   if (isHostMode && to.backends.length === 0) return [];
   return publishedPortsOf(item)
     .filter(
@@ -81,7 +81,10 @@ function publishedPorts(item: BalanceItem, isHostMode: boolean): PublishedPort[]
     }));
 }
 
-/** Each side of a rollout's split is judged by itself, so that the new version gets its share on every node. */
+/**
+ * Prefers local endpoints separately for each side of a rollout's split, so that the new version gets its share on
+ * every node.
+ */
 function withLocalPreferred(item: BalanceItem, self: string): BalanceItem {
   if (!item.prefersLocal) return item;
   const localSides = new Set(
@@ -94,7 +97,10 @@ function withLocalPreferred(item: BalanceItem, self: string): BalanceItem {
   };
 }
 
-/** What every node balances of a service. The same objects as long as that stays as it is: their rules are rendered once. */
+/**
+ * The virtual addresses and ports of a service that every node balances. Memoized, so that the rules of an unchanged
+ * service are rendered only once.
+ */
 const balancedEverywhere = remembered((item: BalanceItem) => ({
   virtualAddresses: item.endpoint.virtualIps.map(
     ({ networkId, address }): VirtualAddress => ({
@@ -108,8 +114,8 @@ const balancedEverywhere = remembered((item: BalanceItem) => ({
 }));
 
 /**
- * Ports of services that this node answers at; those in host mode only where it has a task of theirs with an address of its
- * own. On the host network the program itself answers.
+ * Returns the service ports that this node serves. A host-mode port is included only if the node runs a task of the
+ * service that has its own address, because on the host network the container listens on the port itself.
  */
 export function servicePortsOf({ balance, self }: NetworkProgram): ServicePort[] {
   return balance.flatMap((item) => {
@@ -125,11 +131,11 @@ export function servicePortsOf({ balance, self }: NetworkProgram): ServicePort[]
   });
 }
 
-/** Undefined for a port of the other family's addresses alone. */
+/** Returns undefined if the port is published only on addresses of the other family. */
 function localPort(family: 'ipv4' | 'ipv6', local: LocalPort): PublishedPort | undefined {
   const { protocol, hostAddress, hostPort, port } = local;
   const address = family === 'ipv4' ? local.address : local.ipv6Address;
-  // A container without IPv4 is behind an IPv6 address in both.
+  // For a container without IPv4, both fields hold an IPv6 address.
   if (address === undefined || isIpv6(address) !== (family === 'ipv6')) return undefined;
   if (hostAddress !== undefined && isIpv6(hostAddress) !== (family === 'ipv6')) return undefined;
   const isEvery = hostAddress === undefined || hostAddress === '0.0.0.0' || hostAddress === '::';
@@ -142,7 +148,7 @@ function localPort(family: 'ipv4' | 'ipv6', local: LocalPort): PublishedPort | u
   };
 }
 
-/** Networks beyond a device of the node are none of its balancer's. */
+/** Not for networks on a parent device, which the balancer does not handle. */
 function balanced(subnet: string, network: LocalNetworkItem, overlapsHost?: boolean): BalancedNetwork {
   const { internal, isClosed, keepsSource, linkLocalAddresses, bridge } = network;
   return {
@@ -156,7 +162,7 @@ function balanced(subnet: string, network: LocalNetworkItem, overlapsHost?: bool
   };
 }
 
-/** Subnets of one network, each with the others' addresses as further ones of its containers. */
+/** Returns one entry per subnet of a network, listing the other subnets as additional addresses of its containers. */
 function besideEachOther(
   subnets: readonly string[],
   more: readonly string[] = [],
@@ -171,7 +177,7 @@ function moreOf(more: readonly string[] = []): Pick<BalancedNetwork, 'more'> {
   return more.length === 0 ? {} : { more };
 }
 
-/** `balancer`: the same in IPv4, whose addresses on networks of the cluster have their twins here. */
+/** `balancer` is the IPv4 program. Its addresses on cluster networks are mapped to their IPv6 twins. */
 export function ipv6ProgramOf(
   {
     tag,
@@ -254,7 +260,8 @@ export function balancerProgramOf(
   const virtualAddresses: VirtualAddress[] = [];
   const ports = new Map<string, PublishedPort>();
   const localBackends = new Set<string>();
-  // Two services with one port are refused when they are made; should it happen, the older id keeps it.
+  // Duplicate ports are rejected when services are created. If one occurs anyway, the service with the lower ID keeps
+  // it.
   const publish = (port: PublishedPort): void => {
     if (!ports.has(portKey(port))) ports.set(portKey(port), port);
   };
@@ -274,7 +281,7 @@ export function balancerProgramOf(
       if (known.has(virtual.networkId)) virtualAddresses.push(holds ? { ...virtual, logGroup } : virtual);
     everywhere.ports.forEach(publishService);
     const here = item.endpoints.filter(({ nodeId }) => nodeId === program.self);
-    // A task can meet itself only behind an address of the service or a port.
+    // A task can connect back to itself only through a virtual address or a published port.
     if (here.length === 0 || item.endpoint.virtualIps.length + publishedPortsOf(item).length === 0) continue;
     publishedPorts({ ...item, endpoints: here }, true).forEach(publishService);
     for (const { networks } of here) for (const { address } of networks) localBackends.add(address);
@@ -358,7 +365,10 @@ export function balancerProgramOf(
   };
 }
 
-/** An IPv4 address beside that of the overlays, from which the node's own connections may come. */
+/**
+ * Returns the peer's second IPv4 address, besides the one used for overlays. The peer's own connections may come from
+ * it.
+ */
 function secondAddressOf({
   advertisedAddress,
   ipv4Address,

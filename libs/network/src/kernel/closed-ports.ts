@@ -1,4 +1,4 @@
-/** Finds closed ports in the rules of a machine that runs no node yet. Pure. */
+/** Finds ports that the firewall blocks on a machine that does not run a node yet. Pure. */
 import type { NodePort } from '../contract.js';
 import { closedPorts, foreignBaseChains, tableOf } from './firewall-plan.js';
 import { iptablesTableOf } from './iptables-plan.js';

@@ -1,9 +1,9 @@
-/** Short runs of the kernel's own tools. */
+/** Runs short commands of the kernel's networking tools. */
 import { spawn } from 'node:child_process';
 import { EnxameError } from '#libs/model';
 
 const commandTimeoutMs = 20_000;
-/** Enough for a routing table of a large cluster; errors are cut far earlier. */
+/** Enough for the routing table of a large cluster. Error output has a much lower limit. */
 const outputBytesMax = 64 * 1024 * 1024;
 const errorTextLengthMax = 600;
 
@@ -32,7 +32,7 @@ export function runCommand(program: string, args: readonly string[], input = '')
     child.stderr.on('data', (chunk: Buffer) => {
       if (stderr.length < 64) stderr.push(chunk);
     });
-    // A tool that ends early closes its input; its exit code tells the story better than EPIPE does.
+    // If the tool exits early, its exit code is more informative than EPIPE.
     child.stdin.on('error', () => undefined);
     child.once('error', (cause) => {
       reject(new EnxameError('failed-precondition', `cannot run ${program}`, { cause }));
@@ -52,7 +52,7 @@ export function runCommand(program: string, args: readonly string[], input = '')
   });
 }
 
-/** Runs a program that must succeed, and gives its output. */
+/** Runs a program and returns its output. Throws if it fails. */
 export async function mustRun(program: string, args: readonly string[], input = ''): Promise<string> {
   const result = await runCommand(program, args, input);
   if (result.code !== 0) {
@@ -64,14 +64,16 @@ export async function mustRun(program: string, args: readonly string[], input = 
   return result.stdout;
 }
 
-/** Runs every line, whatever becomes of the others; gives the tool's complaints. */
+/** Runs every line, even if others fail, and returns the tool's error messages. */
 export async function runBatch(program: 'ip' | 'bridge', lines: readonly string[]): Promise<string[]> {
   if (lines.length === 0) return [];
   const { code, stderr } = await runCommand(program, ['-force', '-batch', '-'], `${lines.join('\n')}\n`);
   return code === 0 ? [] : [`${program} -batch failed: ${stderr || `exit code ${code}`}`];
 }
 
-/** Removes objects that may be gone already, with their device or by someone else; that is no failure. */
+/**
+ * Removes objects and ignores errors, because they may already be gone with their device or removed by someone else.
+ */
 export async function removeObjects(
   ipLines: readonly string[],
   bridgeLines: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Questions to the kernel's connection table. It may hold hundreds of thousands of connections, and reading it takes
- * as long, so `grep` looks through it in a process of its own, and questions that come together share one look.
+ * Queries the kernel's connection table. It may hold hundreds of thousands of connections and is slow to read, so
+ * `grep` filters it in a separate process, and concurrent queries share one scan.
  */
 import { existsSync } from 'node:fs';
 import { EnxameError } from '#libs/model';
@@ -21,7 +21,10 @@ import {
 const tableFile = '/proc/self/net/nf_conntrack';
 const listFailed = 'LIST-FAILED';
 
-/** A container that drains is asked for several times a second. After a longer pause it is another one with the same address. */
+/**
+ * A draining container is polled several times a second. After a longer pause, the address belongs to a different
+ * container.
+ */
 const pauseMsMax = 10_000;
 
 interface Look {
@@ -33,9 +36,9 @@ interface Look {
 export class ConnectionTable {
   readonly #file: string;
   #timeouts: ConntrackTimeouts | undefined;
-  /** Addresses for whose sake the flow table was emptied. */
+  /** The addresses for which the flow table was flushed. */
   readonly #emptied = new Map<string, { atMs: number; askedAtMs: number }>();
-  /** The next reading, which has not begun: more words may join. */
+  /** The next scan. It has not started, so more search words can be added. */
   #next: Look | undefined;
   #current: Promise<unknown> = Promise.resolve();
 
@@ -44,8 +47,8 @@ export class ConnectionTable {
   }
 
   /**
-   * See `countConnections`. The container must no longer be an endpoint, so that its connections do not get into the flow table
-   * again.
+   * See `countConnections`. The container must no longer be an endpoint, so that its connections are not offloaded to
+   * the flow table again.
    */
   async count(query: CountQuery): Promise<ConnectionCount> {
     const { addresses, idleMs } = query;
@@ -56,13 +59,16 @@ export class ConnectionTable {
     );
     const { offloaded, ...count } = countConnections(lines, this.#timeouts, query);
     if (offloaded === 0) return count;
-    // Who is still in the flow table after it was emptied has been silent since then.
+    // A connection that is still in the flow table after a flush has been idle since that flush.
     return (await this.#sinceEmptiedMs(addresses.join())) > idleMs
       ? count
       : { ...count, active: count.active + offloaded };
   }
 
-  /** Since the flow table was emptied for the sake of this address, which is done when it was not asked for lately. */
+  /**
+   * Returns the time since the flow table was flushed for this address. Flushes it now unless the address was queried
+   * recently.
+   */
   async #sinceEmptiedMs(address: string): Promise<number> {
     const nowMs = performance.now();
     for (const [other, { askedAtMs }] of this.#emptied)
@@ -73,7 +79,7 @@ export class ConnectionTable {
     return nowMs - emptied.atMs;
   }
 
-  /** At least the lines of these families that contain one of the words. */
+  /** Returns the lines of these families that contain one of the words, and possibly other lines. */
   linesWith(words: readonly string[], families: readonly Family[]): Promise<string> {
     if (this.#next === undefined) {
       const wanted = { words: new Set<string>(), families: new Set<Family>() };
@@ -96,7 +102,8 @@ export class ConnectionTable {
       // 1: no line matched.
       if (code <= 1) return stdout;
     }
-    // Ubuntu's kernels have no such file. A pipeline has only the exit code of its last command, so a failure is sent down it.
+    // Ubuntu's kernels lack that file. A pipeline reports only its last command's exit code, so a failure is passed
+    // through it as a marker line.
     const list = `for family in $1; do conntrack -L -f $family -o extended || echo ${listFailed}; done`;
     const script = `${list} | grep -F -e ${listFailed} -e "$2"`;
     const { stdout, stderr } = await runCommand('sh', [

@@ -4,7 +4,7 @@ import { probePort } from '#libs/balancer';
 import type { ConnectionCount } from '../contract.js';
 import { formatIpv6, isIpv6, parseIpv6 } from '../ipv6.js';
 
-/** The kernel's timeouts in seconds: a connection's idle time is what its countdown has lost. */
+/** The kernel's timeouts in seconds. A connection's idle time is its timeout minus its remaining time. */
 export interface ConntrackTimeouts {
   tcpEstablished: number;
   tcpUnacknowledged: number;
@@ -37,14 +37,14 @@ export type Family = 'ipv4' | 'ipv6';
 export interface Connection {
   family: Family;
   protocol: string;
-  /** The flow table has it: there is no countdown, and no state. */
+  /** True if the connection is in the flow table, in which case it has no remaining time or state. */
   isOffloaded: boolean;
   remainingSeconds: number;
   state: string;
   client: Peer;
-  /** Where the client sends to. */
+  /** The address that the client connects to. */
   destination: Peer;
-  /** Where that leads, after any translation. */
+  /** The actual destination, after any translation. */
   server: Peer;
 }
 
@@ -59,7 +59,7 @@ function shortAddress(text = ''): string {
   return value === undefined ? text : formatIpv6(value);
 }
 
-/** The words of which every line about a connection served by this address has one. */
+/** Returns search strings, one of which occurs in every line for a connection that this address serves. */
 export function serverWords(address: string): string[] {
   const value = isIpv6(address) ? parseIpv6(address) : undefined;
   const long = value
@@ -100,7 +100,10 @@ export function isTranslated({ destination, server }: Connection): boolean {
   return destination.address !== server.address || destination.port !== server.port;
 }
 
-/** Seconds since the last packet, or undefined for a connection that carries nothing any more. */
+/**
+ * Returns the seconds since the last packet, or undefined if the connection is closed, offloaded, or neither TCP nor
+ * UDP.
+ */
 function idleSeconds(connection: Connection, timeouts: ConntrackTimeouts): number | undefined {
   const { protocol, isOffloaded, state, remainingSeconds } = connection;
   if (isOffloaded) return undefined;
@@ -130,15 +133,16 @@ function idleSeconds(connection: Connection, timeouts: ConntrackTimeouts): numbe
 }
 
 export interface CountQuery {
-  /** Of one interface of a container. */
+  /** The addresses of one container interface. */
   addresses: readonly string[];
   idleMs: number;
   isContainer(client: string): boolean;
 }
 
 /**
- * Connections whose server has one of the addresses, translated to it or not. Active ones moved a packet within `idleMs`; the
- * kernel counts whole seconds, so one may be counted up to a second too long. Of those in the flow table it knows nothing.
+ * Counts the connections whose server has one of the addresses, translated or not. A connection is active if it carried
+ * a packet within `idleMs`. The kernel counts whole seconds, so it may count as active for up to a second too long. The
+ * activity of connections in the flow table is unknown.
  */
 export function countConnections(
   table: string,

@@ -33,14 +33,14 @@ export interface OverlayDevice {
   localAddress: string;
   macAddress: string;
   mtu: number;
-  /** Its packets leave by this device alone. */
+  /** If set, the overlay's packets leave only through this device. */
   below?: string;
 }
 
 /** Kernel objects by name, with their settings. */
 export interface KernelState {
   devices: Map<string, OverlayDevice>;
-  /** Devices made for networks beyond them. Those that an earlier run made are known by name alone. */
+  /** Devices created for the networks attached to them. For those from an earlier run, only the name is known. */
   parents: Map<string, MadeDevice>;
   /** `<device> <address>` to MAC address. */
   neighbours: Map<string, string>;
@@ -63,7 +63,7 @@ export function emptyKernelState(): KernelState {
   };
 }
 
-/** Single addresses that stay reachable although no endpoint names them now: address to node. */
+/** Maps individually routed addresses to their nodes. An address may stay here while no endpoint has it. */
 export type SingleRoutes = ReadonlyMap<string, string>;
 
 export interface DesiredStateOptions {
@@ -80,9 +80,9 @@ export interface DesiredStateOptions {
   bridgeIpv6?: Pick<AddressPlan, 'subnet' | 'gateway'> | undefined;
   /** Node of each address, for subnets without blocks. */
   singleRoutes: ReadonlyMap<string, SingleRoutes>;
-  /** Nodes to which every network's packets go encrypted. */
+  /** The nodes to which the packets of all networks are sent encrypted. */
   linked?: ReadonlySet<string>;
-  /** Subnets of containers' networks where the machine itself, or somebody beyond its routers, has addresses, too. */
+  /** Container subnets that overlap addresses of the machine itself or of hosts behind its routers. */
   overlapping?: ReadonlySet<string>;
 }
 
@@ -102,7 +102,7 @@ export function ownAddressRoute(markBase: number): string {
   return `dev lo metric ${unreachableMetric(markBase)}`;
 }
 
-/** Those with addresses of the network. */
+/** Returns the peers that have addresses on the network. */
 function peersOn(
   network: NetworkItem,
   peersById: ReadonlyMap<string, PeerItem>,
@@ -130,8 +130,8 @@ function addNetwork(
     ...(network.encrypted ? { below: encryptedDevice(options.tag) } : {}),
   });
   const table = containerTable(options.markBase);
-  // Addresses without a container end at this device, which knows no neighbour for them: never at the default route. The
-  // route also lets the node itself reach virtual addresses, whose packets need one before they are translated.
+  // Unassigned addresses are routed to this device, which has no neighbour for them, and never to the default route.
+  // The route also lets the node itself reach virtual addresses, whose packets need a route before they are translated.
   state.routes.set(`${table} ${network.subnet}`, `dev ${device} scope link src ${source}`);
   // Refuse packets to containers that are gone, so that their senders need not wait for an answer.
   for (const block of network.blocks[program.self] ?? []) {
@@ -140,7 +140,7 @@ function addNetwork(
   for (const peer of peers) {
     const macAddress = nodeMacAddress(peer.index);
     state.neighbours.set(`${device} ${innerAddress(peer)}`, macAddress);
-    // VXLAN sends by another device than routes say, also by the one it is bound to, only where its entry tells it.
+    // VXLAN follows the routing table, even if it is bound to a device, unless the forwarding entry names the device.
     const way =
       network.encrypted || options.linked?.has(peer.id) ? ` via ${encryptedDevice(options.tag)}` : '';
     state.forwarding.set(`${device} ${macAddress}`, `${peer.address}${way}`);
@@ -156,7 +156,10 @@ function addNetwork(
   }
 }
 
-/** The same ways for the network's IPv6 addresses, in the main table. Addresses without a container are refused at once. */
+/**
+ * Adds the same routes for the network's IPv6 addresses, in the main table. Packets to unassigned addresses are
+ * rejected immediately.
+ */
 function addIpv6(
   state: KernelState,
   network: NetworkItem,
@@ -203,11 +206,11 @@ function addLocalNetwork(
   if (bridge?.isMade === true) {
     const own = plans.map(({ gateway }) => `${gateway}/${isIpv6(gateway) ? 128 : 32}`);
     const forNeighbours = ipv6 === undefined ? [] : [`${ipv6Gateway}/64`];
-    // A fixed MAC address: the kernel's choice would change with every port, and containers remember it.
+    // Use a fixed MAC address. The kernel's choice would change as ports come and go, and containers cache it.
     const macAddress = containerMacAddress(network.gateway);
     state.parents.set(bridge.device, { bridge: { macAddress, addresses: [...own, ...forNeighbours] } });
   }
-  // Other containers' devices have routes to these addresses; ports of a bridge have none.
+  // Routed containers' devices have their own routes to these addresses, but bridge ports do not.
   if (bridge !== undefined)
     for (const address of network.linkLocalAddresses ?? [])
       state.routes.set(`${containerTable(markBase)} ${address}`, `dev ${bridge.device}`);
@@ -218,12 +221,15 @@ function addLocalNetwork(
     if (overlapping.has(subnet)) continue;
     // The route also shows other programs, dockerd for one, that the subnet is taken.
     state.routes.set(unreachableKey(subnet), unreachableRoute(markBase));
-    // The node is there for its containers under the address that Docker calls the gateway.
+    // Containers can reach the node at the address that Docker calls the gateway.
     state.routes.set(ownAddressKey(gateway), ownAddressRoute(markBase));
   }
 }
 
-/** The first of those that take the largest packets. `mtu`: of networks that do not say. */
+/**
+ * Returns the network with the largest MTU, and the lowest VNI among equals. `mtu` is the default for networks without
+ * one.
+ */
 export function widestNetwork(networks: readonly NetworkItem[], mtu: number): NetworkItem | undefined {
   const largest = Math.max(...networks.map((network) => network.mtu ?? mtu));
   return [...networks].sort((a, b) => a.vni - b.vni).find((network) => (network.mtu ?? mtu) === largest);
@@ -253,7 +259,7 @@ export function desiredKernelState(program: NetworkProgram, options: DesiredStat
   const [secret] = encrypted;
   const peersById = new Map(peers.map((peer) => [peer.id as string, peer]));
   for (const network of networks) {
-    // Answers go to every node by these two. By the others packets go to containers alone.
+    // These two networks carry replies to every node. The others only need to reach nodes that have containers on them.
     const isForAnswers = network.vni === widest?.vni || network.vni === secret?.vni;
     const reached = isForAnswers ? peers : peersOn(network, peersById, options);
     addNetwork(state, network, reached, { program, own: self }, options);
@@ -280,7 +286,8 @@ export function desiredKernelState(program: NetworkProgram, options: DesiredStat
   if (!widest) return state;
   for (const peer of peers) {
     const mark = peerMark(options.markBase, peer.index);
-    // Any overlay device leads to the peer, so it is one that takes the largest packets; the connection is known there by its addresses, not by the device.
+    // Any overlay device reaches the peer, which identifies the connection by its addresses and not by the device. So
+    // use the one with the largest MTU.
     const device = overlayDevice(options.tag, widest.vni);
     state.routes.set(`${mark} default`, `via ${innerAddress(peer)} dev ${device} onlink`);
     const place = peerPlace(markBase, peer.index);

@@ -1,10 +1,11 @@
 /**
- * Encrypted links to the other nodes: one WireGuard device. VXLAN devices of encrypted networks are bound to it, so that the kernel
- * sends their packets by it or not at all; those of others send by it to single nodes. It is there only while something needs it.
+ * Encrypted links to the other nodes, through one WireGuard device that exists only while it is needed. The VXLAN
+ * devices of encrypted networks are bound to it, so the kernel sends their packets through it or not at all. Other
+ * networks use it for individual nodes.
  *
- * Each node makes its own key, and the managers tell the others its public half. A new key counts from the moment on in which the
- * program names it: until then the others know the one before. Where the program itself comes by these links, the others may have
- * turned to the new key before it: a node that hears from no manager tries both.
+ * Each node generates its own key, and the managers distribute the public half. A new key takes effect when the program
+ * contains it. Until then, the other nodes know only the previous one. If the program itself arrives over these links,
+ * the others may switch to the new key first, so a node that hears from no manager tries both keys.
  */
 import { replaceDurably } from '#libs/files';
 import { containerTable } from '#libs/model';
@@ -37,13 +38,13 @@ export class EncryptedLinks implements LinkKeys {
   readonly #device: string;
   readonly #file: string;
   readonly #markBase: number;
-  /** The one that the others know, and one that they are about to. Empty: this machine has no WireGuard. */
+  /** The key that the other nodes know, and possibly its successor. Empty if this machine has no WireGuard. */
   #keys: LinkKey[] = [];
-  /** Place of the one in use. */
+  /** The index of the key in use. */
   #used = 0;
-  /** From all nodes, when last looked at. */
+  /** The total received from all nodes, at the last check. */
   #receivedBytes = 0;
-  /** What the device was last told. */
+  /** The configuration that was last applied to the device. */
   #told = '';
   #program: NetworkProgram | undefined;
 
@@ -65,7 +66,9 @@ export class EncryptedLinks implements LinkKeys {
     if (kept === undefined) await this.#save();
   }
 
-  /** Undefined for a file that is not there or cannot be read: the others learn a new key with the next session. */
+  /**
+   * Returns undefined if the file is missing or unreadable. The other nodes then learn a new key with the next session.
+   */
   async #load(): Promise<LinkKey[] | undefined> {
     try {
       return JSON.parse(await readFile(this.#file, 'utf8')) as LinkKey[];
@@ -74,7 +77,10 @@ export class EncryptedLinks implements LinkKeys {
     }
   }
 
-  /** The next key; until the others know it, the present one goes on. One that they may know by now is kept. */
+  /**
+   * Generates the next key. The current one stays in use until the other nodes know the new one. An existing next key
+   * is kept, because they may already know it.
+   */
   async renew(): Promise<void> {
     const [current, next] = this.#keys;
     if (current === undefined || next !== undefined) return;
@@ -83,7 +89,10 @@ export class EncryptedLinks implements LinkKeys {
     await this.#save();
   }
 
-  /** False: there is only one, or other nodes are heard. Otherwise the next `bring` uses the other one. */
+  /**
+   * Makes the next `reconcile` use the other key. Returns false, and changes nothing, if there is only one key or if
+   * traffic is arriving from other nodes.
+   */
   async turnToOtherKey(): Promise<boolean> {
     if (this.#keys.length < 2 || !hasDevice(this.#device)) return false;
     const { stdout } = await runCommand('wg', ['show', this.#device, 'transfer']);
@@ -98,12 +107,12 @@ export class EncryptedLinks implements LinkKeys {
     return this.#program === undefined ? { warnings: [] } : encryptedTraffic(this.#program);
   }
 
-  /** The device, while it is there. */
+  /** The device's name, if it exists. */
   get device(): string | undefined {
     return this.publicKey !== undefined && hasDevice(this.#device) ? this.#device : undefined;
   }
 
-  /** Before the networks' own devices are made. True: the device is another one than it was. */
+  /** Call before creating the networks' devices. Returns true if the WireGuard device was newly created. */
   async reconcile(program: NetworkProgram, underlayMtu: number): Promise<boolean> {
     this.#program = program;
     if (!needsLinks(program)) {
@@ -133,13 +142,17 @@ export class EncryptedLinks implements LinkKeys {
     if (configuration === this.#told) return isNew;
     const { stdout } = await runCommand('wg', ['show', this.#device, 'latest-handshakes']);
     const words = linkConfiguration(program, key, reachedIn(stdout, Date.now()));
-    // A key is never among the words of a command. `wg` opens a file, which Node's own pipes, being sockets, cannot be.
+    // Keys never go on a command line. `wg` must open a file, and Node's pipes are sockets, which cannot be opened, so
+    // `cat` supplies a real pipe.
     await mustRun('sh', ['-c', 'cat | wg syncconf "$0" /proc/self/fd/0', this.#device], words);
     this.#told = configuration;
     return isNew;
   }
 
-  /** With IPv4 a socket that names a device sends by it; with IPv6 routes decide all the same, so packets for it get their own. */
+  /**
+   * An IPv4 socket that is bound to a device sends through it, but IPv6 still follows the routes. So these packets get
+   * their own route and rule.
+   */
   async #leadIpv6(): Promise<void> {
     await this.#forgetIpv6();
     const table = String(containerTable(this.#markBase));
@@ -164,7 +177,7 @@ export class EncryptedLinks implements LinkKeys {
     await rm(this.#file, { force: true });
   }
 
-  /** Only making a device tells: the module may be built in, or be loaded by this. */
+  /** The only reliable test is to create a device, because the module may be built in or loaded on demand. */
   async #hasWireGuard(): Promise<boolean> {
     const works = async (program: string, ...words: string[]): Promise<boolean> =>
       runCommand(program, words).then(

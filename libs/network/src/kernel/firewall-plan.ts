@@ -1,7 +1,7 @@
 /**
- * The way of containers' packets through the machine's own firewall. `accept` in one table does not outvote `drop` in another,
- * so where another's base chain would drop them, that table gets a chain of ours and a jump to it. Pure: from the chains
- * and rules that nft lists to the script that is missing.
+ * Lets containers' packets through the machine's own firewall. An `accept` in one table does not override a `drop` in
+ * another, so every foreign table whose base chain would drop them gets a chain of ours and a jump to it. Pure:
+ * computes the necessary script from nft's listing of chains and rules.
  */
 import { dnsServerPort, tableName } from '#libs/balancer';
 import { ipv6PortsMark } from './names.js';
@@ -32,17 +32,20 @@ export interface FirewallTable {
 
 export interface Passage {
   tag: string;
-  /** Beginnings of the names of containers' devices, and whole names of their bridges. */
+  /** Name patterns of containers' devices, and the exact names of their bridges. */
   devices: readonly string[];
-  /** Where the node answers containers' DNS questions. */
+  /** The address at which the node answers containers' DNS queries. */
   dnsAddress: string;
   /** TCP ports on which the HTTP gateway takes clients from anywhere. */
   gatewayPorts?: readonly number[];
-  /** By which packets of other nodes come encrypted, for this UDP port and these of TCP. Absent: none do. */
+  /**
+   * The device on which encrypted packets from other nodes arrive, and their UDP and TCP ports. Absent without
+   * encrypted links.
+   */
   links?: { device: string; port: number; tcpPorts: readonly number[] } | undefined;
 }
 
-/** Administrators' own rules for containers, which Docker asks first. */
+/** The chain for administrators' own container rules, which Docker evaluates first. */
 export const usersChain = 'DOCKER-USER';
 
 export function ownChain(tag: string, hook: BaseChain['hook']): string {
@@ -58,7 +61,9 @@ interface ListedChain {
   policy?: string;
 }
 
-/** Base chains of others that may drop what containers send and get. `listing`: what `nft -j list chains` prints. */
+/**
+ * Returns the foreign base chains that may drop containers' traffic. `listing` is the output of `nft -j list chains`.
+ */
 export function foreignBaseChains(listing: string): BaseChain[] {
   return entriesOf<ListedChain>(listing, 'chain').flatMap(({ family, table, name, type, hook, policy }) => {
     const isOurs = table.startsWith('enxame_');
@@ -81,7 +86,7 @@ function entriesOf<T>(listing: string, kind: string): T[] {
   return nftables.flatMap((entry) => entry[kind] ?? []);
 }
 
-/** Rules by which this chain lets containers' packets through; the same text as nft reads. */
+/** Returns the rules that let containers' packets through this chain, in nft syntax. */
 function passageRules(base: BaseChain, passage: Passage, table: FirewallTable): string[] {
   const devices = passage.devices.map((device) => `"${device}"`);
   if (base.hook === 'forward') {
@@ -89,12 +94,12 @@ function passageRules(base: BaseChain, passage: Passage, table: FirewallTable): 
     const link = `"${passage.links?.device}"`;
     return [
       ...asked,
-      // From one node behind a router to another.
+      // Traffic relayed between two nodes behind NAT routers.
       ...(passage.links === undefined ? [] : [`iifname ${link} oifname ${link} accept`]),
       ...devices.flatMap((device) => [`iifname ${device} accept`, `oifname ${device} accept`]),
     ];
   }
-  // Everything else that a container asks of the node itself is for the administrator to allow.
+  // Any other traffic from a container to the node itself is for the administrator to allow.
   const asked = devices.flatMap((device) =>
     ['udp', 'tcp'].map(
       (protocol) =>
@@ -113,7 +118,10 @@ function passageRules(base: BaseChain, passage: Passage, table: FirewallTable): 
   ];
 }
 
-/** Marks what comes for published ports on IPv6 addresses: iptables knows marks, and not whose socket a packet finds. */
+/**
+ * The table that marks IPv6 packets for published ports. iptables can match on a packet's mark, but not on the socket
+ * that will receive it.
+ */
 export function portMarksTable(tag: string): string {
   return `${tableName(tag)}-ports`;
 }
@@ -128,17 +136,20 @@ export function portMarksScript(tag: string): string[] {
   ];
 }
 
-/** Whether it refuses what no rule names. */
+/** Returns true if the chain denies by default. */
 function isClosing({ name, policy }: BaseChain, table: FirewallTable): boolean {
   return policy === 'drop' || catchAllOf(table, [name]) !== undefined;
 }
 
-/** Whether IPv6 clients get to published ports by their marks alone. */
+/** Returns true if IPv6 clients can reach published ports only if their packets are marked. */
 export function needsPortMarks(base: BaseChain, table: FirewallTable): boolean {
   return base.hook === 'input' && base.family !== 'ip' && isClosing(base, table);
 }
 
-/** The first rule of the path's last chain that refuses every packet, itself or by the chain that it jumps to. */
+/**
+ * Returns the first rule in the path's last chain that denies every packet, either directly or through the chain that
+ * it jumps to.
+ */
 function catchAllOf(table: FirewallTable, path: readonly string[]): Rule | undefined {
   const extension = (part: Record<string, unknown>): unknown =>
     (part['xt'] as { name?: string } | null)?.name;
@@ -182,9 +193,9 @@ function jumpsTo(rule: Rule, chain: string): boolean {
 }
 
 /**
- * The script that lets containers through this chain; empty when all of it stands. iptables' chains are asked first, as
- * Docker does. In a table that somebody wrote for nft what is refused by name stays refused: only the policy, or a rule that
- * refuses all the rest, comes after us.
+ * Returns the script that lets containers through this chain, or nothing if the rules are in place. In iptables' chains
+ * our jump comes first, as Docker's does. In a table written for nft, explicit denials still apply: our jump precedes
+ * only the policy or a final catch-all rule.
  */
 export function planPassage(base: BaseChain, table: FirewallTable, passage: Passage): string[] {
   const { family, name } = base;
@@ -211,14 +222,14 @@ export function planPassage(base: BaseChain, table: FirewallTable, passage: Pass
   ];
 }
 
-/** firewalld renews its table whenever it likes: its zones are the way through it. */
+/** firewalld can rewrite its table at any time, so it is configured through its zones instead. */
 export const firewalldTable = 'firewalld';
 
 export function zonedDevices({ devices, links }: Passage): string[] {
   return links === undefined ? [...devices] : [...devices, links.device];
 }
 
-/** Devices that firewalld has in no zone, as it writes their names. */
+/** Returns the devices that are in no firewalld zone, in firewalld's notation. */
 export function devicesWithoutZone(table: FirewallTable, passage: Passage): string[] {
   return zonedDevices(passage)
     .filter((device) => !names(table.rules, device))
@@ -230,7 +241,7 @@ export function withPlus(device: string): string {
   return device.replace(/\*$/, '+');
 }
 
-/** Takes the passage out of a table again. */
+/** Returns the script that removes our chain and its jumps from a table. */
 export function planRemoval(base: BaseChain, table: FirewallTable, tag: string): string[] {
   const own = ownChain(tag, base.hook);
   if (!table.chains.includes(own)) return [];
@@ -257,16 +268,18 @@ interface Match {
   right?: unknown;
 }
 
-/** A packet from outside. `containers`: prefixes of the containers' devices, which count as inside. */
+/**
+ * An incoming packet from outside. `containers` are the name patterns of containers' devices, which count as inside.
+ */
 interface Question extends NodePort {
   containers: readonly string[];
 }
 
-/** Whether such a packet may match. Matches that nft cannot show count in its favour. */
+/** Returns true if the rule may match the packet. Matches that nft cannot display are assumed to succeed. */
 function mayMatch({ expr }: Rule, { protocol, port, containers }: Question): boolean {
   const isOf = (part: Record<string, unknown>): boolean =>
     (part['xt'] as { name?: string } | undefined)?.name === 'conntrack';
-  // A conntrack match alone stands for connections that are there already.
+  // A conntrack match on its own is assumed to select established connections.
   if (expr.some(isOf) && !expr.some((part) => 'match' in part)) return false;
   return expr.every((part) => {
     if (!('match' in part)) return true;
@@ -300,8 +313,8 @@ function mayAccept(
 }
 
 /**
- * The node's ports that the firewall closes to the outside. `containers`: devices of containers, whose own ways in do not
- * count.
+ * Returns the node's ports that the firewall blocks from outside. `containers` are containers' devices, whose accept
+ * rules are ignored.
  */
 export function closedPorts(
   base: BaseChain,

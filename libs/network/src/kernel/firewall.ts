@@ -1,6 +1,6 @@
 /**
- * Keeps containers' way through the machine's firewall open. Whoever loads a firewall anew (`ufw reload`, `systemctl restart
- * nftables`) takes our rules with the old ones and tells nobody, so we look: one short `nft` every few seconds.
+ * Keeps the machine's firewall open for containers. Reloading a firewall (`ufw reload`, `systemctl restart nftables`)
+ * silently removes our rules, so they are checked with one short `nft` call every few seconds.
  */
 import { readFileSync } from 'node:fs';
 import { runCommand } from './command.js';
@@ -45,7 +45,7 @@ export function passageOf(
 ): Passage {
   const bridges = namedBridges(tag, networks);
   const devices = [`${containerPrefix(tag)}*`, `${overlayPrefix(tag)}*`, ...bridges];
-  // Where the gateway listens on single addresses, the same port of the others may be another program's.
+  // If the gateway listens only on specific addresses, another program may have the same port on the others.
   const open = (gatewayPorts?.() ?? [])
     .filter(({ address }) => address === '0.0.0.0')
     .map(({ port }) => port);
@@ -57,12 +57,12 @@ interface SeenChain {
   table: FirewallTable;
 }
 
-/** Which commands bring each kind of firewall to what is wanted. */
+/** Computes the commands that bring each kind of firewall to the desired state. */
 interface Edits {
   chain(base: BaseChain, table: FirewallTable): string[];
   iptables(table: IptablesTable): string[];
   zones(table: FirewallTable): string[];
-  /** `areThere`: the table that gives packets their marks. */
+  /** `areThere` is true if the table that marks packets exists. */
   portMarks(areNeeded: boolean, areThere: boolean): string[];
 }
 
@@ -93,7 +93,7 @@ function legacyTableNames(family: IptablesTable['family']): string {
   }
 }
 
-/** Only those that exist: iptables-legacy would create a table by listing it. */
+/** Lists only tables that exist, because iptables-legacy creates a table when asked to list it. */
 async function listLegacyTables(): Promise<IptablesTable[]> {
   const found = [];
   for (const family of ['ip', 'ip6'] as const) {
@@ -141,11 +141,11 @@ export class Firewall {
   readonly #warn: (reason: string) => void;
   #timer: NodeJS.Timeout | undefined;
   #looking: Promise<void> | undefined;
-  /** What the newest look found. */
+  /** The result of the latest check. */
   #seen: { chains: SeenChain[]; iptables: IptablesTable[] } = { chains: [], iptables: [] };
   #complaint = '';
 
-  /** `passage`: as it is at each look. `warn`: told once about each failure. */
+  /** `passage` is called for each check. `warn` is called once per distinct failure. */
   constructor(rules: RuleListings, passage: () => Passage, warn: (reason: string) => void) {
     this.#rules = rules;
     this.#passage = passage;
@@ -158,7 +158,7 @@ export class Firewall {
     this.#timer.unref();
   }
 
-  /** The rules stay: containers live on. */
+  /** Leaves the rules in place, because containers keep running. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
     await this.#looking;
@@ -175,7 +175,7 @@ export class Firewall {
     });
   }
 
-  /** Puts back what is missing. Never rejects. */
+  /** Restores missing rules. Never rejects. */
   look(): Promise<void> {
     this.#looking ??= this.#edit({
       chain: (base, table) => planPassage(base, table, this.#passage()),
@@ -206,7 +206,7 @@ export class Firewall {
         const closed = closedPorts(base, table, ports, zonedDevices(this.#passage()));
         return closedWarning(whom, closed, `${base.name} of table ${base.family} ${base.table}`);
       };
-      // firewalld takes no rule of ours for packets to the node itself.
+      // With firewalld, we add no rules for packets to the node itself.
       const closesIpv6 = base.table === firewalldTable && hasGlobalIpv6();
       const { gatewayPorts = [] } = base.table === firewalldTable ? this.#passage() : {};
       const gateway = gatewayPorts.map((port): NodePort => ({ protocol: 'tcp', port }));
@@ -241,13 +241,16 @@ export class Firewall {
     }
   }
 
-  /** Warns once of a repeated failure: every look meets it again. */
+  /** Warns only once about a failure that recurs on every check. */
   #complain(reason: string): void {
     if (reason !== this.#complaint) this.#warn(`cannot update the machine's firewall: ${reason}`);
     this.#complaint = reason;
   }
 
-  /** Edits the running configuration alone, until firewalld's next start: the administrator's own settings stay as they are. */
+  /**
+   * Changes only firewalld's runtime configuration, which lasts until it restarts. The administrator's permanent
+   * settings are untouched.
+   */
   async #editZones(changes: readonly string[]): Promise<void> {
     for (const change of changes) {
       const { code, stderr } = await runCommand('firewall-cmd', ['--zone=trusted', change]);

@@ -1,6 +1,7 @@
 /**
- * The kernel's flow table, where it has one: established connections of published ports go from device to device there, past
- * conntrack, rules and routing. The balancer's table says which; here are the devices at whose door the kernel looks them up.
+ * Manages the kernel's flow table, if it supports one. The flow table forwards established connections of published
+ * ports directly between devices, bypassing conntrack, rules and routing. The balancer's rules choose the connections,
+ * and this class registers the devices whose incoming packets are looked up.
  */
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -11,20 +12,22 @@ import { containerPrefix, overlayPrefix } from './names.js';
 import { PacedWork } from './paced-work.js';
 import type { RuleListings } from './rule-listings.js';
 
-/** The kernel takes 256 with one command. */
+/** The kernel accepts at most 256 per command. */
 const devicesPerCommandMax = 200;
 const ethernet = 'ether';
-/** A rule that somebody adds meets established connections after this time at the latest. */
+/** The longest time before a rule that someone else adds also applies to established connections. */
 const lookIntervalMs = 5_000;
 
 interface LinkJson {
   ifname?: string;
   link_type?: string;
-  /** Of a port: its bridge. */
+  /** For a bridge port, its bridge. */
   master?: string;
 }
 
-/** Pure. Ports of bridges are left to these, and devices of other clusters to them. */
+/**
+ * Returns the devices to register, skipping bridge ports (their bridge covers them) and other clusters' devices. Pure.
+ */
 export function flowDevices(links: readonly LinkJson[], tag: string): string[] {
   const own = [containerPrefix(tag), overlayPrefix(tag)];
   return links.flatMap(({ ifname = '', link_type, master }) => {
@@ -40,7 +43,10 @@ interface NftObject {
 
 const hooksOfPackets = new Set(['prerouting', 'forward', 'postrouting']);
 
-/** Whether packets of a connection may meet anything in this table. Address translation decides with the first one. Pure. */
+/**
+ * Returns true if this table may act on packets of established connections. NAT chains do not count, because they see
+ * only the first packet. Pure.
+ */
 export function watchesPackets(objects: readonly NftObject[]): boolean {
   const used = new Set(objects.map(({ rule }) => rule?.chain));
   return objects.some(
@@ -58,9 +64,9 @@ async function list(rules: RuleListings, ...what: string[]): Promise<NftObject[]
   return (JSON.parse(stdout) as { nftables: NftObject[] }).nftables;
 }
 
-/** Rules of the machine's administrator, whichever program set them, that packets in the flow table would not meet. */
+/** Returns true if the machine has foreign rules, from any program, that offloaded packets would bypass. */
 async function hasOtherRules(rules: RuleListings): Promise<boolean> {
-  // There when tables of the kernel's older packet filter are.
+  // This file lists the tables of legacy iptables, if there are any.
   const older = await readFile('/proc/self/net/ip_tables_names', 'utf8').catch(() => '');
   if (/^(?!nat$)./m.test(older)) return true;
   // Not `list tables`, for which nft 1.0.6 reads every rule of the balancer.
@@ -82,20 +88,23 @@ export class FlowTable {
   #isThere: Promise<boolean> | undefined;
   #use: BalancerProgram['flowTable'];
   #timer: NodeJS.Timeout | undefined;
-  /** Connections may be in it. */
+  /** True if connections may be in the flow table. */
   #isUsed = true;
-  /** Those that the kernel has. */
+  /** The devices that are registered in the kernel. */
   #devices = new Set<string>();
   readonly #work = new PacedWork(() => this.#addDevices());
 
-  /** `changed`: what `use` says is no longer what it said. */
+  /** `changed` is called when the result of `use` changes. */
   constructor(tag: string, rules: RuleListings, changed: () => void) {
     this.#rules = rules;
     this.#tag = tag;
     this.#changed = changed;
   }
 
-  /** Connections go past rules only where nobody else has any. */
+  /**
+   * Returns whether connections may be offloaded, which is only so if there are no foreign rules. Undefined if the
+   * kernel has no flow tables.
+   */
   async use(): Promise<BalancerProgram['flowTable']> {
     this.#isThere ??= hasFlowTables(this.#tag).catch(() => false);
     if (!(await this.#isThere)) return undefined;
@@ -106,21 +115,24 @@ export class FlowTable {
 
   async #look(): Promise<void> {
     const before = this.#use;
-    // Where they cannot be read there may be some. The balancer must not wait for it.
+    // If the rules cannot be read, assume that there are some, so that the balancer is not held up.
     this.#use = (await hasOtherRules(this.#rules).catch(() => true)) ? 'closed' : 'open';
     if (before !== undefined && before !== this.#use) this.#changed();
   }
 
-  /** The balancer's table says what `use` said. `isNew`: it was made anew, without devices. */
+  /**
+   * Call once the balancer's table reflects the result of `use`. `isNew` means that the table was recreated, and has no
+   * devices.
+   */
   async follow(isNew: boolean): Promise<void> {
     if (this.#use === undefined) return;
     if (isNew) this.#devices.clear();
     if (this.#use === 'open') {
       this.#isUsed = true;
-      // Nobody waits for it: until then packets take the long way, and the next program tries again.
+      // Not awaited: packets take the normal path meanwhile, and the next program retries a failure.
       void this.#work.ask().catch(() => undefined);
     } else if (this.#isUsed) {
-      // A failure leaves it for the next program.
+      // After a failure, the next program retries.
       this.#isUsed = await emptyFlowTable().then(
         () => false,
         () => true,
@@ -134,7 +146,7 @@ export class FlowTable {
     await this.#work.idle();
   }
 
-  /** A device that is gone has left by itself. */
+  /** Only adds devices, because the kernel unregisters deleted ones itself. */
   async #addDevices(): Promise<void> {
     const links = JSON.parse((await mustRun('ip', ['-j', 'link', 'show', 'up'])) || '[]') as LinkJson[];
     const devices = flowDevices(links, this.#tag);
@@ -151,8 +163,9 @@ export class FlowTable {
 }
 
 /**
- * Asks the kernel without a change, since nft refuses a script as a whole for one word that the kernel does not know. Before 5.14, which
- * brought the setting, a connection that was in the flow table was forgotten after two silent minutes.
+ * Tests for support with a dry run, because nft rejects a whole script for one keyword that the kernel does not know.
+ * Also requires the timeout setting from Linux 5.14. Earlier kernels forgot an offloaded connection after two idle
+ * minutes.
  */
 async function hasFlowTables(tag: string): Promise<boolean> {
   const chain = 'chain c { type filter hook forward priority filter; flow add @f; }';
@@ -162,8 +175,8 @@ async function hasFlowTables(tag: string): Promise<boolean> {
 }
 
 /**
- * Sends all connections back to conntrack with their next packet: they keep the routes that they had in the flow table, and leave it when
- * these are no longer valid. Those that may be there come back by themselves.
+ * Returns all offloaded connections to conntrack at their next packet, by invalidating the routes that the flow table
+ * has cached. Connections that are still eligible are offloaded again automatically.
  */
 export async function emptyFlowTable(): Promise<void> {
   await writeFile('/proc/sys/net/ipv4/route/flush', '1');

@@ -1,6 +1,6 @@
 /**
- * The machine's own routes, which decide about the subnet of a containers' network: whether the machine may look for
- * containers there, or has something else at these addresses. Reading takes no process; the rest is pure.
+ * The machine's own routes. They determine whether the machine can route a container subnet to containers, or already
+ * uses those addresses for something else. Reading them starts no process, and the rest is pure.
  */
 import { readFileSync } from 'node:fs';
 import { chooseAddressPool } from '../allocation/address-pools.js';
@@ -13,14 +13,17 @@ export interface HostRoutes {
   uplinks: readonly Prefix[];
 }
 
-/** Addresses that only a site's own routers know. A machine that has one may reach the others through its default route. */
+/**
+ * Private address ranges. A machine with an address in one of them may reach the rest of that range through its default
+ * route.
+ */
 const privateBlocks = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'].map(
   (text) => parsePrefix(text)!,
 );
-/** VPNs that take everything put two routes of length 1 before the default one. */
+/** Full-tunnel VPNs override the default route with two /1 routes. */
 const defaultLengthMax = 7;
 const rejected = 0x200;
-/** Devices of containers and overlays, of every cluster on this machine, and those of routes that lead nowhere. */
+/** Matches container and overlay devices of every cluster on this machine, and the `*` of routes without a device. */
 const containerDevicePattern = /^((x[a-z0-9]{1,8}|e[a-z0-9]{4})-|\*$)/;
 
 export function isContainerDevice(name: string): boolean {
@@ -28,8 +31,8 @@ export function isContainerDevice(name: string): boolean {
 }
 
 /**
- * The main table as /proc/net/route shows it: addresses as the machine's own words in hexadecimal, little-endian. `ownDevices`:
- * bridges of containers that have names of their users' choice.
+ * Parses the main table from /proc/net/route, where addresses are little-endian hexadecimal words. `ownDevices` are
+ * container bridges with user-chosen names.
  */
 export function parseHostRoutes(text: string, ownDevices: readonly string[] = []): HostRoutes {
   const routes = text
@@ -66,15 +69,19 @@ export function readHostRoutes(ownDevices: readonly string[]): HostRoutes {
   return parseHostRoutes(readFileSync('/proc/self/net/route', 'latin1'), ownDevices);
 }
 
-/** A network of one node alone has a subnet that was free on the node, and is found before the default route, as Docker's. */
+/**
+ * Returns true if no route of the machine overlaps the subnet. That suffices for a node-local network, which takes
+ * precedence over the default route, as in Docker.
+ */
 export function isFreeOnHost(subnet: string, { prefixes }: HostRoutes): boolean {
   const asked = parsePrefix(subnet);
   return asked !== undefined && !prefixes.some((prefix) => overlap(prefix, asked));
 }
 
 /**
- * The subnet of an overlay was chosen elsewhere, so here it may belong to machines that only a router knows: other subnets of a
- * cloud's network, or of a company's. `site`: all that is reached so, instead of the private addresses like the node's own.
+ * Also checks addresses behind the default route. An overlay's subnet was chosen elsewhere, so here it may belong to
+ * other subnets of a cloud or company network. `site` lists those ranges, and defaults to the private range that the
+ * node's uplink is in.
  */
 export function isFreeOnSite(subnet: string, host: HostRoutes, site?: readonly string[]): boolean {
   const asked = parsePrefix(subnet);
@@ -87,8 +94,8 @@ export function isFreeOnSite(subnet: string, host: HostRoutes, site?: readonly s
 }
 
 /**
- * For a new cluster's networks. `own`: this node's networks. A name server rules out a pool only if it is in the pool's first /16, from
- * which the first 256 networks come: see `used-addresses.ts` for later ones.
+ * Chooses the address pool for a new cluster. `own` are this node's networks. A name server rules out a pool only if it
+ * is in the pool's first /16, from which the first 256 networks come. See `used-addresses.ts` for later ones.
  */
 export function freeAddressPool(
   own: readonly { subnet: string; bridge?: { device: string } }[],
@@ -104,7 +111,7 @@ export function freeAddressPool(
   );
 }
 
-/** Equal when nothing that matters here has changed. */
+/** Returns a key that changes whenever the relevant routes do. */
 export function hostRoutesKey({ prefixes, uplinks }: HostRoutes): string {
   return [prefixes, uplinks].map((list) => list.map(formatPrefix).sort().join(' ')).join('|');
 }

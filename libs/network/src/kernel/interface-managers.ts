@@ -1,6 +1,6 @@
 /**
- * Keeps the machine's own programs from reconfiguring this node's interfaces, by files in /run. The files go with a reboot
- * and are written again before the first interface exists.
+ * Stops the machine's own programs from reconfiguring this node's interfaces, through files in /run. A reboot removes
+ * the files, so they are written again before the first interface is created.
  */
 import { existsSync, readlinkSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
@@ -43,7 +43,8 @@ function udevRule(tag: string): string {
 
 /** For `sysctl --system` and restarts of systemd-sysctl. A leading `-` ignores interfaces that do not exist. */
 function sysctlFile(tag: string, bridges: readonly string[]): string {
-  // Users name bridges; other characters have a meaning in this file. The audit looks after such bridges.
+  // Skip user-chosen bridge names with characters that are special in this file. The periodic audit covers those
+  // bridges.
   const devices = [...ownDevices(tag), ...bridges.filter((name) => /^[\w.-]+$/.test(name)).sort()];
   const settings = Object.entries(anySourceSysctls);
   return devices
@@ -51,7 +52,10 @@ function sysctlFile(tag: string, bridges: readonly string[]): string {
     .join('');
 }
 
-/** Whether the machine's systemd and its configuration apply to this node: those of local clusters have namespaces of their own. */
+/**
+ * Returns true if the machine's systemd and its configuration apply to this node. Nodes of local clusters have their
+ * own namespaces.
+ */
 function isInMachineNamespace(): boolean {
   try {
     return (
@@ -91,7 +95,7 @@ export async function claimInterfaces(tag: string): Promise<void> {
   await provide(filesOf(tag).networkd, networkdFile(tag));
   await provide(filesOf(tag).udev, udevRule(tag));
   await claimBridges(tag, []);
-  // Reload even if the files were there: an agent may have been killed before it did.
+  // Reload even if the files already existed, because an agent may have been killed before reloading.
   await reload();
 }
 

@@ -1,6 +1,7 @@
 /**
- * The passage of firewall-plan.ts for tables that belong to iptables, of either backend. They are written with iptables' own
- * programs: iptables 1.8.7 saves a rule that nft wrote without the matches it does not know, so that it accepts everything. Pure.
+ * The equivalent of firewall-plan.ts for tables that belong to iptables, with either backend. These are edited with
+ * iptables' own programs, because iptables 1.8.7 saves a rule written by nft without the matches that it does not know,
+ * so that the rule accepts everything. Pure.
  */
 import { dnsServerPort } from '#libs/balancer';
 import { ownChain, usersChain, withPlus, type BaseChain, type Passage } from './firewall-plan.js';
@@ -59,7 +60,7 @@ function rulesOf({ family, listing }: IptablesTable, hook: BaseChain['hook'], pa
   ];
 }
 
-/** Whether IPv6 clients get to published ports by their marks alone. */
+/** Returns true if IPv6 clients can reach published ports only if their packets are marked. */
 export function needsIptablesPortMarks({ family, listing }: IptablesTable): boolean {
   return family === 'ip6' && deniesByDefault(listing.split('\n'), 'INPUT');
 }
@@ -68,7 +69,7 @@ function script({ name }: IptablesTable, lines: readonly string[]): string[] {
   return lines.length === 0 ? [] : [`*${name}`, ...lines, 'COMMIT'];
 }
 
-/** Lines for `iptables-restore --noflush`; none when the passage is as it should be. */
+/** Returns the lines for `iptables-restore --noflush`, or none if the rules are in place. */
 export function planIptablesPassage(table: IptablesTable, passage: Passage): string[] {
   const rules = table.listing.split('\n');
   const lines = Object.entries(hooks).flatMap(([chain, hook]) => {

@@ -18,7 +18,7 @@ interface IptablesRule {
 type Match = 'yes' | 'maybe' | 'no';
 type Verdict = 'accept' | 'refuse' | 'return';
 
-/** Never throws: lines that are no rules are left out. */
+/** Skips lines that are not rules, and never throws. */
 export function parseRules(lines: readonly string[]): IptablesRule[] {
   return lines.flatMap((line) => {
     const [verb, chain, ...words] = line.match(/"(?:\\.|[^"\\])*"|\S+/g) ?? [];
@@ -45,7 +45,7 @@ function includesPort(list: string, port: number): boolean {
   });
 }
 
-/** Undefined: it cannot be known. */
+/** Returns undefined if the result cannot be determined. */
 function holds({ option, value }: Condition, port: NodePort | undefined): boolean | undefined {
   switch (option) {
     case '--state':
@@ -56,7 +56,7 @@ function holds({ option, value }: Condition, port: NodePort | undefined): boolea
     case '--dport':
     case '--dports':
       return port && includesPort(value, port.port);
-    // Nodes send from ports that no administrator knows.
+    // Nodes use ephemeral source ports, which no administrator's rule would name.
     case '--sport':
     case '--sports':
       return false;
@@ -103,7 +103,7 @@ const verdicts = new Map<string, Verdict>([
   ['REJECT', 'refuse'],
 ]);
 
-/** Whether one of these rules of the chain, or of a chain that they jump to, refuses everything that gets to it. */
+/** Returns true if the chain, or one that it jumps to, has a rule that denies every packet that reaches it. */
 export function hasCatchAll(lines: readonly string[], chain: string): boolean {
   return verdictOf(parseRules(lines), [chain]) === 'refuse';
 }

@@ -1,7 +1,7 @@
 /**
- * Published ports for IPv6 clients of containers that have IPv4 alone, and for those that come through ::1, which the
- * kernel translates for nobody: a small program of its own listens there and passes on what it hears. It has the sockets,
- * so they outlive the agent, and it is there only while there are such ports.
+ * Controls `enxame-ports`, which relays published ports for IPv6 clients of IPv4-only containers, and for clients that
+ * connect to ::1, which the kernel never translates. It is a separate process that owns the sockets, so they outlive
+ * the agent. It runs only while there are such ports.
  */
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -17,12 +17,12 @@ export function hasOwnIpv6(): boolean {
   return hasIpv6Address(/^0{31}1 /m);
 }
 
-/** Whether clients beyond the node's own links may know it by an IPv6 address. */
+/** Returns true if the node has a global IPv6 address, at which remote clients may reach it. */
 export function hasGlobalIpv6(): boolean {
   return hasIpv6Address(/^\S+ \S+ \S+ 00 /m);
 }
 
-/** `line`: address, interface's number, length, scope, flags, name. */
+/** `line` matches a line of if_inet6: address, interface index, prefix length, scope, flags and name. */
 function hasIpv6Address(line: RegExp): boolean {
   try {
     return line.test(readFileSync('/proc/self/net/if_inet6', 'utf8'));
@@ -45,9 +45,9 @@ export function isRelayed({ addresses }: ServicePort): boolean {
   return addresses?.some(isIpv6) ?? true;
 }
 
-/** List for the program: protocol, address and port, and where they lead. Pure. */
+/** Returns the relay's port list. Each line has a protocol, address, port and target. Pure. */
 export function ipv6PortsOf(services: readonly ServicePort[], { endpoints }: LocalProgram): string[] {
-  // Connections to a service's port are spread where its IPv4 ones are.
+  // Service ports are relayed to 127.0.0.1, where they are balanced like IPv4 connections.
   const ofServices = services
     .filter(isRelayed)
     .map(({ protocol, publishedPort }) =>
@@ -63,7 +63,7 @@ export function ipv6PortsOf(services: readonly ServicePort[], { endpoints }: Loc
   return [...ofServices, ...ofContainers].filter((text) => !text.startsWith('sctp')).sort();
 }
 
-/** `forBoth`: the kernel leads no IPv4 client there, either. */
+/** `forBoth` means that the container is IPv6-only, so IPv4 clients must be relayed too. */
 function listenersOf(hostAddress: string | undefined, forBoth: boolean): string[] {
   if (hostAddress === undefined) return forBoth ? ['::', '::ffff:0.0.0.0'] : ['::'];
   if (isIpv6(hostAddress)) return [hostAddress];
@@ -84,7 +84,7 @@ export class Ipv6Ports {
   readonly #warn: (reason: string) => void;
   #socket: Socket | undefined;
   #waiter: Waiter | undefined;
-  /** The list that the program has for certain. */
+  /** The last list that the relay confirmed. */
   #list: string | undefined;
   /** The last failure, which is logged once. */
   #warned: string | undefined;
@@ -95,8 +95,8 @@ export class Ipv6Ports {
   }
 
   /**
-   * Must not be called again before it resolves. A failure is a warning, and for the next call to fix: IPv4 works without
-   * it.
+   * Must not be called again before it resolves. A failure only causes a warning, because IPv4 still works, and the
+   * next call retries.
    */
   async reconcile(ports: readonly string[]): Promise<void> {
     const list = ports.map((port) => `${port}\n`).join('');
@@ -108,7 +108,7 @@ export class Ipv6Ports {
     this.#warned = failure;
   }
 
-  /** False: the program has ended, or others have some of the ports. */
+  /** False if the relay has exited, or if other programs hold some of the ports. */
   get isWhole(): boolean {
     return this.#list !== undefined;
   }
@@ -123,12 +123,12 @@ export class Ipv6Ports {
     }
   }
 
-  /** The ports stay. */
+  /** Disconnects from the relay, whose ports stay open. */
   close(): void {
     this.#socket?.destroy();
   }
 
-  /** The ports go, and so does the program. */
+  /** Stops the relay, which closes its ports. */
   async end(): Promise<void> {
     const socket = this.#socket ?? (await this.#connect());
     if (socket === undefined) return;
@@ -152,7 +152,7 @@ export class Ipv6Ports {
     });
   }
 
-  /** Connects to the program that an earlier agent has left; undefined when there is none. */
+  /** Connects to a relay started by an earlier agent. Returns undefined if there is none. */
   async #connect(): Promise<Socket | undefined> {
     const socket = createConnection(this.#program.socketPath);
     const isThere = await new Promise<boolean>((resolve) => {

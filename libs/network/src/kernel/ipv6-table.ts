@@ -1,6 +1,6 @@
 /**
- * The IPv6 side of the node's own networks: a table and settings apart, so that a node without such networks needs nothing
- * of IPv6.
+ * The nftables table and sysctls for IPv6 networks. They are separate, so that a node without such networks needs no
+ * IPv6 support.
  */
 import { buildIpv6Ruleset, diffRulesets, tableName, type Ipv6Program, type Ruleset } from '#libs/balancer';
 import { runCommand } from './command.js';
@@ -12,7 +12,7 @@ export class Ipv6Table {
   readonly #options: { tag: string; stateDir: string };
   readonly #nft: NftScripts;
   readonly #routing: RoutingGuard;
-  /** Absent: there is no such table, or nothing is known of it. */
+  /** Undefined if the table does not exist or its state is unknown. */
   #ruleset: Ruleset | undefined;
 
   constructor(options: { tag: string; stateDir: string }, nft: NftScripts, routing: RoutingGuard) {
@@ -21,7 +21,10 @@ export class Ipv6Table {
     this.#nft = nft;
   }
 
-  /** `fresh`: whatever the kernel has is of an earlier run, or was spoiled by others. */
+  /**
+   * `fresh` means that the kernel's state cannot be trusted, because it is from an earlier run or was changed by
+   * others.
+   */
   async reconcile(program: Ipv6Program, fresh: boolean): Promise<void> {
     const before = fresh ? undefined : this.#ruleset;
     const ruleset = buildIpv6Ruleset(program);
@@ -38,7 +41,7 @@ export class Ipv6Table {
     this.#ruleset = ruleset;
   }
 
-  /** The table may not be there, and a kernel without IPv6 cannot have it. */
+  /** Ignores errors, because the table may not exist or the kernel may lack IPv6. */
   async remove(): Promise<void> {
     await runCommand('nft', ['delete', 'table', 'ip6', tableName(this.#options.tag)]);
     this.#ruleset = undefined;

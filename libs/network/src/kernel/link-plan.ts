@@ -1,4 +1,4 @@
-/** What of a node's traffic with the others goes by encrypted links, and their configuration for `wg`. Pure. */
+/** Decides which traffic between nodes uses encrypted links, and generates their `wg` configuration. Pure. */
 import {
   areApart,
   canLink,
@@ -12,18 +12,18 @@ import type { EncryptedTraffic, NetworkProgram, NodePort } from '../contract.js'
 import { isIpv6 } from '../ipv6.js';
 import { encryptionOverheadBytes } from '../underlay.js';
 
-/** Ways through routers that translate addresses are forgotten after 30 seconds of silence. */
+/** NAT routers forget a mapping after 30 seconds of silence. */
 const keepaliveSeconds = 25;
-/** WireGuard agrees on new session keys every two minutes. A peer without them for longer is not there. */
+/** WireGuard negotiates new session keys every two minutes. A peer without a handshake for this long is unreachable. */
 const sessionSecondsMax = 180;
 
-/** Both halves as WireGuard writes them, in base64. */
+/** A key pair in base64, as WireGuard writes it. */
 export interface LinkKey {
   privateKey: string;
   publicKey: string;
 }
 
-/** Nodes to which every packet goes encrypted, of whichever network it is. */
+/** Returns the nodes to which the packets of all networks are sent encrypted. */
 export function linkedNodes({ self, peers, settings }: NetworkProgram): ReadonlySet<string> {
   const own = peers.find(({ id }) => id === self);
   if (own === undefined) return new Set();
@@ -34,14 +34,19 @@ export function linkedNodes({ self, peers, settings }: NetworkProgram): Readonly
   return new Set(peers.filter((peer) => peer.id !== self && isLinked(peer)).map(({ id }) => id));
 }
 
-/** Nodes that this one reaches through the cluster's relay alone, since each is behind a router of its own. */
+/**
+ * Returns the nodes that this one can reach only through the cluster's relay, because the two are behind different NAT
+ * routers.
+ */
 function relayedPeers({ self, peers, settings }: NetworkProgram): readonly PeerItem[] {
   const own = peers.find(({ id }) => id === self);
   const hasRelay = peers.some(({ id }) => id === settings.relay && id !== self);
   return own !== undefined && hasRelay ? peers.filter((peer) => peer.id !== self && areApart(own, peer)) : [];
 }
 
-/** The firewall's view of the device: packets for this port come by it. Undefined while it is not there. */
+/**
+ * Returns the link device and the ports that the firewall must accept on it. Undefined if the device does not exist.
+ */
 export function linksOf(
   device: string | undefined,
   program: NetworkProgram | undefined,
@@ -58,8 +63,8 @@ export function needsLinks(program: NetworkProgram): boolean {
 }
 
 /**
- * `reached`: public keys of nodes that answer where they are now. Behind a router that is another place than they know
- * themselves, so it stays.
+ * `reached` holds the public keys of nodes with a recent handshake. Their current endpoint is kept, because behind NAT
+ * it differs from the address that they report.
  */
 export function linkConfiguration(
   program: NetworkProgram,
@@ -77,7 +82,7 @@ export function linkConfiguration(
     if (!(isForAll || linked.has(id)) || relayed.includes(peer)) return [];
     // Peers are told apart by the addresses that their packets come from.
     const from = [peer, ...(id === program.settings.relay ? relayed : [])].flatMap(addressesOf);
-    // One behind a router calls by itself: its own address is somebody else's here.
+    // A peer behind a NAT router must initiate the connection, because its private address means a different host here.
     const isKnown = reached.has(linkKey) || (peer.site !== undefined && peer.site !== own?.site);
     return [
       '[Peer]',
@@ -97,7 +102,9 @@ function addressesOf({ address, advertisedAddress = address }: PeerItem): string
     : [address];
 }
 
-/** Nodes whose own programs are reached by links, too. With IPv6 these carry overlays alone. */
+/**
+ * Returns the nodes whose agents and managers are also reached over links. With IPv6, links carry only overlay traffic.
+ */
 export function nodesByLinks(program: NetworkProgram): PeerItem[] {
   const linked = linkedNodes(program);
   return program.peers.filter((peer) => linked.has(peer.id) && !reachedAt(peer).some(isIpv6));
@@ -107,7 +114,7 @@ function reachedAt({ address, advertisedAddress = address }: PeerItem): string[]
   return [address, advertisedAddress];
 }
 
-/** Where the other nodes' own programs are that this one calls by links: `address . port`, as nft writes it. */
+/** Returns the agent and manager ports of other nodes that are reached over links, in nft's `address . port` form. */
 export function portsByLinks(program: NetworkProgram): string[] {
   return nodesByLinks(program).flatMap(({ address, advertisedAddress = address, linkPort, managerPort }) =>
     [linkPort, managerPort].flatMap((port) => (port === undefined ? [] : `${advertisedAddress} . ${port}`)),
@@ -115,8 +122,8 @@ export function portsByLinks(program: NetworkProgram): string[] {
 }
 
 /**
- * TCP ports of `own` that have to be open beside the links' UDP port. New nodes come to a manager's first port; a node that is
- * alone still waits for all of them.
+ * Returns the TCP ports in `own` that must be open in addition to the links' UDP port: none if all other nodes use
+ * links. New nodes join through a manager's first port. A node that is alone still needs all its ports.
  */
 export function tcpPortsBesideLinks(program: NetworkProgram, own: readonly number[]): readonly number[] {
   const others = program.peers.filter(({ id }) => id !== program.self);
@@ -136,7 +143,7 @@ export function receivedIn(listing: string): number {
   return listing.split('\n').reduce((sum, line) => sum + Number(line.split('\t')[1] ?? 0), 0);
 }
 
-/** Encrypted packets have less room. `mtu`: of the others. */
+/** Lowers the networks' MTUs to leave room for encryption. `mtu` is the MTU without encryption. */
 export function withRoomForEncryption(program: NetworkProgram, mtu: number): NetworkProgram {
   if (!needsLinks(program)) return program;
   const own = program.peers.find(({ id }) => id === program.self);
@@ -149,7 +156,9 @@ export function withRoomForEncryption(program: NetworkProgram, mtu: number): Net
   return { ...program, networks };
 }
 
-/** UDP ports at which the others reach this node: that of the overlay, of its encrypted links, or both. */
+/**
+ * Returns the UDP ports on which other nodes reach this one: the overlay's port, the encrypted links' port, or both.
+ */
 export function udpPorts(program: NetworkProgram): NodePort[] {
   const { networks, peers, self, settings } = program;
   const linked = linkedNodes(program);
@@ -167,7 +176,7 @@ export function udpPorts(program: NetworkProgram): NodePort[] {
 
 const lacking = warningEndings.noWireGuard;
 
-/** For the program as the managers sent it. */
+/** Takes the program as the managers sent it. */
 export function encryptedTraffic(program: NetworkProgram): EncryptedTraffic {
   const { self, peers, networks, settings } = program;
   const own = peers.find(({ id }) => id === self);

@@ -1,4 +1,4 @@
-/** The interface of a container outside services, on a network that only this node has. Pure. */
+/** Computes the interface of a standalone container on a node-local network. Pure. */
 import { EnxameError, isEnxameError, type ContainerInterface, type NetworkPlace } from '#libs/model';
 import type { AddressPlan, BridgePlan, LocalInterfaceRequest, LocalNetworkItem } from '../contract.js';
 import { isIpv6 } from '../ipv6.js';
@@ -9,13 +9,13 @@ import { containerDevice, containerMacAddress } from './names.js';
 export interface LocalInterfaceContext {
   tag: string;
   linkLocalGateway: string;
-  /** The node's own network. */
+  /** The node's default `bridge` network. */
   bridge: BridgePlan | undefined;
   /** MTU of containers' interfaces. */
   mtu: number;
 }
 
-/** Throws in Docker's words what is wrong with the addresses asked for. */
+/** Throws with Docker's message if a requested address is invalid or unavailable. */
 export function localInterfaceOf(
   request: LocalInterfaceRequest,
   { tag, linkLocalGateway, bridge, mtu }: LocalInterfaceContext,
@@ -42,7 +42,8 @@ export function localInterfaceOf(
   const isSwitched = network?.bridge?.isSwitched;
   const common = {
     name: `eth${index}`,
-    // A port is named after its address: it then replaces the port of a dead container that would still answer ARP for it.
+    // A bridge port is named after its address, so that it replaces a dead container's port that would still answer ARP
+    // for that address.
     hostName: isSwitched
       ? containerDevice(tag, address, 0)
       : containerDevice(tag, request.containerId, index),
@@ -60,7 +61,7 @@ export function localInterfaceOf(
     return { ...common, macAddress, gateway: linkLocalGateway, ...node, mtu };
   }
   const { device, kind } = network.parent;
-  // All children of an ipvlan have the address of their parent.
+  // All ipvlan interfaces share their parent's MAC address.
   const sharesMac = kind.startsWith('ipvlan');
   if (sharesMac && request.macAddress !== undefined)
     throw new EnxameError(
@@ -103,7 +104,7 @@ function furtherOf(network: LocalNetworkItem | undefined, family: 'ipv4' | 'ipv6
   return (network?.further ?? []).filter(({ subnet }) => isIpv6(subnet) === (family === 'ipv6'));
 }
 
-/** Of the first subnet that has the address asked for, or any left. */
+/** Chooses from the first subnet that contains the requested address, or that has a free one. */
 function chooseFrom(
   plans: readonly AddressPlan[],
   choose: (plan: AddressPlan) => string,
@@ -122,7 +123,7 @@ function chooseFrom(
   throw refusal;
 }
 
-/** The gateway of a network beyond a parent device; none on an internal one. */
+/** Returns the gateway of a network on a parent device. An internal network has none. */
 function routerOf({ internal }: LocalNetworkItem, gateway: string): string {
   return internal ? '' : gateway;
 }

@@ -1,4 +1,4 @@
-/** The IPv6 side of networks that only this node has: which subnet, and which address for a container. */
+/** Chooses IPv6 subnets and container addresses for node-local networks. */
 import { EnxameError, type OwnNetworkDefaults } from '#libs/model';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -16,16 +16,16 @@ import {
 import type { AddressPlan } from '../contract.js';
 import { mustRun } from './command.js';
 
-/** Where containers look for the node on their own link; every host end has it. */
+/** The node's address on each container's link. The host end of every interface has it. */
 export const ipv6Gateway = 'fe80::1';
 const linkLocal: Ipv6Prefix = { base: 0xfe80n << 112n, length: 10 };
 
 const networkLength = 64;
 const networksMax = 65_536;
-/** More than a node has containers; a random place among more would only make addresses longer to read. */
+/** More addresses than a node has containers. A larger range would only make them longer to read. */
 const addressBitsMax = 16;
 
-/** The networks of RFC 4193 that are this node's: `fd`, 40 bits of its own, and a number. */
+/** Yields this node's unique local subnets (RFC 4193): `fd`, 40 bits derived from the node's name, and an index. */
 export function* ownIpv6Subnets(nodeName: string): Generator<Ipv6Prefix> {
   for (let index = 0; index < networksMax; index++) yield ownIpv6Subnet(nodeName, index);
 }
@@ -36,7 +36,7 @@ function ownIpv6Subnet(nodeName: string, index: number): Ipv6Prefix {
   return { base: ((site << 16n) | BigInt(index)) << BigInt(networkLength), length: networkLength };
 }
 
-/** False where the machine's kernel has no IPv6, or keeps new devices from it. */
+/** Returns false if the kernel has no IPv6, or disables it for new devices. */
 export function canHaveIpv6(): boolean {
   try {
     return readFileSync('/proc/sys/net/ipv6/conf/default/disable_ipv6', 'utf8').trim() === '0';
@@ -45,7 +45,10 @@ export function canHaveIpv6(): boolean {
   }
 }
 
-/** The IPv6 side of `bridge`, where the node's configuration asks for one: always the same, as running containers need it. */
+/**
+ * Returns the IPv6 subnet of `bridge`, if the node's configuration enables one. It is deterministic, because running
+ * containers depend on it.
+ */
 export function bridgeIpv6Of({
   markBase,
   own,
@@ -59,7 +62,10 @@ export function bridgeIpv6Of({
   return { subnet: formatIpv6Prefix(prefix), gateway: formatIpv6(prefix.base + 1n) };
 }
 
-/** The wanted subnet, or one of the node's own; throws `forbidden` when another has part of it. Pure. */
+/**
+ * Returns the wanted subnet, or else a free one of the node's own. Throws `forbidden` if the wanted one overlaps
+ * another. Pure.
+ */
 export function chooseIpv6Subnet(
   wanted: string | undefined,
   taken: readonly Ipv6Prefix[],
@@ -74,7 +80,7 @@ export function chooseIpv6Subnet(
   const asked = parseIpv6Prefix(wanted);
   if (asked === undefined)
     throw new EnxameError('invalid-argument', `invalid subnet ${wanted}: not an IPv6 CIDR`);
-  // Containers reach each other through the node, which hands on no packet between link-local addresses.
+  // Containers reach each other through the node, which does not forward packets between link-local addresses.
   if (ipv6Overlap(asked, linkLocal))
     throw new EnxameError(
       'not-implemented',
@@ -87,19 +93,22 @@ export function chooseIpv6Subnet(
   );
 }
 
-/** Prefixes that the kernel has routes for, except through devices of `containers` (a prefix of their names), as with IPv4. */
+/**
+ * Returns the prefixes that the kernel has routes for. As with IPv4, ignores devices whose names start with
+ * `containers`.
+ */
 export async function routedIpv6(containers: string): Promise<Ipv6Prefix[]> {
   const text = await mustRun('ip', ['-j', '-6', 'route', 'show', 'table', 'all']);
   const routes = JSON.parse(text || '[]') as { type?: string; dst?: string; dev?: string }[];
   return routes.flatMap(({ type, dst = '', dev = '' }) => {
     if (type === 'multicast' || dev.startsWith(containers)) return [];
     const prefix = parseIpv6Prefix(dst.includes('/') ? dst : `${dst}/128`);
-    // A default route takes nothing.
+    // A default route does not reserve any addresses.
     return prefix === undefined || prefix.length === 0 ? [] : [prefix];
   });
 }
 
-/** The address a container asked for, or one of its own. Throws in Docker's words. */
+/** Returns the address that the container requested, or else a free one. Throws with Docker's messages. */
 export function chooseIpv6Address(
   plan: AddressPlan,
   request: { containerId: string; taken: Pick<ReadonlySet<string>, 'has'>; wanted?: string },
@@ -123,7 +132,7 @@ export function chooseIpv6Address(
   for (let step = 0; step < count; step++) {
     const offset = (start + step) % count;
     const address = formatIpv6(pool.base + BigInt(offset));
-    // The first address of a subnet is that of all its routers.
+    // A subnet's first address is the subnet-router anycast address.
     if ((offset !== 0 || plan.addressRange !== undefined) && !isUsed(address)) return address;
   }
   throw new EnxameError(

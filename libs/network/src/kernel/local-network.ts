@@ -1,9 +1,10 @@
 /**
- * The node's own network, for containers outside services: Docker's `bridge`. Its subnet is routed on this node only,
- * so every node may use the same one; what leaves the node wears the node's address.
+ * The node's default network for standalone containers, Docker's `bridge`. Its subnet is routed only on this node, so
+ * all nodes may use the same one, and outgoing packets are masqueraded.
  *
- * The claim on a subnet is a route of its own in the kernel: other clusters of this machine, and Docker itself, see
- * it and choose another, and an address nobody has is unreachable instead of going to the default route.
+ * The subnet is claimed with an unreachable route in the kernel. Other clusters on this machine, and Docker itself, see
+ * the route and choose another subnet. The route also stops packets for unassigned addresses from taking the default
+ * route.
  */
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -29,7 +30,7 @@ import { bridgeIpv6Of } from './local-ipv6.js';
 const file = 'local-subnet';
 const attemptsMax = 8;
 
-/** `pools`, or Docker's own choice for networks of one machine, in its order. */
+/** Yields candidate subnets from `pools`, or else Docker's default local subnets in Docker's order. */
 export function* localSubnets(pools?: OwnNetworkDefaults['addressPools']): Generator<Prefix> {
   for (const { base, size } of pools ?? []) {
     const pool = parsePrefix(base);
@@ -58,7 +59,7 @@ export function chooseLocalSubnet(
   return undefined;
 }
 
-/** The address a container asked for, or one of its own. Throws in Docker's words. */
+/** Returns the address that the container requested, or else a free one. Throws with Docker's messages. */
 export function chooseAddress(
   plan: AddressPlan,
   { containerId, taken, wanted }: Pick<LocalInterfaceRequest, 'containerId' | 'taken' | 'wanted'>,
@@ -71,7 +72,7 @@ export function chooseAddress(
   if (wanted === undefined) {
     const pool = parsePrefix(addressRange ?? subnet);
     const isFree = (value: number): boolean => !isOfAll(value) && !isUsed(formatIpv4(value));
-    // The same container gets the same one as long as it is free.
+    // A container gets the same address each time, as long as it is free.
     const address =
       pool && probe(addressRange === undefined ? pool : withEnds(pool), hash32(containerId), isFree);
     if (address !== undefined) return formatIpv4(address);
@@ -97,10 +98,10 @@ export interface SubnetSurroundings {
 }
 
 /**
- * See `NodeNetwork.findSubnet`. Of its own choice it keeps away from whatever the machine has a route for, and from `pools`, that
- * the cluster may use later. The user may take both: containers look into a table of their own, and nobody else loses the
- * way. `taken` are subnets of other networks of containers; `containers`: what the names of this node's containers' devices
- * begin with, whose routes mean nothing, since those of ended containers stay for some seconds.
+ * See `NodeNetwork.findSubnet`. An automatic choice avoids the machine's routes and `pools`, which the cluster may use
+ * later. A wanted subnet may overlap both, because containers have their own routing table and no other route is
+ * affected. `taken` holds the subnets of other container networks. `containers` is the name prefix of this node's
+ * container devices, whose routes are ignored because they linger for a few seconds after a container exits.
  */
 export async function findLocalSubnet(
   wanted: string | undefined,
@@ -112,7 +113,8 @@ export async function findLocalSubnet(
   for (const { type, dst = '', dev = '' } of JSON.parse(text || '[]') as RouteJson[]) {
     if (dev.startsWith(containers)) continue;
     const prefix = dst.includes('/') ? parsePrefix(dst) : hostPrefix(dst);
-    // An unreachable route is another cluster's claim: the machine could look for the containers of one of them only.
+    // An unreachable route is another cluster's claim. The machine could route the subnet to only one cluster's
+    // containers.
     if (prefix && prefix.length > 0) (type === 'unreachable' ? used : avoided).push(prefix);
   }
   if (wanted === undefined) {
@@ -143,13 +145,13 @@ export class LocalNetwork {
   #subnet: Prefix | undefined;
   #hasDropped = false;
 
-  /** `markBase` is unlike any other node's in this namespace, so it marks this node's claim. */
+  /** `markBase` is unique among the nodes in this namespace, so it identifies this node's claim. */
   constructor(options: { stateDir: string; markBase: number; own?: OwnNetworkDefaults }) {
     this.#options = options;
     this.ipv6 = bridgeIpv6Of(options);
   }
 
-  /** All of it, once there is a subnet. */
+  /** The network's addresses, or undefined until it has a subnet. */
   get plan(): BridgePlan | undefined {
     const { subnet, address: gateway, ipv6 } = this;
     if (subnet === undefined || gateway === undefined) return undefined;
@@ -161,15 +163,15 @@ export class LocalNetwork {
     return this.#subnet && formatPrefix(this.#subnet);
   }
 
-  /** The node's own in that subnet. */
+  /** The node's own address in that subnet. */
   get address(): string | undefined {
     const [wanted] = this.#options.own?.bridgeAddress?.split('/') ?? [];
     return this.#subnet && (wanted ?? formatIpv4(gatewayOf(this.#subnet)));
   }
 
   /**
-   * Makes sure of a subnet that nothing on this node and none of `avoid` overlaps; there is none when all are taken.
-   * Containers that were attached before it had to change keep their addresses.
+   * Claims a subnet that overlaps neither `avoid` nor anything else on this node. If all are taken, the network has no
+   * subnet. If the subnet has to change, containers that are already attached keep their addresses.
    */
   async claim(avoid: readonly string[]): Promise<void> {
     if (this.#options.own?.hasNoBridge) return this.#dropClaim();
@@ -204,7 +206,7 @@ export class LocalNetwork {
     this.#subnet = undefined;
   }
 
-  /** Gives the subnet back. */
+  /** Releases the subnet. */
   async destroy(): Promise<void> {
     const { claims } = await this.#readRoutes();
     for (const claim of claims) await this.#release(claim);
@@ -216,7 +218,7 @@ export class LocalNetwork {
     try {
       return parsePrefix((await readFile(join(this.#options.stateDir, file), 'utf8')).trim());
     } catch {
-      // The first start, or a copy that was lost: then the first free subnet is as good as any.
+      // The file is missing on the first start, or was lost. Any free subnet will do.
       return undefined;
     }
   }
@@ -227,7 +229,7 @@ export class LocalNetwork {
       await mkdir(this.#options.stateDir, { recursive: true });
       await replaceDurably(path, `${formatPrefix(subnet)}\n`);
     } catch {
-      // On a full disk the kernel's route is the memory until the machine restarts.
+      // If the disk is full, the kernel's route records the subnet until the machine restarts.
     }
   }
 
@@ -241,7 +243,7 @@ export class LocalNetwork {
       if (type === 'unreachable' && metric === this.#options.markBase) claims.push(formatPrefix(prefix));
       else others.push(prefix);
     }
-    // Containers of this node's own network have routes inside the claim; they are no reason to give it up.
+    // Routes to this node's own containers lie inside the claim, and are not conflicts.
     const held = claims.flatMap((claim) => parsePrefix(claim) ?? []);
     return {
       others: others.filter(
@@ -251,9 +253,9 @@ export class LocalNetwork {
     };
   }
 
-  /** False when another has taken it since the routes were read. */
+  /** Returns false if something else has taken the subnet since the routes were read. */
   async #take(subnet: Prefix): Promise<boolean> {
-    // systemd-networkd removes routes that others made, but for those that it takes for the kernel's own.
+    // systemd-networkd removes foreign routes, except those with protocol `kernel`.
     const route = [...this.#route(formatPrefix(subnet)), 'protocol', 'kernel'];
     const { code } = await runCommand('ip', ['route', 'add', ...route]);
     if (code !== 0) return false;

@@ -1,6 +1,6 @@
 /**
- * Addresses of former endpoints on nodes that are down or removed. Nobody will ever answer there, or end the connections that
- * lead there, so the balancer resets them.
+ * Tracks the addresses of former endpoints on nodes that are down or removed. Nothing there will ever answer or close a
+ * connection, so the balancer resets connections to them.
  */
 import type { NetworkProgram } from '../contract.js';
 import { contains, parseIpv4, parsePrefix } from '../ipv4.js';

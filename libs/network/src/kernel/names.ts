@@ -1,8 +1,10 @@
-/** Names and numbers of this node's kernel objects. All of them follow from the options, so a crash loses none. */
+/**
+ * The names and numbers of this node's kernel objects. All are derived from the options, so none is lost in a crash.
+ */
 import { markMask, translatedIndex } from '#libs/model';
 import { hashName } from '../hash.js';
 
-/** `-` ends the tag, which cannot contain one: no cluster's prefix begins another's. */
+/** The tag cannot contain `-`, so no cluster's prefix is a prefix of another's. */
 export function overlayPrefix(tag: string): string {
   return `x${tag}-`;
 }
@@ -12,7 +14,7 @@ export function overlayDevice(tag: string, vni: number): string {
   return `${overlayPrefix(tag)}${vni.toString(36)}`;
 }
 
-/** Below the overlay devices of encrypted networks. */
+/** The WireGuard device that carries the overlay devices of encrypted networks. */
 export function encryptedDevice(tag: string): string {
   return `w${tag}`;
 }
@@ -42,12 +44,15 @@ export function namedBridges(tag: string, networks: readonly { bridge?: { device
   return devices.filter((device) => !device.startsWith(bridgePrefix(tag))).sort();
 }
 
-/** Marks devices whose names are their users' choice. */
+/** The alias that identifies our devices when users have chosen their names. */
 export function deviceAlias(tag: string): string {
   return `enxame-${tag}`;
 }
 
-/** Locally administered; the same on all overlay devices of a node, so that a frame's sender names its node. */
+/**
+ * A locally administered address. All overlay devices of a node share it, so that a frame's source address identifies
+ * the node.
+ */
 export function nodeMacAddress(nodeIndex: number): string {
   const byte = (value: number): string => (value & 255).toString(16).padStart(2, '0');
   return `02:65:6e:78:${byte(nodeIndex >>> 8)}:${byte(nodeIndex)}`;
@@ -67,33 +72,33 @@ export function peerMark(markBase: number, nodeIndex: number): number {
   return (markBase | nodeIndex) >>> 0;
 }
 
-/** Tells marks of links and of encrypted networks from the others. */
+/** Distinguishes the marks of links and encrypted networks from the others. */
 const encryptedBit = 0x40000000;
 
-/** Number of the routing table of the same connections, for what encrypted networks answer. */
+/** Returns the routing table for replies from encrypted networks on connections with this peer mark. */
 export function encryptedTable(mark: number): number {
   return (mark ^ encryptedBit) >>> 0;
 }
 
-/** What all marks have in common that a rule of this node asks for. */
+/** Returns the bits shared by all marks that this node's routing rules match. */
 export function commonMark(markBase: number): { mark: number; mask: number } {
   const mask = (markMask(markBase) & ~encryptedBit) >>> 0;
   return { mark: (markBase & mask) >>> 0, mask };
 }
 
 /**
- * Marks of connections between the nodes' own programs: by an encrypted link, and without. The first is also the number of the
- * routing table that leads to the links. The second also marks connections
- * from outside clients that have an address of a container network. No peer has these indexes.
+ * Returns the marks for connections between the nodes' own programs, with and without an encrypted link. `link` is also
+ * the number of the routing table for the links. `plain` also marks connections from outside clients whose address is
+ * in a container network. No peer has these indexes.
  */
 export function linkMarks(markBase: number): { link: number; plain: number } {
   return { link: encryptedTable(markBase), plain: encryptedTable(markBase | translatedIndex) };
 }
 
 /**
- * Rule priorities of this node's own: the overlay's exception first, then whatever looks into other tables, both between local
- * and main. `last` is after main and default, where the kernel would find no route. `own` and `unmarked` packets are told apart
- * before them, and `passed` is where the latter go on.
+ * Returns this node's routing rule priorities. `overlay`, the overlay's exception, precedes `marks`, the lookups in
+ * other tables, and both lie between local and main. `last` follows main and default, where the kernel would otherwise
+ * find no route. `own` and `unmarked` sort out packets before those rules, and unmarked packets continue at `passed`.
  */
 export function rulePriorities(
   markBase: number,
@@ -109,13 +114,13 @@ export function rulePriorities(
   };
 }
 
-/** Metric of this node's routes to nowhere and to itself, by which it knows them again. The low bits of a mark base are zero. */
+/** The metric that identifies this node's unreachable routes and local routes. The low bits of a mark base are zero. */
 export function unreachableMetric(markBase: number): number {
   return (markBase | 1) >>> 0;
 }
 
 /**
- * Mark of the sockets by which `enxame-ports` answers IPv6 clients (native/ports.h has the same number): firewalls let through what comes
- * for them. Below every node's own marks.
+ * The mark on the sockets with which `enxame-ports` serves IPv6 clients, so that firewalls can accept their packets.
+ * native/ports.h has the same number. It is below every node's own marks.
  */
 export const ipv6PortsMark = '0x0de00006';

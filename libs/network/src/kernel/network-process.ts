@@ -1,6 +1,6 @@
 /**
- * A node network in a process of its own, told what to do by JSON lines on its standard input: kernel objects belong
- * to the namespace of the process that makes them, so a test with several nodes needs several processes.
+ * Runs a node network in its own process, controlled by JSON lines on stdin. Kernel objects belong to the namespace of
+ * the process that creates them, so a test with several nodes needs several processes.
  */
 import { createInterface } from 'node:readline';
 import { describeError } from '#libs/model';

@@ -1,4 +1,4 @@
-/** Brings the kernel to what the node's network is to be, and keeps it there against whoever else changes it. */
+/** Makes the kernel match the node's desired network, and repairs changes that others make to it. */
 import { setImmediate as othersHaveTheirTurn } from 'node:timers/promises';
 import { buildRuleset, diffRulesets, readGeneration, removalScript, tableName } from '#libs/balancer';
 import type { BalancerProgram, Ruleset } from '#libs/balancer';
@@ -38,7 +38,7 @@ import type { WantedNetwork } from './wanted-network.js';
 import type { Withdrawals } from './withdrawals.js';
 
 const auditIntervalMs = 15_000;
-/** How long a container may wait for the cluster's first word after the node's start. */
+/** How long a container may wait for the first cluster program after the node starts. */
 const readyMsMax = 10_000;
 
 export interface NetworkReconcilerOptions {
@@ -53,7 +53,7 @@ export interface NetworkReconcilerOptions {
   listings: RuleListings;
   nameServers(): readonly string[];
   logGroupFor(program: NetworkProgram): Promise<number | undefined>;
-  /** The kernel has this program; `whole`: with what this node refuses. */
+  /** Called when the kernel has `program`. `whole` also includes the parts that this node refused. */
   done(program: NetworkProgram, whole: NetworkProgram): void;
 }
 
@@ -61,7 +61,9 @@ export class NetworkReconciler {
   readonly #options: NetworkReconcilerOptions;
   readonly #nft: NftScripts;
   readonly #singleRoutes = new SingleRouteTable();
-  /** State that the kernel has for certain; absent at the start and after a failure: then everything is set anew. */
+  /**
+   * The kernel's known state. Undefined at the start and after a failure, in which case everything is applied again.
+   */
   #kernel: KernelState | undefined;
   #balancer: { program: BalancerProgram; ruleset: Ruleset } | undefined;
   /** Containers waiting for the balancer. */
@@ -74,12 +76,12 @@ export class NetworkReconciler {
   readonly #flows: FlowTable;
   readonly #relayGuard: RelayGuard;
   readonly #underlayGuard: UnderlayGuard;
-  /** Absent: this node has no IPv6 addresses, or no program to answer there. */
+  /** Undefined if this node has no IPv6 addresses or no relay program. */
   readonly #ipv6Ports: Ipv6Ports | undefined;
   readonly #refused: RefusedOverlays;
-  /** An earlier version had routes in the main table, and connections without marks. */
+  /** True if an earlier version ran here, leaving routes in the main table and connections without marks. */
   #adoptsConnections = false;
-  /** Key of the machine's routes and name servers that the newest state of the kernel was made for. */
+  /** A key for the machine's routes and name servers, as they were when the kernel state was last computed. */
   #hostRoutes = '';
   readonly #work = new PacedWork(() => this.#reconcile());
   #auditTimer: NodeJS.Timeout | undefined;
@@ -117,9 +119,9 @@ export class NetworkReconciler {
     this.#closed = false;
   }
 
-  /** Looks from now on whether all is still there. */
+  /** Starts the periodic audit of the kernel's state. */
   watch(): void {
-    // A failed look is repeated at the next turn; a failed repair shows again in the next program's apply.
+    // A failed audit is retried at the next interval. A failed repair surfaces again when the next program is applied.
     this.#auditTimer = setInterval(() => {
       this.#auditing ??= this.#audit()
         .catch(() => undefined)
@@ -128,7 +130,7 @@ export class NetworkReconciler {
     this.#auditTimer.unref();
   }
 
-  /** Resolves when nothing is under way any more. What the kernel has stays. */
+  /** Resolves when no work is in progress. Leaves the kernel's state in place. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#work.expedite();
@@ -141,10 +143,10 @@ export class NetworkReconciler {
     this.#ipv6Ports?.close();
   }
 
-  /** Removes every object that is this node's; after `close`. */
+  /** Removes all of this node's kernel objects. Call after `close`. */
   async destroy(): Promise<void> {
     const { tag, markBase } = this.#options.node;
-    // Through a pipe: the state folder may be gone already and is not to come back.
+    // Use a pipe, because the state directory may already be gone and must not be recreated.
     await this.#nft.pipe(removalScript(tag));
     await this.#ipv6.remove();
     await this.#underlayGuard.remove();
@@ -166,12 +168,12 @@ export class NetworkReconciler {
     this.#balancer = undefined;
   }
 
-  /** Whether the balancer's rules are there. */
+  /** True once the balancer's rules are installed. */
   get isReady(): boolean {
     return this.#balancer !== undefined;
   }
 
-  /** Resolves when they are, or have not come for too long. */
+  /** Resolves when the balancer's rules are installed, or after a timeout. */
   async ready(): Promise<void> {
     if (this.isReady) return;
     let timer: NodeJS.Timeout | undefined;
@@ -189,7 +191,7 @@ export class NetworkReconciler {
     return this.#ipv6Ports !== undefined;
   }
 
-  /** Resolves when the kernel has the state of now or a newer one. */
+  /** Resolves when the kernel has the current desired state or a newer one. */
   reconcile(how: { isUrgent?: boolean } = {}): Promise<void> {
     if (how.isUrgent) this.#work.expedite();
     if (this.#closed)
@@ -202,7 +204,7 @@ export class NetworkReconciler {
     return this.#work.ask();
   }
 
-  /** Throws for a refused network, and tries it again at once, for the container's next start. */
+  /** Throws if the network was refused, and retries it immediately so that the container's next start may succeed. */
   requireOverlay(network: NetworkItem): void {
     try {
       this.#refused.require(network);
@@ -217,7 +219,7 @@ export class NetworkReconciler {
     await this.#refused.tryAgain(() => this.reconcile());
   }
 
-  /** Devices of the node's own networks, for containers that start before the cluster is heard. */
+  /** Creates the devices of node-local networks, for containers that start before the first cluster program arrives. */
   async makeLocalDevices(): Promise<void> {
     const { node, wanted } = this.#options;
     const state = desiredLocalState(wanted.local.networks, node.markBase, this.#overlapping(undefined));
@@ -225,7 +227,9 @@ export class NetworkReconciler {
       await this.#makeParents(await readKernelState(node.tag, node.markBase), state);
   }
 
-  /** A delta fails when someone else changed our objects; setting everything anew makes up for that. */
+  /**
+   * An incremental update fails if something else has changed our objects, so retry once by applying everything again.
+   */
   async #reconcile(): Promise<void> {
     const delta = this.#kernel !== undefined;
     try {
@@ -242,7 +246,7 @@ export class NetworkReconciler {
     }
   }
 
-  /** Subnets of containers' networks that the machine's own way to somebody else leads to. */
+  /** Returns the container subnets that overlap addresses at which the machine reaches other hosts. */
   #overlapping(program: NetworkProgram | undefined): Set<string> {
     const { node, wanted } = this.#options;
     const host = readHostRoutes(wanted.bridges);
@@ -260,8 +264,8 @@ export class NetworkReconciler {
   }
 
   /**
-   * Repairs what other programs undo without a word: a firewall's restart flushes every table, systemd-networkd removes
-   * rules, sysctl sets filters again. A route that the machine has got meanwhile takes its addresses back.
+   * Repairs what other programs silently undo: a firewall restart flushes every table, systemd-networkd removes rules,
+   * and sysctl re-enables filters. If the machine has gained a route meanwhile, that route takes its addresses back.
    */
   async #audit(): Promise<void> {
     const { node, wanted } = this.#options;
@@ -294,7 +298,7 @@ export class NetworkReconciler {
       if (this.#ipv6Ports?.isWhole === false) await this.reconcile();
       return;
     }
-    // A program that came meanwhile has set the kernel anew or is about to.
+    // A program that arrived meanwhile has already reapplied the kernel state, or is about to.
     if (this.#balancer?.program.generation !== generation || this.#work.isWorking) return;
     this.#forget();
     await this.reconcile();
@@ -312,7 +316,7 @@ export class NetworkReconciler {
       ...program.networks.flatMap(partsOf).map((network) => network.subnet),
       ...wanted.local.networks.map((network) => network.subnet),
     ]);
-    // Routes refer to a device by its index: when the WireGuard device is a new one, everything is set anew.
+    // Routes refer to a device by index, so everything must be applied again if the WireGuard device was recreated.
     if (await links.reconcile(whole, wanted.underlayMtu)) this.#kernel = undefined;
     const linked = links.device === undefined ? new Set<string>() : linkedNodes(program);
     const fresh = this.#kernel === undefined;
@@ -335,13 +339,13 @@ export class NetworkReconciler {
     const changes = diffKernelStates(observed, next, fresh);
     const moved = movedRoutes(observed, containerPrefix(tag), containerTable(markBase));
     this.#adoptsConnections ||= moved.size > 0;
-    // Routes first: the rules after them lead packets there.
+    // Add routes before the rules that direct packets to them.
     const failures = await runBatch('ip', [...moved.values(), ...changes.addIp]);
     if (
       failures.length > 0 &&
       (await this.#refused.note(changes.newDevices, failures.join('; '), program.settings.dataPathPort))
     ) {
-      // Some of the routes may have been set: reading the kernel finds them.
+      // Some routes may have been added, so read the kernel's state again.
       this.#kernel = undefined;
       return this.#reconcileOnce();
     }
@@ -368,9 +372,9 @@ export class NetworkReconciler {
     const relayed = this.answersIpv6 ? sharedPorts.relayed(publishedPorts) : [];
     const relay = (ports: readonly ServicePort[]): Promise<void> | undefined =>
       this.#ipv6Ports?.reconcile(ipv6PortsOf(ports, wanted.local));
-    // The relay goes first here, so that it never leads IPv6 clients to a program that listens on 127.0.0.1 only.
+    // Update the relay first here, so that it never forwards IPv6 clients to a program that listens only on 127.0.0.1.
     if (kept.length > 0) await relay(relayed.filter((port) => this.#relayGuard.covers(port)));
-    // A container may have tens of thousands of ports: each of these steps takes its time then.
+    // Yield between steps, each of which is slow if a container has tens of thousands of ports.
     await othersHaveTheirTurn();
     const ruleset = buildRuleset(balancer);
     await othersHaveTheirTurn();
@@ -388,14 +392,14 @@ export class NetworkReconciler {
     this.#unreachable = unreachable;
     this.#staleFlows.ipv4.follow(balancer, change);
     this.#staleFlows.ipv6.follow(ipv6, change);
-    // Connections in the flow table would not meet the rule that resets them.
+    // Connections in the flow table would bypass the rule that resets them.
     const lostBefore = new Set(this.#balancer?.program.lostBackends);
     if (flowTable === 'open' && balancer.lostBackends.some((address) => !lostBefore.has(address)))
       await emptyFlowTable().catch(() => undefined);
-    // The balancer comes first: a route that cannot be set must not keep dead endpoints in it.
+    // Fail only after updating the balancer, so that a route that cannot be added does not keep dead endpoints in it.
     if (failures.length > 0) throw new EnxameError('internal', failures.join('; '));
     this.#kernel = next;
-    // An empty script leaves the kernel with the generation it has.
+    // After an empty script, the kernel still has the previous generation.
     if (script !== '' || !this.#balancer) this.#balancer = { program: balancer, ruleset };
     for (const go of this.#waiting) go();
     this.#waiting.clear();
@@ -403,7 +407,7 @@ export class NetworkReconciler {
     this.#options.done(program, whole);
   }
 
-  /** Devices that the kernel does not make are dropped from `wanted`: the next program tries again. */
+  /** Devices that cannot be created are dropped from `wanted`, so that the next program retries them. */
   async #makeParents(observed: KernelState, wanted: KernelState): Promise<void> {
     const { node, wanted: network } = this.#options;
     const lines = parentAdditions(observed, wanted, deviceAlias(node.tag));

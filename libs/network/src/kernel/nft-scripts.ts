@@ -1,4 +1,4 @@
-/** Scripts for nft, each one transaction of the kernel. */
+/** Runs nft scripts, each as one kernel transaction. */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { mustRun } from './command.js';
@@ -15,8 +15,9 @@ export class NftScripts {
   }
 
   /**
-   * nft takes a file. When the disk has no room for one, `cat` makes a pipe of it, since nft cannot open the socket pair
-   * that Node gives a child as standard input: a full disk must not keep dead endpoints in the balancer.
+   * nft reads scripts from a file. If the disk is full, falls back to a pipe, because a full disk must not keep dead
+   * endpoints in the balancer. `cat` supplies the pipe, because nft cannot open the socket pair that Node gives a child
+   * as stdin.
    */
   async run(script: string): Promise<void> {
     try {
@@ -28,7 +29,7 @@ export class NftScripts {
     await this.#shell.run(this.#file);
   }
 
-  /** Leaves no file. */
+  /** Runs a script without writing a file. */
   async pipe(script: string): Promise<void> {
     await mustRun('sh', ['-c', 'cat | nft -f -'], script);
   }

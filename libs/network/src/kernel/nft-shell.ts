@@ -1,10 +1,10 @@
 /**
- * A long-lived `nft` process that applies scripts. A process for each change takes several times as long: it is made and
- * linked, and at its end it waits until the kernel has cleared away what the change removed.
+ * A long-lived `nft` process that applies scripts. A process per change takes several times as long, because it must
+ * start, link and, on exit, wait for the kernel to free what the change removed.
  *
- * `nft -i` reads a line at a time and says nothing when all is well. A script is one `include` of its file, which is
- * one transaction; the name of a file that cannot exist follows, and its complaint, with everything before it on the
- * same pipe, tells that the script is through.
+ * `nft -i` reads one line at a time and prints nothing on success. Each script is one `include` of its file, and so one
+ * transaction. It is followed by the name of a nonexistent file as a marker. The marker's error arrives on the same
+ * pipe after all earlier output, and signals that the script has finished.
  */
 import { spawn, type ChildProcessByStdio } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
@@ -16,7 +16,7 @@ type Shell = ChildProcessByStdio<Writable, Readable, null>;
 const answerMsMax = 20_000;
 const outputLengthMax = 64 * 1024;
 const errorTextLengthMax = 600;
-/** `include` takes patterns; other paths go to an `nft` of their own. */
+/** `include` interprets patterns, so paths with other characters are run by a separate `nft` process. */
 const plainPath = /^[\w./-]+$/;
 
 interface Waiter {
@@ -48,7 +48,7 @@ export class NftShell {
       await mustRun('nft', ['-f', file]);
       return;
     }
-    // The first output of `nft -i` is about the terminal that it does not have, and no complaint about a script.
+    // Discard the first output of `nft -i`, which is about its missing terminal and is not a script error.
     if (this.#shell === undefined) await this.#include('/dev/null');
     const output = await this.#include(file);
     if (output === '') return;
@@ -99,7 +99,7 @@ export class NftShell {
   #take(text: string): void {
     this.#output = (this.#output + text).slice(-outputLengthMax);
     if (this.#waiter === undefined || !this.#output.includes(this.#waiter.mark)) return;
-    // A complaint about a mark has several lines, and the last ones of the mark before may have come late.
+    // Remove the markers' errors. Each has several lines, and the last lines of the previous one may have arrived late.
     const output = this.#output
       .split('\n')
       .filter((line) => !line.includes('/enxame-script-') && !/^\^*$/.test(line))

@@ -1,4 +1,4 @@
-/** The node's network: takes programs for the kernel, and answers questions about what is there. */
+/** The node's network: applies programs to the kernel, and answers queries about the current state. */
 import { makeFolderSync } from '#libs/files';
 import { containerTable, describeError, EnxameError } from '#libs/model';
 import { contains, parseIpv4, parsePrefix } from '../ipv4.js';
@@ -140,17 +140,17 @@ class KernelNodeNetwork implements NodeNetwork {
     const { linkLocalGateway, stateDir, tag } = this.#options;
     this.#reconciler.open();
     makeFolderSync(stateDir, 0o755);
-    // The gateway's address stays from one agent to the next, until the machine reboots.
+    // The gateway address survives agent restarts, so its absence means that the machine has rebooted.
     const gateway = await mustRun('ip', ['-o', 'addr', 'show', 'dev', 'lo', 'to', linkLocalGateway]);
     if (gateway === '') await forgetSavedSysctls(stateDir);
     await claimInterfaces(tag).catch((error: unknown) => this.#options.warn?.(describeError(error)));
-    // Scope link: the address is never chosen as the source of anything but answers to it.
+    // With link scope, the address is used as a source only in replies to packets that were sent to it.
     await mustRun('ip', ['addr', 'replace', `${linkLocalGateway}/32`, 'dev', 'lo', 'scope', 'link']);
     await this.#routing.start();
     await applySysctls(stateDir);
     [this.#wanted.underlayMtu] = await Promise.all([underlayMtu(this.#wanted.address), this.links.start()]);
     await this.#restoreSavedProgram();
-    // Containers that come back with their node start before the cluster is heard, and need the devices they are on.
+    // Containers that restart with their node start before the first cluster program arrives, and need their devices.
     if (this.#wanted.program === undefined) await this.#reconciler.makeLocalDevices();
     await this.#firewall.start();
     await this.#names.start();
@@ -165,8 +165,8 @@ class KernelNodeNetwork implements NodeNetwork {
       this.#sharedPorts.restore(servicePortsOf(program));
       await this.apply(program);
     } catch {
-      // No copy, a damaged one, or one that no longer fits this machine: the leader sends the program anyway, and if
-      // the kernel refuses that one too, its caller hears why.
+      // The saved program is missing, damaged or no longer fits this machine. The leader sends the program anyway, and
+      // if the kernel rejects that one too, its caller gets the error.
       this.#wanted.program = undefined;
     }
   }
@@ -215,7 +215,7 @@ class KernelNodeNetwork implements NodeNetwork {
   learnLinks({ self, settings, peers }: LearnedLinks): Promise<void> {
     const { program } = this.#wanted;
     const { peers: present = [] } = program ?? {};
-    // A change of leaders tells nothing new, and is no time to disturb the kernel.
+    // A leader change brings no new peers, and is a bad time to reprogram the kernel.
     if (peers.every((peer) => present.some((one) => isDeepStrictEqual(one, peer)))) return Promise.resolve();
     const known = present.filter(({ id }) => !peers.some((peer) => peer.id === id));
     const rest = { generation: 0, networks: [], balance: [], ...program };
@@ -228,7 +228,7 @@ class KernelNodeNetwork implements NodeNetwork {
 
   applyLocal(program: LocalProgram): Promise<void> {
     this.#wanted.local = program;
-    // A port that was given up must not lead to whoever has the address next.
+    // Urgent, because a released port must not forward to the next container that gets the address.
     return this.#wanted.program === undefined
       ? Promise.resolve()
       : this.#reconciler.reconcile({ isUrgent: true });
@@ -320,7 +320,8 @@ class KernelNodeNetwork implements NodeNetwork {
   }
 
   localInterface(request: LocalInterfaceRequest): ContainerInterface {
-    // Until the balancer's rules are there the node would send a container's packets out as they are.
+    // Without the balancer's rules, the node would forward a container's packets without masquerading or filtering
+    // them.
     if (!this.#reconciler.isReady) {
       throw new EnxameError(
         'unavailable',
@@ -436,7 +437,10 @@ class KernelNodeNetwork implements NodeNetwork {
   }
 }
 
-/** A node has one network. `start()` before anything else; `destroy()` may be called on its own to clean up after a crash. */
+/**
+ * Creates a node's network. Call `start()` first, except that `destroy()` may be called alone to clean up after a
+ * crash.
+ */
 export function createNodeNetwork(options: NodeNetworkOptions): NodeNetwork {
   return new KernelNodeNetwork(options);
 }

@@ -1,4 +1,4 @@
-/** State of the kernel that an earlier run of this node left, read once at the start and after a failure. */
+/** Reads the kernel state that an earlier run of this node left. Used at the start and after a failure. */
 import { existsSync } from 'node:fs';
 import { EnxameError } from '#libs/model';
 import { mustRun, runCommand } from './command.js';
@@ -84,7 +84,7 @@ async function list<T>(program: 'ip' | 'bridge', args: readonly string[]): Promi
   const text = await mustRun(program, ['-j', ...args]);
   if (text.trim() === '') return [];
   try {
-    // iproute2 prints empty objects for what a filter left out.
+    // iproute2 prints empty objects for entries that a filter excluded.
     return JSON.parse(text) as T[];
   } catch (cause) {
     throw new EnxameError('internal', `${program} ${args.join(' ')} printed invalid JSON`, { cause });
@@ -137,7 +137,7 @@ export async function readKernelState(tag: string, markBase: number): Promise<Ke
   }
   for (const route of routes) {
     readBounds(state, route, markBase);
-    // Versions before this one had their routes in the main table.
+    // Earlier versions kept their routes in the main table.
     const isOld = route.table === undefined && (containers(route.dev) || state.parents.has(route.dev ?? ''));
     if (!(ours(route.dev) || isOld) || route.table === 'local') continue;
     const via = route.gateway === undefined ? '' : `via ${route.gateway} `;
@@ -148,7 +148,7 @@ export async function readKernelState(tag: string, markBase: number): Promise<Ke
   return state;
 }
 
-/** Routes to nowhere and to the node itself have no device of ours, but our metric. */
+/** Unreachable and local routes have no device of ours, so they are recognized by our metric. */
 function readBounds(
   state: KernelState,
   { type, metric, dst = '', table }: RouteJson,
@@ -159,7 +159,7 @@ function readBounds(
   if (type === 'local') state.routes.set(ownAddressKey(dst), ownAddressRoute(markBase));
 }
 
-/** Undefined for a rule of somebody else. */
+/** Returns undefined for a foreign rule. */
 function ruleText(rule: RuleJson, markBase: number): string | undefined {
   const { priority = 0, dport, fwmark, iif, dst, dstlen = 32, src, srclen = 32, table } = rule;
   const priorities = rulePriorities(markBase);
@@ -168,7 +168,7 @@ function ruleText(rule: RuleJson, markBase: number): string | undefined {
     return outsideReplyRule(markBase);
   if (rule.goto !== undefined || rule.nop !== undefined)
     return passingRules(markBase).find((passing) => passing.startsWith(`${priority} `));
-  // Of earlier versions. For its sake the kernel took every packet apart before it looked for a route.
+  // A rule from earlier versions. It made the kernel dissect every packet before the route lookup.
   if (priority === priorities.overlay && dport !== undefined)
     return `${priority} ipproto 17 dport ${dport} lookup main`;
   if (priority === priorities.overlay && fwmark !== undefined)
@@ -187,14 +187,14 @@ function rowRuleText(priority: number, { fwmark, fwmask, goto, src, srclen = 32,
   return encryptedReplyRule(priority, `${src}/${srclen}`, mark, Number(table));
 }
 
-/** Whether every rule is there; other programs of the machine take foreign ones away. */
+/** Returns true if every rule is present. Other programs on the machine may remove rules that they do not know. */
 export async function hasRules(wanted: ReadonlySet<string>, markBase: number): Promise<boolean> {
   const rules = await list<RuleJson>('ip', ['-4', 'rule', 'show']);
   const found = new Set(rules.map((rule) => ruleText(rule, markBase)));
   return [...wanted].every((rule) => found.has(rule));
 }
 
-/** Folders beside those of devices. */
+/** Entries in the `conf` directory that are not devices. */
 const noDevices: readonly string[] = ['all', 'default', '.', '..'];
 
 /** Looks in the network namespace of this process, unlike /sys/class/net, which shows the one it was mounted in. */
@@ -202,27 +202,30 @@ export function hasDevice(name: string): boolean {
   return !noDevices.includes(name) && existsSync(`/proc/sys/net/ipv4/conf/${name}`);
 }
 
-/** Names of this node's ends of containers' interfaces. */
+/** Returns the names of the host ends of containers' interfaces. */
 export async function containerDevices(tag: string): Promise<string[]> {
   const links = await list<LinkJson>('ip', ['link', 'show', 'type', 'veth']);
   const prefix = containerPrefix(tag);
   return links.flatMap((link) => (link.ifname?.startsWith(prefix) ? [link.ifname] : []));
 }
 
-/** Names of all overlay devices of this namespace that work. */
+/** Returns the names of all VXLAN devices in this namespace that are up. */
 export async function overlayDevicesUp(): Promise<Set<string>> {
   const links = await list<LinkJson>('ip', ['link', 'show', 'type', 'vxlan', 'up']);
   return new Set(links.flatMap((link) => link.ifname ?? []));
 }
 
-/** The MTU of the device that has this address; Ethernet's when no device has it. */
+/** Returns the MTU of the device with this address, or Ethernet's 1500 if there is none. */
 export async function underlayMtu(address: string): Promise<number> {
   const entries = await list<AddressJson>('ip', ['addr', 'show']);
   const entry = entries.find((candidate) => candidate.addr_info?.some((info) => info.local === address));
   return entry?.mtu ?? 1500;
 }
 
-/** Looks for a generation, which only a node's own table holds; other tables may share the name's beginning. */
+/**
+ * Returns true if another node has a table in this namespace. Looks for a `generation` set, which only a node's main
+ * table has, because other tables share the name's prefix.
+ */
 export async function othersShareNamespace(): Promise<boolean> {
   const { stdout } = await runCommand('nft', ['-j', 'list', 'sets', 'ip']);
   return /"name": ?"generation", ?"table": ?"enxame_/.test(stdout);

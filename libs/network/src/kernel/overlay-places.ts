@@ -1,4 +1,4 @@
-/** Interfaces of tasks on networks of the cluster, and whether the node can have IPv6 there. */
+/** Computes the interfaces of tasks on cluster networks, with or without IPv6. */
 import type { ContainerInterface, NetworkItem } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 import { partsOf, partWith, twinOn } from '../subnet-parts.js';
@@ -11,7 +11,7 @@ interface Place {
   address: string;
 }
 
-/** The first network that leads out has the default route of its family. */
+/** In each address family, the first network that is not internal gets the default route. */
 export function taskInterfaces(
   places: readonly Place[],
   node: { containerId: string; tag: string; gateway: string; mtu: number },
@@ -43,7 +43,7 @@ function ipv6PlaceOn(
   return { ipv6: { address, subnet: ipv6Subnet, gateway: ipv6Gateway, defaultRoute } };
 }
 
-/** The way to the network's other subnets, where the default route leads elsewhere. */
+/** Returns routes to the network's other subnets, which are needed if the default route uses another interface. */
 export function routesBeside(
   item: NetworkItem,
   address: string,
@@ -63,7 +63,7 @@ export function routesBeside(
   };
 }
 
-/** The program for a node that can have none: its containers are on the networks with IPv4 alone. */
+/** Strips IPv6 from the program, for a node without IPv6. Its containers join the networks with IPv4 only. */
 export function withoutIpv6(program: NetworkProgram): NetworkProgram {
   const networks = program.networks.map((network) => {
     const rest = { ...network };

@@ -1,6 +1,6 @@
 /** Coalesces requests into single runs, which take at most half of the time. */
 
-/** The longest that additions wait for company. */
+/** The longest pause between runs, during which requests accumulate. */
 const restMsMax = 100;
 
 interface Waiter {
@@ -9,8 +9,8 @@ interface Waiter {
 }
 
 /**
- * A hundred tasks that start make a hundred programs. Half of the time at most goes to them, so that the tasks they are
- * about get the other half; one that comes alone does not wait, nor does one that is urgent.
+ * Starting a hundred tasks produces a hundred programs. Applying them takes at most half of the time, which leaves the
+ * other half to the tasks. An isolated or urgent request does not wait.
  */
 export class PacedWork {
   readonly #run: () => Promise<void>;
@@ -29,14 +29,14 @@ export class PacedWork {
     return this.#working !== undefined;
   }
 
-  /** Settles as a run does that begins after this. */
+  /** Settles with the result of a run that starts after this call. */
   ask(): Promise<void> {
     const done = new Promise<void>((resolve, reject) => this.#pending.push({ resolve, reject }));
     this.#working ??= this.#work();
     return done;
   }
 
-  /** No rest before the next run. */
+  /** Skips the pause before the next run. */
   expedite(): void {
     this.#isUrgent = true;
     this.#endRest?.();
@@ -62,7 +62,7 @@ export class PacedWork {
       const endedAtMs = performance.now();
       this.#last = { tookMs: endedAtMs - startedAtMs, endedAtMs };
     }
-    // Cleared in the same turn as the look at `#pending`: a later request must begin a new run.
+    // Cleared in the same tick as the check of `#pending`, so that a later request starts a new run.
     this.#working = undefined;
   }
 

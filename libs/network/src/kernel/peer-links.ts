@@ -1,6 +1,6 @@
 /**
- * Whether packets get to another node through the real overlay. A mark leads them there, whatever address they are for, as it
- * does replies to clients that came in through that node; so does that node's answer come back.
+ * Tests whether packets reach another node through the real overlay. A firewall mark routes them to that node
+ * regardless of their address, like replies to clients that came in through it. The node's answer returns the same way.
  */
 import { describeError, type NodeId, type PeerItem } from '#libs/model';
 import type { NetworkProgram, PeerLink } from '../contract.js';
@@ -17,7 +17,9 @@ const timeoutSecondsDefault = 30;
 /** The exit code of `enxame-ports echo` if no reply came. */
 const unanswered = 10;
 
-/** `mtu`: what the path between the nodes takes. None while there is no network of the cluster, and no overlay. */
+/**
+ * `mtu` is the MTU of the path between the nodes. Returns nothing if the cluster has no networks, and so no overlay.
+ */
 export function peerLinks(program: NetworkProgram | undefined, markBase: number, mtu: number): PeerLink[] {
   const widest = program && widestNetwork(program.networks, mtu);
   if (program === undefined || widest === undefined) return [];
@@ -58,18 +60,18 @@ export async function tryOverlay(
   }
 }
 
-/** Nodes whose probes arrived here within `ageMsMax`, whether the answer found its way or not. */
+/** Returns the nodes whose probes arrived within `ageMsMax`, whether or not the reply reached them. */
 export async function heardByOverlay(links: readonly PeerLink[], ageMsMax: number): Promise<NodeId[]> {
   const { stdout } = await runCommand('conntrack', ['-L', '-p', 'icmp']).catch(() => ({ stdout: '' }));
   const timeoutSeconds = Number(await readFile(timeoutFile, 'utf8').catch(() => timeoutSecondsDefault));
   return heardIn(stdout, links, timeoutSeconds - ageMsMax / 1000);
 }
 
-/** `listing`: what conntrack prints. `leftSecondsMin`: how long an entry still has to live when it is new enough. */
+/** `listing` is conntrack's output. An entry counts as recent if it has at least `leftSecondsMin` left to live. */
 export function heardIn(listing: string, links: readonly PeerLink[], leftSecondsMin: number): NodeId[] {
   const fresh = listing.split('\n').filter((line) => {
     const left = /^icmp +1 +(\d+) /.exec(line)?.[1];
-    // Seconds are rounded down. Packets of an overlay are in a conntrack zone of its node.
+    // Seconds are rounded down. Overlay packets are in the conntrack zone of the node that sent them.
     return left !== undefined && Number(left) + 1 >= leftSecondsMin && line.includes(' zone-orig=');
   });
   const isFrom = (line: string, { overlayAddress, mark }: PeerLink): boolean =>

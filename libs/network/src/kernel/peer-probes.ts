@@ -1,13 +1,13 @@
-/** What `PeerWatch` asks of the kernel. */
+/** The kernel operations that `PeerWatch` uses. */
 import { connect } from 'node:net';
 import { probePort, tableName, unansweredSetName } from '#libs/balancer';
 import { mustRun } from './command.js';
 import type { ProbeResult } from './peer-watch.js';
 
 /**
- * Sends a SYN through the overlay to a task, from the node's own address there. The kernel of the task's node answers with a reset,
- * whatever its agent does and whichever version that has. The packets take the path of clients' packets, so they need no open port
- * and are encrypted where those are.
+ * Sends a SYN through the overlay to a task, from the node's own overlay address. The kernel on the task's node answers
+ * with a reset, regardless of its agent's state or version. Probes take the same path as clients' packets, so they need
+ * no open port and are encrypted if those are.
  */
 export function probeTask(address: string, ownAddress: string, signal: AbortSignal): Promise<ProbeResult> {
   return new Promise((resolve) => {

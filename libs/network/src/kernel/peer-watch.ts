@@ -5,14 +5,14 @@
 import { setImmediate as afterPendingInput } from 'node:timers/promises';
 import type { NetworkProgram } from '../contract.js';
 
-/** `absent`: a kernel reported that nobody has the address, as it does after a reboot. */
+/** `absent` means that a kernel reported the address as unreachable, as happens after a reboot. */
 export type ProbeResult = 'answered' | 'absent' | 'silent';
 
 const roundMsDefault = 500;
 export const checksPerRoundMax = 32;
-/** A node is unreachable when so many probes, half a round apart, all stay unanswered. */
+/** A node is unreachable if this many probes, half a round apart, all go unanswered. */
 const probesPerCheck = 4;
-/** From the moment that a node falls silent until others have stopped using it, with some time to spare. */
+/** The time from when a node goes silent until the others stop using it, with a margin. */
 export const noticeMsMax = 2_500;
 
 export interface PeerWatchOptions {
@@ -30,7 +30,7 @@ interface Peer {
   id: string;
   /** One address for each of its endpoints. */
   addresses: string[];
-  /** Index of the address to probe next. It stays with one that answers. */
+  /** The index of the address to probe next. It stays on an address that answers. */
   turn: number;
   result: ProbeResult;
   checkedInRound: number;
@@ -56,7 +56,7 @@ export class PeerWatch {
     this.#roundMs = options.roundMs ?? roundMsDefault;
   }
 
-  /** The kernel has the routes of this program. */
+  /** Call once the kernel has this program's routes. */
   follow(program: NetworkProgram): void {
     this.#program = program;
     if (this.#isOn) this.start();
@@ -72,7 +72,7 @@ export class PeerWatch {
     this.#pause();
   }
 
-  /** Until the next program arrives. */
+  /** Stops probing until the next program arrives. */
   #pause(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
@@ -161,9 +161,9 @@ export class PeerWatch {
         endPause = () => (clearTimeout(timer), resolve());
       });
     }
-    // If this process was held up, its timers fire before it reads the answers that arrived meanwhile.
+    // If this process was stalled, its timers fire before it reads the replies that arrived meanwhile.
     if (result !== 'answered') await afterPendingInput();
-    // With a reason, no exception and no stack trace is made: this runs all day.
+    // Passing a reason avoids creating an exception and a stack trace, which matters because this runs constantly.
     over.abort('checked');
     peer.isBeingChecked = false;
     if (peer.result === result) return;

@@ -1,4 +1,4 @@
-/** An interface of a container that runs already: what the launcher does at a start, done later. */
+/** Adds and removes interfaces of a running container, as the launcher does at its start. */
 import { hostMacAddress, kernelLinksOf, type ContainerInterface, type KernelLink } from '#libs/model';
 import { isIpv6 } from '../ipv6.js';
 import { mustRun, runCommand } from './command.js';
@@ -10,17 +10,17 @@ export interface Plug {
   link: ContainerInterface;
   /** The container's other interfaces. */
   others: readonly ContainerInterface[];
-  /** Where the node keeps its IPv4 routes to containers. */
+  /** The routing table that holds the node's IPv4 routes to containers. */
   table: number;
 }
 
-/** Gives the container the interface with its routes, or leaves nothing behind. */
+/** Adds the interface and its routes to the container. Leaves nothing behind on failure. */
 export async function plug(request: Plug): Promise<void> {
   const { pid, link } = request;
   try {
     await make(request);
   } catch {
-    // Where an agent was killed in the middle of this, one of the same name was in the way.
+    // An agent that was killed partway through may have left an interface with the same name.
     await unplug(pid, link, []);
     await make(request).catch(async (error: unknown) => {
       await unplug(pid, link, []);
@@ -33,7 +33,7 @@ async function make({ pid, link, others, table }: Plug): Promise<void> {
   const links = kernelLinksOf(link);
   await mustRun('ip', ['-batch', '-'], text(links.flatMap((each) => outside(pid, each, table))));
   for (const { hostName } of links) if (hostName !== '') await acceptAnySource(hostName);
-  // The way out may be another one now.
+  // The default route may have moved to another interface.
   await inNamespace(pid, [...links.flatMap(inside), ...others.flatMap(kernelLinksOf).flatMap(routesOf)]);
   for (const [name, value] of Object.entries(link.sysctls ?? {})) {
     const write = ['sh', '-c', 'printf %s "$2" > "/proc/sys/$1"', 'sh', name, value];
@@ -41,7 +41,7 @@ async function make({ pid, link, others, table }: Plug): Promise<void> {
   }
 }
 
-/** The other end and the routes go with it. It may be gone already. */
+/** Deleting the interface also removes its peer and its routes. It may already be gone. */
 export async function unplug(
   pid: number,
   link: ContainerInterface,
@@ -50,7 +50,7 @@ export async function unplug(
   await runCommand('ip', ['link', 'del', link.hostName]);
   // macvlan and ipvlan interfaces have no peer on the node: delete them inside the container.
   if (link.parent !== undefined) {
-    // What a plugin has made goes back to it.
+    // A device that a plugin created is moved back to the node for the plugin.
     const back = ['set', link.name, 'down', 'netns', String(process.pid), 'name', link.parent.device];
     const words = link.parent.kind === 'moved' ? back : ['del', link.name];
     await runCommand('nsenter', [...networkOf(pid), 'ip', 'link', ...words]);
@@ -92,7 +92,7 @@ function outside(
 
 function inside(link: KernelLink): string[] {
   const { name, addresses, parent, isSwitched } = link;
-  // A routed pair shows its subnet's prefix, but only the node is on its link.
+  // A routed veth's address has the subnet's prefix length, but only the node is on its link, so skip the prefix route.
   const flags = parent === undefined && !isSwitched ? ' noprefixroute' : '';
   return [
     `link set ${name} up`,
@@ -112,7 +112,7 @@ function routesOf({ name, routes }: KernelLink): string[] {
   );
 }
 
-/** Skips duplicate address detection: the node sees to it that nobody else has the address. */
+/** Skips duplicate address detection, because the node ensures that the address is unique. */
 function untried(address: string): string {
   return isIpv6(address) ? ' nodad' : '';
 }

@@ -15,7 +15,9 @@ export async function readListeners(withNames: boolean): Promise<PortHolder[]> {
   return parseListeners(await mustRun('ss', [withNames ? '-HOlntup' : '-HOlntu']));
 }
 
-/** Pure: the output of `ss -HOlntup`. Sockets for IPv6 alone are left out, because the balancer takes nothing from them. */
+/**
+ * Parses the output of `ss -HOlntup`. Skips IPv6-only sockets, because the balancer does not take their traffic. Pure.
+ */
 export function parseListeners(text: string): PortHolder[] {
   return text.split('\n').flatMap((line) => {
     const [protocol, , , , local = ''] = line.split(/\s+/);
@@ -24,7 +26,7 @@ export function parseListeners(text: string): PortHolder[] {
     if (match === null || (protocol !== 'tcp' && protocol !== 'udp')) return [];
     const address = match[1] ?? match[2] ?? '0.0.0.0';
     const [, name, pid] = /users:\(\("(.*?)",pid=(\d+)/.exec(line) ?? [];
-    // A process chooses its own name, and this one ends up on a terminal.
+    // Sanitize the name, which the process chooses and which is shown on a terminal.
     const holder = name === undefined ? 'another program' : `${name.replace(/[^ -~]/g, '?')} (pid ${pid})`;
     return { protocol, port: Number(match[3]), ...(address === '0.0.0.0' ? {} : { address }), holder };
   });

@@ -4,7 +4,7 @@ import type { MadeDevice } from '../contract.js';
 import { isIpv6 } from '../ipv6.js';
 import type { KernelState, OverlayDevice } from './desired-state.js';
 
-/** Additions run before the balancer's rules change, removals after: no rule ever leads where there is no route. */
+/** Additions run before the balancer's rules change and removals after, so that no rule ever lacks its route. */
 export interface KernelChanges {
   addIp: string[];
   addBridge: string[];
@@ -14,9 +14,9 @@ export interface KernelChanges {
 }
 
 /**
- * First and last but one. The kernel has a source port for each connection inside, so that cards and routers can spread them; but
- * both nodes' connection tracking, and every firewall between them, makes and keeps an entry for each. Devices of earlier versions
- * have any port, and stay.
+ * The range of VXLAN source ports, excluding the upper bound. The kernel picks a port for each inner connection, so
+ * that network cards and routers can spread the load. But conntrack on both nodes, and every firewall between them,
+ * keeps an entry per port, so the range is small. Devices from earlier versions use any port, and are not recreated.
  */
 const sourcePorts = '49152 49216';
 
@@ -32,8 +32,8 @@ function sameDevice(a: OverlayDevice | undefined, b: OverlayDevice): boolean {
 }
 
 /**
- * Makes the devices that networks lie beyond. They come first and apart: one that cannot be made, since what it is a part
- * of is gone, must cost nothing else.
+ * Returns the commands that create networks' parent devices. They run first and separately, so that one that fails
+ * because its underlying device is gone affects nothing else.
  */
 export function parentAdditions(observed: KernelState, wanted: KernelState, alias: string): string[] {
   return [...wanted.parents].flatMap(([name, made]) => {
@@ -51,7 +51,7 @@ function bridgeSettings(name: string, { addresses }: NonNullable<MadeDevice['bri
   ];
 }
 
-/** A parent that leads nowhere is a veth pair whose other end nobody uses: it has a carrier, and every kernel has it. */
+/** A dummy parent is a veth pair with an unused peer, because that has a carrier and every kernel supports it. */
 function parentLines(name: string, { vlan, bridge }: MadeDevice): string[] {
   const up = `link set ${name} up`;
   if (vlan !== undefined) return [`link add link ${vlan.of} name ${name} type vlan id ${vlan.id}`, up];
@@ -67,12 +67,12 @@ function parentLines(name: string, { vlan, bridge }: MadeDevice): string[] {
   ];
 }
 
-/** systemd-networkd removes routes and rules that others made, but for those that it takes for the kernel's own. */
+/** systemd-networkd removes foreign routes and rules, except those with protocol `kernel`. */
 const kept = 'protocol kernel';
 
 /**
- * Routes to running containers that an earlier version put into the main table, for the table where they are looked for now,
- * by their devices. Only additions: what is observed and not wanted goes by itself.
+ * Returns commands, by device, that copy an earlier version's routes to running containers from the main table to the
+ * container table. The old routes are removed later, like any other unwanted route.
  */
 export function movedRoutes({ routes }: KernelState, containers: string, table: number): Map<string, string> {
   const moved = new Map<string, string>();
@@ -100,8 +100,8 @@ function deviceOf(route: string): string | undefined {
 }
 
 /**
- * `fresh`: what is observed came from the kernel's own listing, which tells keys but not every detail, so every
- * wanted object is set again; `replace` makes that harmless.
+ * `fresh` means that `observed` came from the kernel's listing, which has the keys but not every detail. Every wanted
+ * object is then set again, which `replace` makes harmless.
  */
 export function diffKernelStates(observed: KernelState, wanted: KernelState, fresh: boolean): KernelChanges {
   const changes: KernelChanges = { addIp: [], addBridge: [], newDevices: [], removeIp: [] };
@@ -152,7 +152,7 @@ export function diffKernelStates(observed: KernelState, wanted: KernelState, fre
   }
   for (const [key, route] of observed.routes) {
     const device = deviceOf(route);
-    // Routes and neighbours of a device go with it.
+    // Deleting a device also removes its routes and neighbours.
     if (wanted.routes.has(key) || (device !== undefined && (leaving.has(device) || remade.has(device))))
       continue;
     changes.removeIp.push(
@@ -169,7 +169,7 @@ export function diffKernelStates(observed: KernelState, wanted: KernelState, fre
   return changes;
 }
 
-/** Forwarding entries that must go; `bridge` is its own tool with its own batch. */
+/** Returns the commands that remove forwarding entries. They need a separate batch for the `bridge` tool. */
 export function forwardingRemovals(observed: KernelState, wanted: KernelState): string[] {
   const lines: string[] = [];
   for (const key of observed.forwarding.keys()) {

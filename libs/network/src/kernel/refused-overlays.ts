@@ -1,7 +1,7 @@
 /**
- * Networks of the cluster whose overlay devices the kernel does not make: another cluster in this namespace has their
- * numbers on the same port, or another program has the port. All else of the node works without them, and they are tried
- * again from time to time.
+ * Tracks cluster networks whose overlay devices the kernel refuses to create, because another cluster in this namespace
+ * uses their VNIs on the same port, or another program has the port. The rest of the node works without them, and they
+ * are retried periodically.
  */
 import { EnxameError, type NetworkItem } from '#libs/model';
 import { overlap, parsePrefix } from '../ipv4.js';
@@ -10,7 +10,7 @@ import type { NetworkProgram } from '../contract.js';
 import { overlayDevice } from './names.js';
 import { overlayDevicesUp } from './observed-state.js';
 
-/** EEXIST and EADDRINUSE in the words of `ip`, old and new. */
+/** The messages of old and new versions of `ip` for EEXIST and EADDRINUSE. */
 const takenPattern = /File exists|VNI already exists|Address already in use/;
 
 const noWireGuard = 'this node has no WireGuard (install wireguard-tools and the kernel module)';
@@ -21,13 +21,16 @@ export class RefusedOverlays {
   readonly #tag: string;
   readonly #tell: (reason: string) => void;
   readonly #devices = new Set<string>();
-  /** Refused ones are part of the program once more; nobody gets a place on them before they are there. */
+  /**
+   * True during a retry. Refused networks are then included in the program again, but no container joins them until
+   * their devices exist.
+   */
   #isTrying = false;
   #reason = '';
-  /** The last reason that was logged: each is told once, until all is well. */
+  /** The last reason that was logged. It is not repeated until the problem has been resolved. */
   #told = '';
 
-  /** `ownSubnets`: of networks that this node alone has, which its containers find first. */
+  /** `ownSubnets` returns the subnets of node-local networks, which take precedence. */
   constructor(
     tag: string,
     tell: (reason: string) => void,
@@ -50,7 +53,10 @@ export class RefusedOverlays {
     return { ...program, networks: program.networks.filter((network) => !this.#isRefused(network)) };
   }
 
-  /** The program without networks that this machine cannot encrypt, or that overlap the node's own: a set of the balancer holds no subnet twice. */
+  /**
+   * Returns the program without networks that this machine cannot encrypt, or that overlap a node-local network,
+   * because the balancer's sets reject overlapping subnets.
+   */
   withoutClashes(program: NetworkProgram): NetworkProgram {
     const networks = program.networks.filter(
       (network) => !this.#clashes(network) && (!network.encrypted || this.#hasEncryption()),
@@ -58,7 +64,7 @@ export class RefusedOverlays {
     return networks.length === program.networks.length ? program : { ...program, networks };
   }
 
-  /** Notes which of these new devices are missing after a failure. True if there are any. */
+  /** After a failure, records which of these new devices are missing. Returns true if any are. */
   async note(devices: readonly string[], failure: string, port: number): Promise<boolean> {
     if (devices.length === 0) return false;
     const up = await overlayDevicesUp();
@@ -76,7 +82,7 @@ export class RefusedOverlays {
     return true;
   }
 
-  /** `unavailable` with the reason. */
+  /** Throws `unavailable`, with the reason, if the network cannot be used on this node. */
   require(network: NetworkItem): void {
     if (this.#clashes(network))
       throw new EnxameError(

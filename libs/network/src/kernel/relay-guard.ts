@@ -1,4 +1,4 @@
-/** Keeps the table that checks IPv6 clients of private ports. It exists only while there are such ports. */
+/** Maintains the table that filters IPv6 clients of private ports. It exists only while there are such ports. */
 import { buildRelayRuleset, diffRulesets, relayTable, type Ruleset } from '#libs/balancer';
 import type { ServicePort } from '../contract.js';
 import { runCommand } from './command.js';
@@ -17,8 +17,8 @@ export class RelayGuard {
   }
 
   /**
-   * Runs the balancer's script and the guard's changes as one transaction, so the relay never leads to an unguarded port.
-   * `fresh`: what the kernel has is unknown.
+   * Runs the balancer's script and the guard's changes as one transaction, so that the relay never forwards to an
+   * unguarded port. `fresh` means that the kernel's state is unknown.
    */
   async applyWith(balancerScript: string, ports: readonly ServicePort[], fresh: boolean): Promise<void> {
     const limits = ports.filter((port) => (port.allowedClients ?? port.addresses) && isRelayed(port));
@@ -51,7 +51,7 @@ export class RelayGuard {
     return stdout.includes('vmap');
   }
 
-  /** The table may not be there, and a kernel without IPv6 cannot have it. */
+  /** Ignores errors, because the table may not exist or the kernel may lack IPv6. */
   async remove(): Promise<void> {
     await runCommand('nft', ['delete', 'table', 'ip6', relayTable(this.#tag)]);
     this.#ruleset = undefined;

@@ -1,6 +1,6 @@
 /**
- * Containers need forwarding, but with it the machine would also route between its other interfaces for any neighbour. Where the
- * machine did not route before, a table of its own drops that traffic.
+ * Containers need IP forwarding, but that would also let any neighbour route through the machine's other interfaces. If
+ * the machine did not forward before, a separate table drops that traffic.
  */
 import { tableName } from '#libs/balancer';
 import { mustRun, runCommand } from './command.js';
@@ -14,15 +14,15 @@ const forwardingSettings = {
   ipv6: /^\s*-?net[./]ipv6[./]conf[./]all[./]forwarding\s*=\s*(\d+)/gm,
 } as const;
 
-/** Whether the last word of these sysctl files turns forwarding on. */
+/** Returns true if the last relevant setting in these sysctl files enables forwarding. */
 export function turnsOnForwarding(family: Family, files: readonly string[]): boolean {
   const last = [...files.join('\n').matchAll(forwardingSettings[family])].at(-1);
   return Number(last?.[1] ?? 0) !== 0;
 }
 
 /**
- * Leaves alone what another program has taken charge of: Docker, libvirt and LXD filter their bridges themselves, and marks
- * and translations come from somebody's rules.
+ * Accepts traffic that other programs manage: Docker, libvirt and LXD filter their own bridges, and marked or
+ * translated packets have matched someone's rules.
  */
 function guardRules(tag: string): string[] {
   return [
@@ -57,7 +57,7 @@ export class RoutingGuard {
     await this.#set(family, await this.#isNeeded(family, ['off', 'by the node']));
   }
 
-  /** Call before IPv4 forwarding is turned on. That of IPv6 may still be on from an earlier agent. */
+  /** Call before IPv4 forwarding is turned on. IPv6 forwarding may still be on from an earlier agent. */
   async start(): Promise<void> {
     await this.prepare('ipv4');
     await this.#set('ipv6', await this.#isNeeded('ipv6', ['by the node']));
@@ -93,7 +93,7 @@ export class RoutingGuard {
         `add table ${table}\ndelete table ${table}\ntable ${table} { ${chain}; }\n`,
       );
     }
-    // The table may not be there, and a kernel without IPv6 cannot have it.
+    // Errors are ignored, because the table may not exist or the kernel may lack IPv6.
     else await runCommand('nft', [`delete table ${table}`]);
     this.#isGuarded.set(family, isGuarded);
   }

@@ -1,18 +1,21 @@
-/** The node's rules for policy routing, as `ip rule` takes them behind `pref`. The kernel tries them in turn for every packet. Pure. */
+/**
+ * The node's policy routing rules, in the syntax that follows `pref` in `ip rule`. The kernel evaluates them in order
+ * for every packet. Pure.
+ */
 import { commonMark, linkMarks, peerMark, rulePriorities } from './names.js';
 
-/** Nodes whose rules stand in one row. */
+/** The number of peers whose rules form one row, which is a group that is reached by a jump. */
 const rowLength = 64;
 
-/** Priorities and marks of other bases may be a neighbour's. */
+/** With other bases, the priorities and marks that jumps need may belong to another cluster on this machine. */
 function hasRoomForJumps(markBase: number): boolean {
   return markBase % 0x10000 === 0;
 }
 
 /**
- * Packets without a mark that the machine passes on, which are most, go past all of the node's rules in one step. The node's own do not,
- * because some rules are for them alone. Each step is harmless without the next, and all are to an earlier version that finds them: it
- * leaves them where they are.
+ * Returns rules that let unmarked forwarded packets, which are the majority, skip all of the node's rules in one jump.
+ * Locally generated packets do not skip, because some rules are only for them. Each rule is harmless without the next,
+ * and all are harmless to an earlier version, which leaves them in place.
  */
 export function passingRules(markBase: number): string[] {
   if (!hasRoomForJumps(markBase)) return [];
@@ -26,7 +29,7 @@ export function passingRules(markBase: number): string[] {
   ];
 }
 
-/** Replies to an outside client go past the node's rules, even if an overlay has the client's address. */
+/** Replies to an outside client skip the node's rules, even if the client's address is in an overlay's subnet. */
 export function outsideReplyRule(markBase: number): string | undefined {
   if (!hasRoomForJumps(markBase)) return undefined;
   const { overlay, passed } = rulePriorities(markBase);
@@ -37,32 +40,38 @@ export function markRule(priority: number, mark: number): string {
   return `${priority} fwmark 0x${mark.toString(16)} lookup ${mark}`;
 }
 
-/** Rule for what the containers of an encrypted network answer to a connection that came in through another node. */
+/**
+ * Returns the rule for replies from an encrypted network's containers on connections that came in through another node.
+ */
 export function encryptedReplyRule(priority: number, subnet: string, mark: number, table: number): string {
   return `${priority} from ${subnet} fwmark 0x${mark.toString(16)} lookup ${table}`;
 }
 
-/** Rule for packets of the node's own programs to containers, where nobody else has these addresses. */
+/** Returns the rule for packets from the node's own programs to containers, for a subnet that nothing else uses. */
 export function ownPacketsRule(priority: number, subnet: string, table: number): string {
   return `${priority} to ${subnet} iif lo lookup ${table}`;
 }
 
-/** Where the machine knows no way at all: the first packet of an answer needs a route before it can get its mark. */
+/**
+ * Returns the fallback for when the machine has no route at all. The first packet of a reply needs a route before it
+ * can be marked.
+ */
 export function lastRule(priority: number, table: number): string {
   return `${priority} iif lo lookup ${table}`;
 }
 
-/** Where the rules for one other node's mark stand, and the rules that lead there. */
+/** The priorities of the rules for one peer's mark, and the jump rules that lead to them. */
 export interface PeerPlace {
   way: string[];
-  /** Priorities. The first goes first. */
+  /** Rule priorities. `encryptedReplies` is evaluated before `marks`. */
   encryptedReplies: number;
   marks: number;
 }
 
 /**
- * The first nodes have their rules among the node's own. The others' stand in rows behind all rules of the machine, whose priorities are
- * marks. Two jumps lead to a row, by the index's highest bit and by the row's own: among 10,000 nodes an answer passes some 130 rules, not 5,000.
+ * The first peers' rules are among the node's own. The others' are in rows after all of the machine's rules, with marks
+ * as their priorities. Two jumps lead to a row: one by the index's highest bit, and one by the row's number. With
+ * 10,000 nodes, a reply passes about 130 rules instead of 5,000.
  */
 export function peerPlace(markBase: number, nodeIndex: number): PeerPlace {
   const { overlay, marks, passed } = rulePriorities(markBase);
@@ -75,7 +84,7 @@ export function peerPlace(markBase: number, nodeIndex: number): PeerPlace {
     way: [
       `${row + 1} nop`,
       jumpRule(range, { mark: row, mask: 2 ** 32 - rowLength }, row + 1),
-      // Behind the rules of earlier versions, which leave it where it is.
+      // Placed after the priorities that earlier versions manage, so that they leave it in place.
       jumpRule(passed, { mark: range, mask: 2 ** 32 - highestBit }, range),
     ],
     encryptedReplies: row + 1,

@@ -1,4 +1,4 @@
-/** A copy of the newest program for the next start: names and routes are right before the leader is heard again. */
+/** Saves the latest program for the next start, so that names and routes are correct before the leader is reached. */
 import { WriteBehind } from '#libs/files';
 import { EnxameError } from '#libs/model';
 import { rm } from 'node:fs/promises';
@@ -8,16 +8,19 @@ import type { NetworkProgram } from '../contract.js';
 
 /** Coalesces programs that come in a row: only the last is worth writing. */
 const saveDelayMs = 300;
-/** Times as long as the last copy took, where that is longer: one of 10,000 services holds the agent up for a tenth of a second. */
+/**
+ * The delay is at least this multiple of the last write's duration. Saving 10,000 services blocks the agent for a tenth
+ * of a second.
+ */
 const restPerWrite = 20;
-/** The same while a task waits for the copy before it may stop. */
+/** The multiple that applies when a task cannot stop until the copy is written. */
 const restPerUrgentWrite = 3;
-/** An earlier program will do after a power cut: whatever starts then hears the leader before long. */
+/** An older program is good enough after a power cut, because the node soon hears from the leader. */
 const syncDelayMs = 5_000;
 
 export class SavedProgram {
   readonly #file: string;
-  // A copy that cannot be synced serves every start but the one after a power cut.
+  // A failed sync is ignored, because it matters only after a power cut.
   readonly #copies = new WriteBehind({ delayMs: syncDelayMs, failed: () => undefined });
   #newest: NetworkProgram | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -69,13 +72,13 @@ export class SavedProgram {
     });
   }
 
-  /** Resolves when all that was saved is on the disk. */
+  /** Resolves when everything that was saved is on disk. */
   async settled(): Promise<void> {
     if (this.#timer) this.#write();
     await this.#copies.settled();
   }
 
-  /** Throws when there is none, or a damaged one. */
+  /** Throws if the saved program is missing or damaged. */
   read(): NetworkProgram {
     const program = this.#copies.read(this.#file) as NetworkProgram | undefined;
     if (program === undefined)
@@ -95,7 +98,7 @@ export class SavedProgram {
     try {
       this.#copies.write(this.#file, JSON.stringify(this.#newest));
     } catch {
-      // On a full disk an older copy is the best there is; the leader's next program makes up for it.
+      // If the disk is full, keep the older copy. The leader's next program corrects it.
       return false;
     }
     const nowMs = performance.now();

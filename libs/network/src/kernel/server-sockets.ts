@@ -1,19 +1,19 @@
-/** TCP connections that a container serves, as its own kernel sockets count them. */
+/** The TCP connections that a container serves, from the kernel's socket statistics. */
 import { runCommand } from './command.js';
 import { networkOf } from './plug.js';
 
 /** A connection to one of the container's listening ports. */
 export interface ServerSocket {
-  /** Both ends. */
+  /** The local and remote addresses. */
   name: string;
-  /** Segments with data, since the connection began. */
+  /** The number of data segments since the connection opened. */
   received: number;
   sent: number;
-  /** Since data last came or went. */
+  /** The time since data was last sent or received. */
   idleMs: number;
   /** The client sent data last. */
   awaitsAnswer: boolean;
-  /** The server has written data that the client has not taken yet. */
+  /** The server has written data that the client has not acknowledged yet. */
   hasUnsent: boolean;
 }
 
@@ -40,12 +40,12 @@ export function parseServerSockets(text: string): ServerSocket[] {
     )
     .map((fields) => {
       const counts = new Map(fields.map((field) => field.split(':', 2) as [string, string]));
-      // A count that is nought is left out.
+      // `ss` omits counts that are zero.
       const count = (name: string): number => Number(counts.get(name) ?? 0);
       const [received, sent] = [count('data_segs_in'), count('data_segs_out')];
       const [receivedMs, sentMs] = [count('lastrcv'), count('lastsnd')];
-      // The kernel's clock ticks every few milliseconds, so a quick answer, or a request right after one, has the same age. An
-      // acknowledgement that came later was for an answer; without one, the side that sent more segments sent the last.
+      // The kernel's clock ticks every few milliseconds, so a request and a response can have the same age. A later ACK
+      // means that the server sent last. Without one, assume that the side that sent more segments sent last.
       const isClientLast =
         receivedMs === sentMs ? count('lastack') >= receivedMs && received > sent : receivedMs < sentMs;
       return {

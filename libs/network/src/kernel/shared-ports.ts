@@ -22,7 +22,7 @@ const relayDelayMs = 10 * 60_000;
 export interface SharedPortsOptions
   extends Pick<NodeNetworkOptions, 'stateDir' | 'linkLocalGateway' | 'gatewayPorts' | 'warn'> {
   local(): LocalProgram;
-  /** `follow` would return something else now. */
+  /** Called when the result of `follow` would change. */
   changed(): void;
 }
 
@@ -41,7 +41,7 @@ export class SharedPorts {
   #reserved = new Set<string>();
   /** Programs on reserved ports. */
   #listeners: PortHolder[] = [];
-  /** Reserved ports that the IPv6 relay leaves alone, and when a program last had them. */
+  /** Reserved ports that the IPv6 relay must not open, and when a program last held each. */
   readonly #withoutRelay = new Map<string, number>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -108,7 +108,7 @@ export class SharedPorts {
       const isKept = this.#reserved.has(portName(holder));
       return service === undefined ? [] : { ...holder, service, isKept };
     });
-    // One for each port: a server may have many sockets.
+    // Report each port once, because a server may have many sockets.
     return [...new Map(conflicts.map((conflict) => [portName(conflict), conflict])).values()];
   }
 
@@ -131,7 +131,10 @@ export class SharedPorts {
     return [...containerPorts(this.#options.local()), ...listeners].filter(isWanted);
   }
 
-  /** Without the node's DNS server, whose port the balancer never takes, and without the HTTP gateway, which gives way. */
+  /**
+   * Excludes the node's DNS server, whose port the balancer never takes, and the HTTP gateway, which yields its ports
+   * to services.
+   */
   async #readListeners(withNames: boolean): Promise<PortHolder[]> {
     // The balancer and the tasks must work even if this does not.
     const listeners = await readListeners(withNames).catch((error: unknown) => {

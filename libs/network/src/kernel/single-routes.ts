@@ -1,7 +1,7 @@
 /**
- * Routes to single addresses: for subnets too small for blocks, and for containers that asked for an address outside
- * their node's. They come from endpoints, draining tasks and attachments. An address that leaves keeps its route a while,
- * for the last packets of its connections.
+ * Routes to individual addresses, for subnets that are too small for blocks, and for containers that requested an
+ * address outside their node's blocks. The addresses come from endpoints, draining tasks and attachments. A removed
+ * address keeps its route for a while, for the last packets of its connections.
  */
 import { remembered, type BalanceItem, type NetworkItem } from '#libs/model';
 import { contains, parseIpv4, parsePrefix, type Prefix } from '../ipv4.js';

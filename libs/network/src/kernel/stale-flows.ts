@@ -13,11 +13,11 @@ export type Translations = Pick<BalancerProgram, 'virtualAddresses' | 'published
 
 /** What has changed, and may have left stale entries. */
 export interface Changes {
-  /** Addresses that are no longer a backend of anything. */
+  /** Addresses that are no longer a backend of any virtual address or port. */
   backends: Set<string>;
-  /** Those of them that do not answer. */
+  /** The subset of `backends` that is unreachable. */
   silent: Set<string>;
-  /** UDP ports that were published, withdrawn, or lead somewhere else now. */
+  /** UDP ports that were published, unpublished or given different backends. */
   ports: Set<number>;
   /** Virtual addresses that the kernel may have had no rules for. */
   virtualAddresses: Set<string>;
@@ -61,7 +61,7 @@ export function noteChanges(
   }
 }
 
-/** Arguments of `conntrack -D` that select the stale ones among these connections. Pure. */
+/** Returns the `conntrack -D` arguments that select the stale connections among these. Pure. */
 export function staleSelectors(
   connections: Iterable<Connection>,
   changes: Changes,
@@ -96,7 +96,7 @@ export function staleSelectors(
   return [...selectors];
 }
 
-/** By the kernel's routes, because the gateway addresses of containers' networks are on no interface. */
+/** Reads the kernel's local routes, because the gateway addresses of container networks are on no interface. */
 async function readOwnAddresses(family: Family): Promise<(address: string) => boolean> {
   const args = ['-j', family === 'ipv4' ? '-4' : '-6', 'route', 'show', 'table', 'local', 'type', 'local'];
   const routes = JSON.parse((await mustRun('ip', args)) || '[]') as { dst: string }[];
@@ -118,7 +118,10 @@ export class StaleFlows {
     this.#warn = warn;
   }
 
-  /** The kernel has these translations now. Returns at once: nothing that starts has to wait for old flows. */
+  /**
+   * Call once the kernel has these translations. Returns immediately, so that starting containers do not wait for the
+   * cleanup.
+   */
   follow(next: Translations, how: { fresh: boolean; hasLostPeer: boolean }): void {
     noteChanges(this.#changes, this.#translations, next, how);
     this.#translations = next;

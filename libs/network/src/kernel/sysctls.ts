@@ -1,4 +1,4 @@
-/** Kernel settings of the node's network namespace, and how they go back to what they were. */
+/** Sets the sysctls of the node's network namespace, and restores their previous values. */
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -29,9 +29,9 @@ async function write(name: string, value: string, family: Family = 'ipv4'): Prom
 }
 
 /**
- * Packets for a container may come in by one device and leave by another, which the reverse path filter would drop.
- * The kernel uses the stricter of `all` and the device, so `all` goes to 0 and every device but those of containers and
- * overlays takes over the value it had in effect.
+ * A container's packets may arrive on one device and leave by another, which the reverse path filter would drop. The
+ * kernel uses the higher of the values for `all` and for the device. So `all` is set to 0, and every device except
+ * those of containers and overlays is given its previous effective value.
  */
 async function relaxReversePathFilter(): Promise<void> {
   const all = Number(await read('conf/all/rp_filter'));
@@ -51,12 +51,13 @@ export async function applySysctls(stateDir: string): Promise<void> {
 }
 
 /**
- * For the first network with IPv6. A device that learns its way out from routers would forget it as soon as the node
- * routes itself, unless it is told to go on (`accept_ra` 2).
+ * Called for the first IPv6 network. Once forwarding is on, a device ignores router advertisements and loses the
+ * default route that it learned, unless `accept_ra` is 2.
  */
 export async function applyIpv6Sysctls(stateDir: string): Promise<void> {
   const wanted: Record<string, string> = {};
-  // Never one of a container, which could then send the node wherever it likes.
+  // Only for devices with a learned default route. A container's device must never accept advertisements, which could
+  // redirect the node's traffic.
   const learned = await mustRun('ip', ['-j', '-6', 'route', 'show', 'default', 'proto', 'ra']);
   const routes = JSON.parse(learned || '[]') as { dev?: string; nexthops?: { dev?: string }[] }[];
   for (const { dev } of routes.flatMap((route) => route.nexthops ?? [route]))
@@ -89,7 +90,7 @@ async function setAll(stateDir: string, family: Family, wanted: Record<string, s
   if (Object.keys(before).length === 0) return;
   await mkdir(stateDir, { recursive: true });
   const file = join(stateDir, savedFiles[family]);
-  // A power cut may take it: the kernel starts with its own values then.
+  // Not synced, because a power cut resets the kernel's settings anyway.
   replaceWhole(file, JSON.stringify({ ...before, ...(await saved(file)) }));
   for (const name of Object.keys(before)) await write(name, wanted[name] ?? '', family);
 }
@@ -98,15 +99,15 @@ async function saved(file: string): Promise<Record<string, string>> {
   try {
     return JSON.parse(await readFile(file, 'utf8')) as Record<string, string>;
   } catch {
-    // Nothing was changed, or the state folder is gone, and with it the earlier values.
+    // Nothing was changed, or the state directory with the previous values is gone.
     return {};
   }
 }
 
 /**
- * No reverse path filter on these devices, as far as they are there. An overlay device takes packets from any client's address,
- * which the node that sent them has checked; those of a container are checked by the balancer's rules, since the main table has
- * no way back to it.
+ * Disables the reverse path filter on those of the devices that exist. An overlay device receives packets from any
+ * client address, which the sending node has checked. A container's packets are checked by the balancer's rules
+ * instead, because the main table has no route back to it.
  */
 export async function acceptAnySource(...devices: readonly string[]): Promise<void> {
   for (const device of devices) {
@@ -123,7 +124,7 @@ export async function acceptAnySource(...devices: readonly string[]): Promise<vo
   }
 }
 
-/** Sets every interface of this node again, whoever has changed it. */
+/** Reapplies the settings to all of this node's interfaces, in case something has changed them. */
 export async function repairDeviceSysctls(tag: string, bridges: readonly string[]): Promise<void> {
   const prefixes = [containerPrefix(tag), overlayPrefix(tag)];
   const devices = await readdir(join(root, 'ipv4/conf'));
@@ -131,12 +132,12 @@ export async function repairDeviceSysctls(tag: string, bridges: readonly string[
   await acceptAnySource(...own, encryptedDevice(tag), ...bridges);
 }
 
-/** Puts back what was changed here. */
+/** Restores the settings that this node changed. */
 export async function restoreSysctls(stateDir: string): Promise<void> {
   for (const family of ['ipv4', 'ipv6'] as const) {
     const file = join(stateDir, savedFiles[family]);
     for (const [name, value] of Object.entries(await saved(file))) {
-      // A device may be gone since.
+      // The device may have been removed since.
       if (existsSync(join(root, family, name))) await write(name, value, family);
     }
     await rm(file, { force: true });

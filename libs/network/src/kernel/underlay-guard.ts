@@ -1,4 +1,7 @@
-/** Keeps strangers out of the overlay where the nodes reach each other by IPv6. With IPv4 the balancer's own table does. */
+/**
+ * Blocks overlay packets from non-members when nodes reach each other over IPv6. With IPv4, the balancer's table does
+ * this.
+ */
 import {
   buildUnderlayRuleset,
   diffRulesets,
@@ -14,7 +17,7 @@ import type { NftScripts } from './nft-scripts.js';
 export class UnderlayGuard {
   readonly #tag: string;
   readonly #nft: NftScripts;
-  /** Absent: there is no such table, or nothing is known of it. */
+  /** Undefined if the table does not exist or its state is unknown. */
   #ruleset: Ruleset | undefined;
 
   constructor(tag: string, nft: NftScripts) {
@@ -22,7 +25,10 @@ export class UnderlayGuard {
     this.#nft = nft;
   }
 
-  /** `fresh`: whatever the kernel has is of an earlier run, or was spoiled by others. `address`: of this node. */
+  /**
+   * `fresh` means that the kernel's state cannot be trusted, because it is from an earlier run or was changed by
+   * others. `address` is this node's.
+   */
   async reconcile(
     { peers, self }: NetworkProgram,
     { dataPathPort, encrypted, isStandalone }: BalancerProgram,
@@ -45,7 +51,7 @@ export class UnderlayGuard {
     this.#ruleset = ruleset;
   }
 
-  /** The table may not be there, and a kernel without IPv6 cannot have it. */
+  /** Ignores errors, because the table may not exist or the kernel may lack IPv6. */
   async remove(): Promise<void> {
     await runCommand('nft', ['delete', 'table', 'ip6', underlayTable(this.#tag)]);
     this.#ruleset = undefined;

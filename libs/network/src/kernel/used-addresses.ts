@@ -1,4 +1,7 @@
-/** Other machines that the node itself depends on. An overlay whose subnet contains one of them must not take it from the node. */
+/**
+ * Addresses of other machines that the node depends on. An overlay whose subnet contains one must not cut the node off
+ * from it.
+ */
 import type { NetworkItem, PeerItem } from '#libs/model';
 import { contains, parseIpv4, parsePrefix } from '../ipv4.js';
 import { partsOf } from '../subnet-parts.js';
@@ -11,7 +14,7 @@ export interface UsedAddress {
   what: string;
 }
 
-/** Leaves out the addresses for which the machine has a route of their own: that route protects them already. */
+/** Omits addresses for which the machine has a specific route, which already protects them. */
 export function usedAddresses(
   { nameServers, peers }: { nameServers: readonly string[]; peers: readonly PeerItem[] },
   { prefixes }: Pick<HostRoutes, 'prefixes'>,
@@ -35,7 +38,7 @@ export function usedAddressIn(subnet: string, used: readonly UsedAddress[]): Use
   return prefix && used.find(({ value }) => contains(prefix, value));
 }
 
-/** The node keeps its route to such an address, but the network's own containers cannot have one. */
+/** The node can still reach such an address, but the network's own containers cannot. */
 export function hiddenAddressWarnings(
   networks: readonly NetworkItem[],
   used: readonly UsedAddress[],

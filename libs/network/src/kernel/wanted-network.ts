@@ -1,4 +1,7 @@
-/** What the node's network is to be: the newest programs, and where the node is. The kernel is brought there by `NetworkReconciler`. */
+/**
+ * The desired state of the node's network: the latest programs and the node's address. `NetworkReconciler` applies it
+ * to the kernel.
+ */
 import type { LocalProgram, NetworkProgram, NodeNetworkOptions, ServicePort } from '../contract.js';
 import { innerAddress, overlayOverheadBytes } from '../underlay.js';
 import { servicePortsOf } from './balancer-program.js';
@@ -7,10 +10,10 @@ import { canHaveIpv6 } from './local-ipv6.js';
 import { withoutIpv6 } from './overlay-places.js';
 
 export class WantedNetwork {
-  /** The cluster's. Absent until one is heard, or read from the disk. */
+  /** The cluster's program. Undefined until one is received or read from disk. */
   program: NetworkProgram | undefined;
   local: LocalProgram = { networks: [], endpoints: [] };
-  /** Of the underlay. */
+  /** The node's underlay address. */
   address: string;
   underlayMtu = 1500;
 
@@ -18,7 +21,7 @@ export class WantedNetwork {
     this.address = address;
   }
 
-  /** Takes a program over as far as this machine can have it. */
+  /** Stores a program, adapted to this machine's IPv6 support and MTU. */
   follow(program: NetworkProgram): void {
     this.program = withRoomForEncryption(
       canHaveIpv6() ? program : withoutIpv6(program),
@@ -26,13 +29,16 @@ export class WantedNetwork {
     );
   }
 
-  /** MTU for overlays by the smallest underlay of all nodes: larger packets would be lost on the way to some of them. */
+  /**
+   * Returns the overlay MTU, based on the smallest underlay MTU of all nodes. Larger packets would be lost on the way
+   * to some of them.
+   */
   overlayMtu(program = this.program): number {
     const others = program?.peers.flatMap(({ mtu }) => mtu ?? []) ?? [];
     return Math.min(this.underlayMtu, ...others) - overlayOverheadBytes(this.address);
   }
 
-  /** For the node's own networks, whose packets may go on through an overlay. */
+  /** The MTU of node-local networks, whose packets may be forwarded through an overlay. */
   get localMtu(): number {
     return this.underlayMtu - overlayOverheadBytes(this.address);
   }
@@ -45,7 +51,7 @@ export class WantedNetwork {
     });
   }
 
-  /** Names of the bridges that are behind networks of the node's own. */
+  /** The names of the bridges of node-local networks. */
   get bridges(): string[] {
     return this.local.networks.flatMap(({ bridge }) => bridge?.device ?? []);
   }

@@ -24,7 +24,7 @@ export class Withdrawals {
     return tasks;
   }
 
-  /** Follows a program of the leader's. True when an endpoint has gone with it. */
+  /** Records a program from the leader. Returns true if it removes an endpoint. */
   follow({ balance }: NetworkProgram): boolean {
     const endpoints = new Set(
       balance.flatMap((item) => item.endpoints.map((endpoint) => endpoint.taskId as string)),
@@ -37,7 +37,7 @@ export class Withdrawals {
     return hasLost;
   }
 
-  /** False for a task that is no endpoint. */
+  /** Withdraws a task. Returns false if it is not an endpoint. */
   add(taskId: string): boolean {
     if (!this.#endpoints.has(taskId)) return false;
     this.#withdrawn.add(taskId);
@@ -52,7 +52,7 @@ export class Withdrawals {
   }
 }
 
-/** The same object where it has none of these tasks. */
+/** Returns the same object if it has none of these tasks. */
 export function withoutEndpoints(item: BalanceItem, tasks: ReadonlySet<string>): BalanceItem {
   if (tasks.size === 0 || !item.endpoints.some(({ taskId }) => tasks.has(taskId))) return item;
   return { ...item, endpoints: item.endpoints.filter(({ taskId }) => !tasks.has(taskId)) };

@@ -6,7 +6,7 @@ export interface FirstPacket {
   destination: string;
   /** The same for all packets of one connection. */
   flow: string;
-  /** The packet with a valid checksum. Absent if it was cut short, or is neither TCP nor UDP. */
+  /** The packet with a valid checksum. Absent if it was truncated, or is neither TCP nor UDP. */
   resendable?: Buffer;
 }
 

@@ -1,4 +1,4 @@
-/** Tells whether a container's program has opened a port that other containers can reach. */
+/** Checks whether a container's program has opened a port that other containers can reach. */
 import type { ListeningPort } from '#libs/model';
 import { readFile } from 'node:fs/promises';
 

@@ -121,11 +121,11 @@ export class TestWorld {
     return node;
   }
 
-  /** A namespace with a process, for what is done to containers that run. */
+  /** Creates a namespace with a process in it, to stand in for a running container. */
   async running(short: string): Promise<{ namespace: string; pid: number }> {
     const namespace = await this.namespace(short);
     const pid = this.background(namespace, ['sleep', '1000']).pid ?? 0;
-    // Only then it has left the namespace of this process.
+    // Only after the exec is the process certain to be in the new namespace.
     await eventually(`${short} to run`, async () =>
       readFileSync(`/proc/${pid}/comm`, 'utf8') === 'sleep\n' ? true : undefined,
     );
@@ -157,7 +157,7 @@ export class TestWorld {
     return name;
   }
 
-  /** Runs for the life of the world. */
+  /** Starts a process that runs until the world is closed. */
   background(namespace: string, args: readonly string[]): ChildProcess {
     const child = spawn('ip', ['netns', 'exec', namespace, ...args], { stdio: ['pipe', 'pipe', 'ignore'] });
     this.#processes.push(child);
@@ -173,7 +173,7 @@ export class TestWorld {
     });
   }
 
-  /** Sends one line and gives the first line of the answer; undefined when there is no connection. */
+  /** Sends one line and returns the first line of the reply, or undefined if the connection fails. */
   async ask(namespace: string, address: string, port: number): Promise<string | undefined> {
     const args = ['netns', 'exec', namespace, busybox, 'nc', '-w', '3', address, String(port)];
     const { stdout } = await runCommand('ip', args, 'hello\n');

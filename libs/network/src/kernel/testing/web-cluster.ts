@@ -19,7 +19,7 @@ export const gateway = '169.254.76.1';
 export const vip = { ipv4: '10.76.0.20', ipv6: 'fd76::14' };
 export const taskAddress = (node: number, host = 5): string => `10.76.${node}.${host}`;
 
-/** What the leader says. */
+/** The cluster state that the leader would send. */
 export interface ClusterState {
   /** Nodes whose task is an endpoint. Absent: all. */
   endpoints?: readonly number[];
@@ -69,7 +69,7 @@ export class WebCluster {
     return this.#tasks.get(number)!;
   }
 
-  /** False: encryption was asked for, and the kernel has no WireGuard. */
+  /** Returns false if encryption was requested but the kernel has no WireGuard. */
   async start(): Promise<boolean> {
     this.client = await this.world.machine('client', this.address(9));
     await Promise.all(
@@ -135,7 +135,7 @@ export class WebCluster {
     );
   }
 
-  /** Who answers six connections. */
+  /** Opens six connections and returns the names of the tasks that answered. */
   async answers(from: string, address: string, port: number): Promise<string[]> {
     const seen = new Set<string>();
     for (let count = 0; count < 6; count++)
@@ -151,7 +151,7 @@ export class WebCluster {
     return lines;
   }
 
-  /** Resolves with the first answer. */
+  /** Opens a long-lived connection and resolves after its first reply. Later replies are appended to the array. */
   async talk(from: string, address: string, port: number): Promise<string[]> {
     const lines = this.script(from, talker, address, String(port));
     await eventually(`an answer from ${address}`, async () => lines[0]);
