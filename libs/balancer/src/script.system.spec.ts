@@ -38,7 +38,7 @@ function withBackends(backends: string[], rest: Partial<BalancerProgram> = {}): 
 }
 
 describe('diffPrograms', () => {
-  it('says nothing when nothing differs, whatever the order of lists', () => {
+  it('returns an empty script if nothing differs, regardless of the order of lists', () => {
     const networks = [{ subnet: '10.1.0.0/16', internal: true }, ...base.networks];
     const one = { ...base, networks };
     expect(diffPrograms(base, structuredClone(base))).to.equal('');
@@ -78,7 +78,7 @@ describe('diffPrograms', () => {
     ]);
   });
 
-  it('keeps an address without endpoints taken, so that it is refused and not passed on', () => {
+  it('keeps an address without endpoints reserved, so that connections are refused and not forwarded', () => {
     expect(diffPrograms(base, withBackends([], { localBackends: ['10.0.1.5'] })).split('\n')).to.deep.equal([
       'delete element ip enxame_spec virtual_addresses { 10.0.0.9 : goto vip_web_front }',
       'delete element ip enxame_spec published_ports { tcp . 8080 : goto port_tcp_8080 }',
@@ -90,7 +90,7 @@ describe('diffPrograms', () => {
     ]);
   });
 
-  it('builds the table anew when the fixed part differs', () => {
+  it('rebuilds the table when the fixed part differs', () => {
     expect(diffPrograms(base, { ...base, address: '192.0.2.3' })).to.match(
       /^add table ip enxame_spec\ndelete table ip enxame_spec\ntable ip enxame_spec \{/,
     );
@@ -112,7 +112,7 @@ describe('readGeneration', () => {
   }
 });
 
-describe('the kernel takes every script', function () {
+describe('the kernel accepts every script', function () {
   this.timeout(20_000);
   const namespace = `enxtest-${process.pid}-nft`;
   const folder = mkdtempSync(join(tmpdir(), 'enxtest-nft-'));
@@ -131,7 +131,7 @@ describe('the kernel takes every script', function () {
     rmSync(folder, { recursive: true });
   });
 
-  /** Deterministic choices: the same seed walks the same programs. */
+  /** A seeded random generator, so that the same seed produces the same programs. */
   function walk(seed: number): () => number {
     let state = seed;
     return () => {
@@ -177,7 +177,7 @@ describe('the kernel takes every script', function () {
     };
   }
 
-  it('deltas lead to the same rules as building the table anew', () => {
+  it('incremental scripts produce the same rules as rebuilding the table', () => {
     const seed = 20_261_123;
     const random = walk(seed);
     let current = randomProgram(random, 1);
@@ -209,7 +209,7 @@ describe('the kernel takes every script', function () {
     run(removalScript('spec'));
   });
 
-  it('takes 10,000 published ports with several backends each', () => {
+  it('accepts 10,000 published ports with several backends each', () => {
     const port = { protocol: 'tcp', targetPort: 80, backends: ['10.0.1.5', '10.0.2.5'] } as const;
     const publishedPorts = Array.from({ length: 10_000 }, (_, index) => ({
       ...port,
@@ -264,7 +264,7 @@ describe('the kernel takes every script', function () {
     run(removalScript('spec') + removalScript('spec', 'ip6'));
   });
 
-  it('takes a large program', () => {
+  it('accepts a large program', () => {
     const backends = Array.from({ length: 1000 }, (_, index) => `10.0.${1 + (index >> 8)}.${index & 255}`);
     const virtualAddresses = Array.from({ length: 1000 }, (_, index) => ({
       serviceId: `s${index}`,

@@ -35,7 +35,7 @@ describe('docker save', () => {
     into.store.load(Readable.from([bytes]), () => undefined);
   const save = async (...names: string[]): Promise<Buffer> => buffer(await from.store.save(names));
 
-  it('writes what load reads: the same ids, manifests, names and blobs', async () => {
+  it('round-trips through load with the same IDs, manifests, names and blobs', async () => {
     await load(from, ociLayout(packed, { 'io.containerd.image.name': 'localhost:5000/x:1' }));
     await load(from, dockerArchive(plain, ['demo:1', 'demo:2']));
     await from.store.tag('localhost:5000/x:1', 'other/y:3');
@@ -49,7 +49,7 @@ describe('docker save', () => {
     ]);
   });
 
-  it('keeps for a backup the digest by which a service names an image, with its tag if that still fits', async () => {
+  it('keeps the digest that a service uses in a backup, and the tag if it still matches', async () => {
     const names: string[] = [];
     for (const image of [plain, packed]) {
       await load(from, ociLayout(image, { 'io.containerd.image.name': 'localhost:5000/x:1' }));
@@ -60,7 +60,7 @@ describe('docker save', () => {
     expect(names.map((name) => to.store.find(name)?.tags)).to.deep.equal([['localhost:5000/x:1'], []]);
   });
 
-  it('writes a configuration as old as its image, which is what some look for', async () => {
+  it("gives the config file the image's creation time, which some tools expect", async () => {
     await load(from, ociLayout(packed, { 'io.containerd.image.name': 'docker.io/library/x:1' }));
     const times = new Map<string, number>();
     for await (const { name, mtimeSeconds } of readArchive(Readable.from([await save('x:1')])))
@@ -71,7 +71,7 @@ describe('docker save', () => {
     expect(times.get('manifest.json')).to.equal(0);
   });
 
-  it('writes the same bytes again, each blob under its own digest, compressed as it came', async () => {
+  it('is deterministic, and writes each blob under its digest with its original compression', async () => {
     await load(from, ociLayout(packed, { 'io.containerd.image.name': 'docker.io/library/x:1' }));
     const archive = await save('x:1');
     expect((await save('x:1')).equals(archive)).to.equal(true);
@@ -101,7 +101,7 @@ describe('docker save', () => {
     });
   });
 
-  it('keeps what each name stands for when they stand for different manifests of one image', async () => {
+  it("keeps each name's digest when names refer to different manifests of one image", async () => {
     const repacked = buildImage({ gzip: true, layers: [[{ name: 'c', content: 'three' }]] });
     await load(from, ociLayout(repacked, { 'io.containerd.image.name': 'docker.io/library/x:gzip' }));
     await load(from, dockerArchive(plain, ['x:plain']));
@@ -113,7 +113,7 @@ describe('docker save', () => {
     expect(digestsOf(to)).to.deep.equal([repacked.manifestDigest, plain.manifestDigest]);
   });
 
-  it('keeps what an image was built on where both are in the archive', async () => {
+  it("records an image's parent if both are in the archive", async () => {
     const work = from.store.work();
     const add = (parent?: ImageId): Promise<ImageId> =>
       work.addImage({ ...(parent ? { parent } : {}), config: {}, createdAtMs: 1000, createdBy: 'a step' });
@@ -126,7 +126,7 @@ describe('docker save', () => {
     expect(to.store.find(middle)?.parent).to.equal(undefined);
   });
 
-  it('gives an image that is asked for by its id no name', async () => {
+  it('saves an image without a name when it is requested by ID', async () => {
     await load(from, dockerArchive(plain, ['demo:1']));
     await load(to, await save(plain.configDigest.slice(7, 19)));
     expect(to.store.list().map(({ id, tags }) => [id, tags])).to.deep.equal([[plain.configDigest, []]]);
@@ -138,7 +138,7 @@ describe('docker save', () => {
     expect(message).to.equal('No such image: demo:9');
   });
 
-  it('keeps what it sends when the image is removed meanwhile, and no longer', async () => {
+  it('keeps the blobs of an image that is removed during the save, until the save ends', async () => {
     await load(from, dockerArchive(plain, ['demo:1']));
     const archive = await from.store.save(['demo:1']);
     await from.store.remove('demo:1', { force: true, inUse: () => undefined });

@@ -49,7 +49,7 @@ describe('image archives', () => {
     expect(await list(bytes)).to.deep.equal([`file ${'g'.repeat(150)} x`]);
   });
 
-  it('may be skipped through', async () => {
+  it('can be listed without reading their content', async () => {
     const names: string[] = [];
     for await (const { name } of readArchive(inPieces(tar(entries), 100))) names.push(name);
     expect(names.length).to.equal(6);
@@ -74,7 +74,7 @@ describe('image archives', () => {
     });
   }
 
-  it('never fail by anything but a refusal when a byte is changed', async () => {
+  it('fail only with a regular error when a byte is corrupted', async () => {
     const bytes = tar(entries);
     for (let at = 0; at < bytes.length; at += 3) {
       const changed = Buffer.from(bytes);

@@ -24,7 +24,7 @@ describe('the text of a Dockerfile', () => {
     });
   }
 
-  it('names line and cure for what is none', () => {
+  it('reports the line and the fix for invalid text', () => {
     const latin = Buffer.from('FROM scratch\nLABEL who=José\n', 'latin1');
     expect(() => readBuildText(latin, 'a.Dockerfile')).to.throw(
       'a.Dockerfile is not valid UTF-8 in line 2: save the file as UTF-8',

@@ -27,7 +27,7 @@ const forms = [
   { imageManifest: false, ociTypes: false },
 ];
 
-describe('a build cache outside the node', () => {
+describe('an external build cache', () => {
   const [base, run, env, other] = [digest('1'), digest('2'), digest('3'), digest('4')];
   const steps = [
     { key: run, before: base, layers: [digest('a'), digest('b')], createdAtMs: 1000 },
@@ -74,7 +74,7 @@ describe('a build cache outside the node', () => {
       ]);
     });
 
-  it('stands in an image, whose layers may be packed in another way than they were', () => {
+  it('can be inlined in an image, even if its layers are recompressed', () => {
     const diffIds = [digest('a'), digest('b')];
     const config = Buffer.from(JSON.stringify({ rootfs: { type: 'layers', diff_ids: diffIds } }));
     const packed = ['8', '9'].map((digit) => layerOf(digit).blob);
@@ -87,11 +87,11 @@ describe('a build cache outside the node', () => {
     expect(readInlineCache(config, packed).size).to.equal(0);
   });
 
-  it('is told from an image, and trusts nothing in it', () => {
+  it('is distinguished from an image, and its invalid records are skipped', () => {
     const image = { schemaVersion: 2, config: { mediaType: 'x', digest: digest('c'), size: 1 }, layers: [] };
     expect(readCacheDocument(Buffer.from(JSON.stringify(image)))).to.equal(undefined);
     const document = { config: layerOf('c').blob, layers: new Map([[digest('a'), layerOf('a')]]) };
-    // In a circle, beyond the end, of a layer that is not there; BuildKit leaves out numbers that are 0.
+    // A cycle, a missing layer and an index out of range. BuildKit omits numbers that are 0.
     const config = {
       layers: [{ blob: digest('a') }, { blob: digest('9'), parent: -1 }, { blob: digest('a'), parent: -1 }],
       records: [0, 1, 2, 7].map((layer) => ({ digest: digest(`${layer}`), layers: [{ layer }], inputs: [] })),

@@ -116,7 +116,7 @@ describe('COPY', () => {
     });
   }
 
-  it('tells steps apart by names, modes and contents, but not by times and owners', async () => {
+  it('hashes names, modes and contents, but not times and owners', async () => {
     const hash = async (change: Partial<TarEntry>): Promise<string> => {
       const other = await read(
         files.map((entry) => (entry.name === 'b.txt' ? { ...entry, ...change } : entry)),
@@ -145,7 +145,7 @@ describe('COPY', () => {
     });
   }
 
-  it('keeps the owners of what comes from an image, and tells steps apart by them', async () => {
+  it('keeps the owners of files from an image, and includes them in the hash', async () => {
     const items = selectItems(tree, 'COPY', 'b.txt', { keepsOwner: true });
     const lines: string[] = [];
     const tarOfStep = copyLayer(items, target(''), { intoFolder: true, nowSeconds: 7 });
@@ -158,7 +158,7 @@ describe('COPY', () => {
     await other.close();
   });
 
-  it('keeps several names of one file, whose content goes along once', async () => {
+  it('preserves hard links, and writes their content once', async () => {
     const linked = await read([
       { name: 'a', content: 'one' },
       { name: 'b', type: '1', link: 'a' },
@@ -183,7 +183,7 @@ describe('COPY', () => {
     await linked.close();
   });
 
-  it('refuses several files for one name by the classic rules, and a folder over a file', async () => {
+  it('rejects several files for one name under the classic rules, and a directory over a file', async () => {
     const items = selectItems(tree, 'COPY', '*.txt');
     expect(() => checkClassicCopy('COPY', items, '/x')).to.throw('must be a directory and end with a /');
     expect(() => checkClassicCopy('COPY', [], '/x/')).to.throw('no source files were specified');
@@ -192,7 +192,7 @@ describe('COPY', () => {
     expect(message).to.equal('cannot copy to non-directory: /x');
   });
 
-  it('keeps in a context what would leave its folder', async () => {
+  it('confines paths that would escape the context', async () => {
     const other = await read([
       { name: '../x', content: 'x' },
       { name: '/y', type: '1', link: '../../x' },
@@ -204,7 +204,7 @@ describe('COPY', () => {
     expect(missing).to.include('points to a file that is not in the archive');
   });
 
-  it('lets a later entry win, whatever the earlier was', async () => {
+  it('lets a later entry replace an earlier one of any type', async () => {
     const other = await read([
       { name: 'x/y', content: 'old' },
       { name: 'x', content: 'file now' },
@@ -220,7 +220,7 @@ describe('COPY', () => {
     await other.close();
   });
 
-  it('makes a working directory with what is missing above it, or nothing', async () => {
+  it('creates a working directory and its missing parents, or no layer if it exists', async () => {
     const made = folderLayer(target('x/y/z', 'x'), { nowSeconds: 7 });
     const names: string[] = [];
     for await (const { name } of readArchive(Readable.from(made ?? []))) names.push(name);

@@ -53,7 +53,7 @@ describe('docker build --check', () => {
     });
   }
 
-  it('says what was probably meant, and what cannot be read', () => {
+  it('suggests corrections, and reports parse errors', () => {
     const { warnings } = checkDockerfile('FROM scratch\nARG FILES\nARG FILE=x\nENV A=$FIEL', { envOf });
     expect(warnings.map(({ detail }) => detail)).to.deep.equal([
       "Usage of undefined variable '$FIEL' (did you mean $FILE?)",
@@ -61,16 +61,16 @@ describe('docker build --check', () => {
     expect(checkDockerfile('FROM a\nNONSENSE').error?.line).to.equal(2);
   });
 
-  it('has pages for its rules', () => {
+  it('links each rule to its documentation', () => {
     expect(pageOfRule('JSONArgsRecommended')).to.match(/\/rule\/json-args-recommended\/$/);
   });
 
-  it("takes a client's options in place of the file's", () => {
+  it("lets the client's options override the file's", () => {
     const text = '# check=skip=all\nFROM a\nCMD x';
     expect(checkDockerfile(text, { options: 'error=true' }).isError).to.equal(true);
   });
 
-  it('fails a build that wants it to', () => {
+  it('fails the build on warnings if error=true is set', () => {
     expect(checkDockerfile('# check=error=true\nFROM a\nCMD x').isError).to.equal(true);
     expect(checkDockerfile('# check=error=true\nFROM a').isError).to.equal(false);
   });

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { parseDockerfile, readTrigger, stagesUpTo } from './stages.js';
 
-/** Of the first stage. */
+/** Returns the instructions of the first stage. */
 function instructions(...lines: string[]): unknown[] {
   const { stages } = parseDockerfile(['FROM base', ...lines].join('\n'));
   return (stages[0]?.instructions ?? []).map(({ line: _line, text: _text, ...rest }) => rest);
