@@ -113,7 +113,7 @@ describe('image store', () => {
     });
   }
 
-  it('tells whose name a loaded image takes', async () => {
+  it("reports when a loaded image takes over another image's name", async () => {
     const [former] = await load(dockerArchive(small, ['x:1']));
     await load(dockerArchive(small, ['x:1']));
     await load(dockerArchive(other, ['x:1']));
@@ -122,7 +122,7 @@ describe('image store', () => {
     ]);
   });
 
-  it('goes by manifest.json where the OCI part beside it does not hold', async () => {
+  it("falls back to manifest.json if the archive's OCI layout is invalid", async () => {
     const unsound = Buffer.from('{"config":{},"layers":[]}');
     const digest = digestOf(unsound);
     const [image] = await load(
@@ -215,11 +215,11 @@ describe('image store', () => {
     expect(image?.sizeBytes).to.equal(0);
   });
 
-  it('keeps the programs of images from all users but root (CVE-2021-41091)', () => {
+  it("keeps images' programs inaccessible to all users but root (CVE-2021-41091)", () => {
     expect(statSync(join(folder.path, 'images')).mode & 0o777).to.equal(0o700);
   });
 
-  it('finds by name, digest and unique beginning of the id', async () => {
+  it('finds images by name, digest and unique ID prefix', async () => {
     await load(dockerArchive(small, ['demo', 'a/b:2']));
     const hex = small.configDigest.slice(7);
     const found = [
@@ -247,7 +247,7 @@ describe('image store', () => {
     for (const name of missing) expect(store.find(name), name).to.equal(undefined);
   });
 
-  it('shares layers and takes them away with the last image that has them', async () => {
+  it('shares layers, and removes each with the last image that uses it', async () => {
     await load(dockerArchive(small, ['demo:1']));
     await load(dockerArchive(other, ['demo:2']));
     expect(names('layers').length).to.equal(3);
@@ -259,7 +259,7 @@ describe('image store', () => {
     expectNothingStored();
   });
 
-  it('stacks a layer that an image has twice once, at its upper place', async () => {
+  it('uses only the topmost occurrence of a duplicate layer', async () => {
     const one = [{ name: 'a', content: 'one' }];
     const image = buildImage({ layers: [one, [{ name: 'b', content: 'two' }], one] });
     await load(dockerArchive(image, ['twice:1']));
@@ -269,7 +269,7 @@ describe('image store', () => {
     expectNothingStored();
   });
 
-  it('is the same after a restart, without what a crash left', async () => {
+  it('keeps its state across a restart, and removes leftovers of a crash', async () => {
     await load(dockerArchive(small, ['demo:1']));
     const before = store.list();
     await store.close();
@@ -286,7 +286,7 @@ describe('image store', () => {
     expect(names('layers').length).to.equal(2);
   });
 
-  it('drops an image whose blob was damaged, and unpacks a layer again that was lost', async () => {
+  it('drops an image with a damaged blob, and unpacks a lost layer again', async () => {
     await load(dockerArchive(small, ['demo:1']));
     await load(dockerArchive(plain, ['plain:1']));
     await store.close();
@@ -352,7 +352,7 @@ describe('image store', () => {
     });
   });
 
-  it('removes steps of builds with the last image they lead to, and no image that others need', async () => {
+  it('removes intermediate build images with their last descendant, but not those that others need', async () => {
     await load(dockerArchive(small, ['base:1']));
     const work = store.work();
     const step = { createdAtMs: 1, createdBy: 'step' };
@@ -375,7 +375,7 @@ describe('image store', () => {
     expect(store.list().map(({ id }) => id)).to.deep.equal([base]);
   });
 
-  it('unpacks again a layer that a power cut may have spoiled, and drops a blob that no registry vouches for', async () => {
+  it('unpacks a layer again if a power cut may have corrupted it, and drops an unsynced blob', async () => {
     await load(dockerArchive(small, ['demo:1']));
     await store.close();
     const [layer = ''] = names('layers');
@@ -396,7 +396,7 @@ describe('image store', () => {
     expect(complaints.join()).to.contain('is incomplete and was removed');
   });
 
-  it('stops a small layer that unpacks to fill the disk, and keeps nothing of it', async () => {
+  it('rejects a decompression bomb, and keeps nothing of it', async () => {
     await store.close();
     store = createImageStore({
       dir: join(folder.path, 'images'),
@@ -429,7 +429,7 @@ describe('image store', () => {
     expect([names('tmp'), store.list().length]).to.deep.equal([[], 1]);
   });
 
-  it('answers for its own images without a registry, and hands out their blobs', async () => {
+  it('describes its own images without a registry, and serves their blobs', async () => {
     await load(dockerArchive(small, ['demo:1']));
     expect(await store.describeRemote('demo:1')).to.deep.include({
       digest: small.manifestDigest,
@@ -442,7 +442,7 @@ describe('image store', () => {
     expect(store.readBlob(`sha256:${'0'.repeat(64)}` as Digest)).to.equal(undefined);
   });
 
-  describe('leaves nothing behind of', () => {
+  describe('leaves nothing behind after', () => {
     const archive = dockerArchive(plain, ['demo:1']);
     const hostile = buildImage({ layers: [[{ name: 'ok' }], [{ name: '../../evil', content: 'x' }]] });
     const lying = buildImage({ layers: [[{ name: 'x' }]], diffIds: [`sha256:${'0'.repeat(64)}`] });
@@ -498,13 +498,13 @@ describe('image store', () => {
         expect(refused.message).to.contain(words);
         expect(refused.code).to.equal(code);
         expectNothingStored();
-        // The store is as good as new.
+        // The store still works normally.
         await load(archive);
         expect(store.find('demo:1')?.id).to.equal(plain.configDigest);
       });
     }
 
-    it('an upload whose sender goes away', async () => {
+    it('an upload whose sender disconnects', async () => {
       const broken = new Readable({ read: () => undefined });
       const work = store.load(broken, () => undefined);
       broken.push(archive.subarray(0, 1500));
@@ -514,7 +514,7 @@ describe('image store', () => {
     });
   });
 
-  it('says so when the disk is full, and keeps nothing half', async () => {
+  it('reports a full disk, and keeps no partial data', async () => {
     await store.close();
     const disk = join(folder.path, 'disk');
     mkdirSync(disk);
@@ -543,7 +543,7 @@ describe('image store', () => {
     store = await open();
   });
 
-  it('does not hand one load what another is throwing away', async () => {
+  it('does not let one load use data that a concurrent failed load is discarding', async () => {
     for (let round = 0; round < 5; round++) {
       const results = await Promise.allSettled([
         load(ociLayout(small, { 'io.containerd.image.name': 'demo:1' })),

@@ -42,7 +42,7 @@ describe('IPv6 addresses', () => {
     ]);
   });
 
-  it('takes the subnet that a network asks for, or says why not', () => {
+  it('accept a requested subnet, or report why not', () => {
     const taken = ['fd00:77::/64', 'fe80::/64'].map((text) => parseIpv6Prefix(text)!);
     const choose = (wanted: string) => (): string => chooseIpv6Subnet(wanted, taken, 'node');
     expect(choose('fd00:78::1/64')()).to.equal('fd00:78::/64');

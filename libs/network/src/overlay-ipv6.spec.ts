@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { hasRoomFor, ipv4TwinOf, ipv6SubnetOf, twinAddress, twinBlock } from './overlay-ipv6.js';
 
 describe('IPv6 on networks of the cluster', () => {
-  it('has the subnet that the user names, or one of the network`s own', () => {
+  it("uses the subnet that the user specified, or derives one from the network's ID", () => {
     const of = (spec: Parameters<typeof ipv6SubnetOf>[0]['spec'], id = 'n1'): string | undefined =>
       ipv6SubnetOf({ id, spec });
     expect(of({})).to.equal(undefined);

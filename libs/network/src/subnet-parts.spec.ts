@@ -9,8 +9,8 @@ const specOf = (...configs: NonNullable<NonNullable<NetworkSpec['IPAM']>['Config
 });
 const subnets = (spec: NetworkSpec): unknown => subnetsOf({ id: 'n1', spec, subnet: '10.1.0.0/24' });
 
-describe('subnets of a network of the cluster', () => {
-  it('have an IPv6 subnet each where the user names as many, and parts of the first where not', () => {
+describe('the subnets of a cluster network', () => {
+  it('each get an IPv6 subnet if the user specified enough, or else a part of the first', () => {
     const [first, second] = [{ Subnet: '10.1.0.0/24' }, { Subnet: '10.2.0.5/24' }];
     expect(subnets(specOf(first, { Subnet: 'fd01::/64' }, second, { Subnet: 'fd02::/64' }))).to.deep.equal([
       { subnet: '10.1.0.0/24', ipv6Subnet: 'fd01::/64' },
@@ -24,7 +24,7 @@ describe('subnets of a network of the cluster', () => {
     expect(subnets({ ...specOf(first), EnableIPv6: false })).to.deep.equal([{ subnet: '10.1.0.0/24' }]);
   });
 
-  it('have the blocks in them, and one twin for each address', () => {
+  it('contain their own blocks, and give each address one twin', () => {
     const item = {
       id: 'n1',
       vni: 4096,

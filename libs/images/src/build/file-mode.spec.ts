@@ -31,7 +31,7 @@ describe('--chmod', () => {
     });
   }
 
-  it('comes to permission bits whatever was there, and to the same when done again', () => {
+  it('always yields valid permission bits, and is idempotent', () => {
     const letters = fc.stringMatching(/^[ugoa]{0,3}[-+=][rwxXst]{0,4}$/);
     const run = fc.property(
       letters,

@@ -34,7 +34,7 @@ describe('image configuration by instructions', () => {
     });
   }
 
-  it('takes a CMD without words for a line where BuildKit does', () => {
+  it('treats an empty CMD as an empty shell command, as BuildKit does', () => {
     const base = { Cmd: ['sh'], Entrypoint: ['/x'] };
     const changed = (line: string): object => {
       const [instruction] = parseDockerfile(`FROM a\n${line}`).stages[0]?.instructions ?? [];
@@ -47,7 +47,7 @@ describe('image configuration by instructions', () => {
     expect(changed('ENTRYPOINT []')).to.deep.equal({ Cmd: ['sh'] });
   });
 
-  it('comes to the same bytes in whatever order EXPOSE names its ports', () => {
+  it('produces the same bytes regardless of the order of EXPOSE ports', () => {
     const changed = (line: string): string => {
       const [instruction] = parseDockerfile(`FROM a\n${line}`).stages[0]?.instructions ?? [];
       if (instruction === undefined || !isConfigInstruction(instruction)) throw new Error('no EXPOSE');
@@ -59,7 +59,7 @@ describe('image configuration by instructions', () => {
     expect([changed('EXPOSE 80 443'), changed('EXPOSE 443 80')]).to.deep.equal([expected, expected]);
   });
 
-  it('drops an inherited command with the entrypoint it was made for', () => {
+  it('drops the inherited command when the entrypoint is replaced', () => {
     expect(applyChanges(base, ['ENTRYPOINT ["/x"]'])).not.to.have.property('Cmd');
   });
 
@@ -85,7 +85,7 @@ describe('image configuration by instructions', () => {
     });
   }
 
-  it('goes on from a folder, and no higher than the root', () => {
+  it('resolves a relative WORKDIR against the previous one, and never above the root', () => {
     expect([
       workdirOf('/a', 'b'),
       workdirOf(undefined, 'b'),
@@ -96,7 +96,7 @@ describe('image configuration by instructions', () => {
 });
 
 describe('arguments of a build', () => {
-  it('tell of the platforms: to FROM at once, to a stage that asks', () => {
+  it('include the platforms: always in FROM, and in a stage that declares them', () => {
     const host = { os: 'linux', architecture: 'amd64' };
     const args = BuildArgs.forFile(
       {},
@@ -149,7 +149,7 @@ describe('arguments of a build', () => {
 });
 
 describe("arguments by BuildKit's rules", () => {
-  it('count over an ENV before them, not over one after, and stay known to a stage that goes on', () => {
+  it('override an earlier ENV but not a later one, and are inherited by a derived stage', () => {
     const args = BuildArgs.forFile({});
     const base = args.forStage();
     for (const name of ['BEFORE', 'AFTER']) base.add(name, 'arg', { overEnv: true });

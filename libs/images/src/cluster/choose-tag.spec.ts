@@ -16,7 +16,7 @@ function claimOf(text: string): TagClaim {
   };
 }
 
-describe('the meaning of a tag', () => {
+describe('tag resolution', () => {
   const table: [what: string, own: string, others: string[] | undefined, chosen: string][] = [
     ['nobody has it', '', [], 'registry'],
     ["a manager's build beats an older copy", 'W manager 1', ['M user 2'], 'M user 2'],
@@ -57,7 +57,7 @@ describe('the meaning of a tag', () => {
     });
   }
 
-  it('gains no weight by being copied', () => {
+  it('does not give a claim more authority when it is copied', () => {
     const claims = ['M user', 'M manager', 'M pull', 'M worker', 'W user', 'W manager', 'W registry'];
     expect(claims.map((text) => sourceOfCopy(claimOf(text))).join(' ')).to.equal(
       'manager manager registry worker worker worker worker',

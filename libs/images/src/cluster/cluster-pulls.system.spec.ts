@@ -1,4 +1,4 @@
-/** Images of tasks against a registry on loopback that moves its tags, fails and falls silent. */
+/** Tests images for tasks against a loopback registry that moves its tags, fails and stops responding. */
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -67,7 +67,7 @@ describe('images for tasks', function () {
       return true;
     });
     name = `${registry.host}/app:latest`;
-    // Long, so that a busy machine does not pass for a silent registry.
+    // A long timeout, so that a busy machine is not mistaken for an unresponsive registry.
     await open(20_000);
     publish(one);
   });
@@ -96,7 +96,7 @@ describe('images for tasks', function () {
     });
   }
 
-  it('wait for a silent registry once, and ask it again when it is back', async () => {
+  it('wait only once for an unresponsive registry, and use it again when it recovers', async () => {
     await opened.end();
     await open(2_000);
     await forTask();
@@ -111,7 +111,7 @@ describe('images for tasks', function () {
     await eventually(async () => (await forTask()) === two.configDigest);
   });
 
-  it("take the registry's word over a worker's, also for a pull and for pinning a digest", async () => {
+  it("prefer the registry's tag to a worker's, also for a pull and for pinning a digest", async () => {
     claims = [claimOf(two, { isManager: false })];
     expect((await store.describeRemote(name, undefined, cluster)).digest).to.equal(one.manifestDigest);
     expect((await store.pull(name, { cluster })).id).to.equal(one.configDigest);
@@ -126,7 +126,7 @@ describe('images for tasks', function () {
     );
   });
 
-  it('ask nobody about an id or a digest that the node has', async () => {
+  it('need no request for an ID or a digest that the node has', async () => {
     await forTask();
     registry.requests.length = 0;
     for (const reference of [
@@ -155,7 +155,7 @@ describe('images for tasks', function () {
     });
   }
 
-  it('are private when pulled with credentials, and so is what is built on them', async () => {
+  it('are private when pulled with credentials, as are images built on them', async () => {
     await store.pull(name, { auth });
     const built = buildImage({ layers: [layer('one'), layer('more')] });
     await load(built, 'built:latest');

@@ -25,7 +25,7 @@ describe('decompression', () => {
     it(`undoes ${name}`, async () => expect((await read(bytes())).equals(text)).to.equal(true));
   }
 
-  it('says what is damaged', async () => {
+  it('reports damaged data', async () => {
     const cut = program('xz').subarray(0, 100);
     const message = await read(cut).then(
       () => 'nothing',
@@ -34,7 +34,7 @@ describe('decompression', () => {
     expect(message).to.equal('it is damaged: not valid xz data');
   });
 
-  it('is left half way', async () => {
+  it('can be abandoned partway', async () => {
     for await (const chunk of decompress(Readable.from([program('xz')]), 'it')) {
       expect(chunk.subarray(0, 8).toString()).to.equal('the same');
       break;

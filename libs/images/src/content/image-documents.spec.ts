@@ -3,8 +3,8 @@ import { expect } from 'chai';
 import { attestationManifestOf, imageManifestOf, indexOf } from './image-documents.js';
 import { dockerTypeOf, parseManifest } from './manifest.js';
 
-describe('the documents of an image in types of Docker’s own', () => {
-  it('are for registries that know no others', () => {
+describe("image documents with Docker's media types", () => {
+  it("use only Docker's types, for registries that accept no others", () => {
     const digest = `sha256:${'1'.repeat(64)}` as Digest;
     const layers = ['tar', 'tar+gzip'].map((kind) => ({
       mediaType: `application/vnd.oci.image.layer.v1.${kind}`,
@@ -28,7 +28,7 @@ describe('the documents of an image in types of Docker’s own', () => {
 });
 
 describe('the documents of an image for several platforms', () => {
-  it('name each other, and attestations as images for a platform that is none', () => {
+  it('refer to each other, and list attestations under the platform unknown/unknown', () => {
     const digest = (digit: string): Digest => `sha256:${digit.repeat(64)}` as Digest;
     const layer = { mediaType: 'application/vnd.oci.image.layer.v1.tar+gzip', digest: digest('1'), size: 7 };
     const image = imageManifestOf({ digest: digest('2'), size: 3 }, [layer], { a: 'b' });

@@ -28,7 +28,7 @@ describe('a platform as clients write it', () => {
     ['a/b/c/d', '"a/b/c/d": cannot parse platform specifier: invalid argument'],
   ];
   for (const [text, meaning] of cases) it(JSON.stringify(text), () => expect(read(text)).to.equal(meaning));
-  it('may be another system for what is only made here', () => {
+  it('may name another operating system if the result is only built here', () => {
     const made = platformOf('macos/arm64', { ofAnySystem: true });
     expect(made).to.deep.equal({ os: 'darwin', architecture: 'arm64' });
   });

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { choosePlatform, fitsPlatform, type Platform } from './platform.js';
 
-describe('other names of a platform', () => {
+describe('platform aliases', () => {
   const cases: [image: string, wanted: string, fits: boolean][] = [
     ['x86_64', 'amd64', true],
     ['x86-64', 'amd64', true],

@@ -28,9 +28,9 @@ import {
 
 const program = defaultUnpackProgram();
 
-describe('a folder as a layer', function () {
+describe('packing a directory as a layer', function () {
   before(function () {
-    // Device nodes and the attributes of overlays are the superuser's to make.
+    // Creating device nodes and overlay attributes requires root.
     if (process.getuid?.() !== 0) this.skip();
   });
   let folder: ReturnType<typeof testFolder>;
@@ -55,7 +55,7 @@ describe('a folder as a layer', function () {
     return names;
   }
 
-  it('comes back the same, whatever is in it, and always as the same bytes', async () => {
+  it('round-trips any content, and always produces the same bytes', async () => {
     const capability = Buffer.from('0000000200040000000000000000000000000000', 'hex');
     const long = `${'long'.repeat(40)}/${'name'.repeat(30)}`;
     const fs = await unpack([
@@ -98,7 +98,7 @@ describe('a folder as a layer', function () {
     expect((await packed(await unpack(first))).equals(first)).to.equal(true);
   });
 
-  it('leaves out the places where this container had something mounted, unless there is something in them', async () => {
+  it("skips this container's mount points, unless they have content", async () => {
     const path = join(folder.path, 'upper');
     for (const name of ['a/b/c', 'd/e', 'kept']) mkdirSync(join(path, name), { recursive: true });
     for (const name of ['f', 'd/file']) writeFileSync(join(path, name), '');
@@ -110,7 +110,7 @@ describe('a folder as a layer', function () {
     ]);
   });
 
-  it('leaves out the places where every container has something mounted, and sockets', async () => {
+  it('skips sockets and the mount points that every container has', async () => {
     const path = join(folder.path, 'upper');
     for (const name of ['etc', 'dev/pts', 'dev/shm', 'proc', 'sys', 'srv'])
       mkdirSync(join(path, name), { recursive: true });
@@ -129,7 +129,7 @@ describe('a folder as a layer', function () {
     ]);
   });
 
-  it('leaves out an etc that was made for mounts alone, and no other', async () => {
+  it('skips /etc only if it was created just for mount points', async () => {
     const path = join(folder.path, 'image-without-etc');
     mkdirSync(join(path, 'etc'), { recursive: true });
     for (const name of ['hosts', 'hostname', 'resolv.conf']) writeFileSync(join(path, 'etc', name), '');
@@ -138,8 +138,8 @@ describe('a folder as a layer', function () {
     expect(await namesIn(packLayer(program, path))).to.deep.equal(['etc/ folder']);
   });
 
-  it('runs without the descriptors that its starter inherited', () => {
-    // Node keeps the low ones it was given from its children, and no other.
+  it('closes the descriptors that its parent inherited', () => {
+    // Node hides only low-numbered inherited descriptors from its children.
     const inherited = 40;
     const script = `
       const { readdirSync, readlinkSync } = require('node:fs');
@@ -167,13 +167,13 @@ describe('a folder as a layer', function () {
     expect(stdout).to.equal('clean\n');
   });
 
-  it('packs trees that are deeper than a stack of descriptors is by default', async () => {
+  it('packs trees that are deeper than the default descriptor limit', async () => {
     const path = join(folder.path, 'deep');
     mkdirSync(path);
     const deep = Array.from({ length: 1500 }, () => 'd').join('/');
     mkdirSync(join(path, deep), { recursive: true });
     expect((await namesIn(packLayer(program, path))).length).to.equal(1500);
-    // Node looks up each of its paths from the root on.
+    // Node's own removal would resolve every path from the root.
     await removeTree(program, path);
   });
 
@@ -220,7 +220,7 @@ describe('a folder as a layer', function () {
     }
   });
 
-  it('says nothing of what a link in an upper folder points to', async () => {
+  it('does not follow symbolic links in an upper directory', async () => {
     const path = join(folder.path, 'upper');
     mkdirSync(path);
     symlinkSync('/etc', join(path, 'etc'));

@@ -55,7 +55,7 @@ describe('enxame-unpack', () => {
     throw new Error('it was not refused');
   }
 
-  it('leaves out zeros, also at the end, and keeps the rest of the file', async () => {
+  it('turns runs of zeros into holes, even at the end, and keeps the other content', async () => {
     const content = Buffer.alloc(9_000_001);
     content.write('begins');
     content.write('middle', 5_000_000);
@@ -68,7 +68,7 @@ describe('enxame-unpack', () => {
     expect(readFileSync(join(root, 'after'), 'utf8')).to.equal('x');
   });
 
-  /** One line a file: type, mode, owner, content or target. */
+  /** Returns one line per file, with its type, mode, owner, and content or target. */
   function listing(dir = root, prefix = ''): string[] {
     return readdirSync(dir)
       .toSorted()
@@ -114,7 +114,7 @@ describe('enxame-unpack', () => {
     expect(lstatSync(join(root, 'd/file')).ino).to.equal(lstatSync(join(root, 'd/hard')).ino);
   });
 
-  it('turns whiteouts into what overlayfs reads', async () => {
+  it('converts whiteouts to the format of overlayfs', async () => {
     await unpack([
       { name: 'd/', type: '5' },
       { name: 'd/.wh.gone' },
@@ -134,7 +134,7 @@ describe('enxame-unpack', () => {
       'kept 644 0:0 new',
       'o 644 0:0/',
     ]);
-    // Two overlays show that it works: a folder that was replaced hides what it had below.
+    // Verify with a real overlay: a replaced directory hides its contents in the lower layer.
     const lower = join(folder.path, 'lower');
     for (const name of ['d/gone', 'd/stays', 'o/hidden', 'folder/hidden', 'kept']) {
       mkdirSync(dirname(join(lower, name)), { recursive: true });
@@ -153,7 +153,7 @@ describe('enxame-unpack', () => {
     expect(seen.trim().split('\n')).to.deep.equal(['./d/stays', './folder/inner', './kept']);
   });
 
-  it('takes long names from pax and GNU headers, and later entries over earlier ones', async () => {
+  it('reads long names from pax and GNU headers, and lets later entries replace earlier ones', async () => {
     const long = `${'n'.repeat(90)}/`.repeat(12) + 'end';
     await unpackBytes(
       Buffer.concat([
@@ -193,7 +193,7 @@ describe('enxame-unpack', () => {
     expect(attributes.trim()).to.equal('[]');
   });
 
-  describe('keeps a hostile archive inside', () => {
+  describe('confines a malicious archive', () => {
     const stories: [what: string, entries: TarEntry[], inside: string[]][] = [
       ['an absolute name', [{ name: '/outside', content: 'in' }], ['outside 644 0:0 in']],
       [
@@ -331,7 +331,7 @@ describe('enxame-unpack', () => {
     expect(readFileSync(join(folder.path, 'outside'), 'utf8')).to.equal('untouched');
   });
 
-  it('follows a file that still grows, to the word that it is whole', async () => {
+  it('follows a growing file until it is reported complete', async () => {
     const noise = randomBytes(600_000);
     const bytes = gzipSync(tar([{ name: 'noise', content: noise }]));
     const file = join(folder.path, 'blob');
@@ -353,7 +353,7 @@ describe('enxame-unpack', () => {
     expect(readFileSync(join(root, 'noise')).equals(noise)).to.equal(true);
   });
 
-  it('refuses a file that has all bytes but is not said to be whole', async () => {
+  it('rejects a file that has all its bytes but was never reported complete', async () => {
     const file = join(folder.path, 'blob');
     writeFileSync(file, tar([{ name: 'f', content: 'x' }]));
     const descriptor = openSync(file, 'r');
@@ -363,7 +363,7 @@ describe('enxame-unpack', () => {
     closeSync(descriptor);
   });
 
-  it('ends when the file will not become whole', async () => {
+  it('exits when the download fails', async () => {
     const file = join(folder.path, 'blob');
     writeFileSync(file, tar([{ name: 'f', content: 'x' }]));
     const descriptor = openSync(file, 'r');
@@ -375,13 +375,13 @@ describe('enxame-unpack', () => {
     closeSync(descriptor);
   });
 
-  it('takes an archive that ends without the padding of its last file', async () => {
+  it('accepts an archive that ends without the padding of its last file', async () => {
     const whole = tar([{ name: 'f', content: 'x' }]);
     expect(await unpackBytes(whole.subarray(0, 513))).to.have.property('sizeBytes', 1);
     expect(listing()).to.deep.equal(['f 644 0:0 x']);
   });
 
-  it('gives files the owner they have, in folders of another group, too', async () => {
+  it('sets the right owner of files, even in directories of another group', async () => {
     await unpack([
       { name: './', type: '5', mode: 0o2755, gid: 7 },
       { name: 'a', content: '' },
@@ -392,7 +392,7 @@ describe('enxame-unpack', () => {
     expect(listing()).to.deep.equal(['a 644 0:0 ', 'd 2755 0:8/', 'd/b 644 0:0 ', 'd/c 644 5:8 ']);
   });
 
-  it('writes 20,000 small files, and removes trees deeper than a path can be long', async function () {
+  it('writes 20,000 small files, and removes trees deeper than the maximum path length', async function () {
     this.timeout(60_000);
     const entries = Array.from({ length: 20_000 }, (_, i) => ({ name: `d${i % 100}/f${i}`, content: 'x' }));
     await writeLayer(usual, target, Readable.from([tar(entries)]), { what: 'the layer', bytesMax: 2 ** 40 });

@@ -25,7 +25,7 @@ async function ask(outbound: Outbound, url: string, host?: string): Promise<stri
   }
 }
 
-describe('the way out', () => {
+describe('outbound HTTP', () => {
   let folder: ReturnType<typeof testFolder>;
   let authority: TestAuthority;
   let outbound: Outbound | undefined;
@@ -74,7 +74,7 @@ describe('the way out', () => {
       writeFileSync(join(folder.path, 'certs.d', host, name), content);
     };
 
-    it('trusts an authority as soon as it is in the system', async () => {
+    it("trusts a CA as soon as it is in the system's store", async () => {
       await serve();
       const way = open();
       expect(await ask(way, `https://${host}/`)).to.equal(
@@ -84,14 +84,14 @@ describe('the way out', () => {
       expect(await ask(way, `https://${host}/`)).to.equal('200 nobody');
     });
 
-    it("trusts what a registry's own folder has, for that registry alone", async () => {
+    it("trusts the CAs in a registry's certs.d directory for that registry only", async () => {
       await serve();
       own('any-name.crt', authority.pem);
       expect(await ask(open(), `https://${host}/`, host)).to.equal('200 nobody');
       expect(await ask(open(), `https://${host}/`)).to.include('unknown authority');
     });
 
-    it('shows the certificate that is for a registry', async () => {
+    it("presents a registry's client certificate", async () => {
       await serve({ ca: authority.pem, requestCert: true, rejectUnauthorized: true });
       const { cert, key } = await authority.certify(['node-7']);
       own('ca.crt', authority.pem);
@@ -117,7 +117,7 @@ describe('the way out', () => {
     }
   });
 
-  describe("through a company's proxy", () => {
+  describe('through a corporate proxy', () => {
     const image = buildImage({ layers: [[{ name: 'a', content: 'one' }]] });
     let registry: ScriptedServer;
     let proxy: CompanyProxy;
@@ -139,7 +139,7 @@ describe('the way out', () => {
       proxies: { httpProxy: address, httpsProxy: address, noProxy: 'inside.test' },
     });
 
-    it('pulls an image from a registry that only the proxy can find', async () => {
+    it('pulls an image from a registry that only the proxy can resolve', async () => {
       const opened = await openStore({ outbound: open(through(`http://ana:p%40ss@${proxy.host}`)) });
       try {
         expect((await opened.store.pull('registry.test/x:1', {})).id).to.equal(image.configDigest);
@@ -152,7 +152,7 @@ describe('the way out', () => {
       ]);
     });
 
-    it('asks the proxy itself for what has an address of http', async () => {
+    it('sends plain HTTP requests to the proxy without a tunnel', async () => {
       const way = open(through(`ana:p%40ss@${proxy.host}`));
       expect(await ask(way, 'http://registry.test/v2/x/blobs/none')).to.equal('404 ');
       expect(proxy.requests).to.deep.equal(['GET http://registry.test/v2/x/blobs/none']);
@@ -178,7 +178,7 @@ describe('the way out', () => {
       });
     }
 
-    it('names a proxy that is not there, and leaves it out where it is not meant', async () => {
+    it('reports an unreachable proxy, and bypasses the proxy for loopback addresses', async () => {
       const way = open(through('http://127.0.0.1:1'));
       expect(await ask(way, 'https://registry.test/')).to.equal(
         'Get "https://registry.test/": proxyconnect tcp: dial tcp 127.0.0.1:1: connect: connection refused',

@@ -66,14 +66,14 @@ describe('image references', () => {
     });
   }
 
-  it('means latest when nothing is said', () => {
+  it('default to the tag latest', () => {
     expect(familiarString(withDefaultTag(parseReference('demo')))).to.equal('demo:latest');
     expect(familiarString(withDefaultTag(parseReference(`demo@sha256:${hex}`)))).to.equal(
       `demo@sha256:${hex}`,
     );
   });
 
-  it('keeps its meaning through its familiar and its canonical form', () => {
+  it('round-trip through their familiar and canonical forms', () => {
     const part = fc.stringMatching(/^[a-z0-9]{1,6}([._-][a-z0-9]{1,4}){0,2}$/);
     const reference = fc.tuple(
       fc.constantFrom('', 'localhost/', 'localhost:5000/', 'reg.example:80/', 'docker.io/'),
@@ -83,7 +83,7 @@ describe('image references', () => {
     fc.assert(
       fc.property(reference, ([domain, parts, tag]) => {
         const text = domain + parts.join('/') + (tag === null ? '' : `:${tag}`);
-        // `a.b_c/d` reads as a registry whose name no host can have.
+        // `a.b_c/d` would parse as a registry with an invalid host name.
         fc.pre(domain !== '' || !/[._]/.test(parts[0] ?? ''));
         const parsed = parseReference(text);
         expect(parseReference(familiarString(parsed))).to.deep.equal(parsed);
@@ -93,7 +93,7 @@ describe('image references', () => {
     );
   });
 
-  it('never throws anything but a refusal', () => {
+  it('throw only invalid-argument errors', () => {
     fc.assert(
       fc.property(fc.string({ maxLength: 400 }), (text) => {
         try {

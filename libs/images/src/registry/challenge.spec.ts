@@ -55,7 +55,7 @@ describe('WWW-Authenticate', () => {
     });
   }
 
-  it('finds what was written among any other challenges, and ends on any text', () => {
+  it('finds a challenge among arbitrary other text, and terminates on any input', () => {
     fc.assert(
       fc.property(fc.string(), fc.webUrl(), (noise, realm) => {
         parseChallenges(noise);

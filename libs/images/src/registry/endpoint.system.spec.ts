@@ -47,7 +47,7 @@ describe('registry hosts', () => {
     });
   }
 
-  it('says what is wrong when a registry speaks http where https was meant', () => {
+  it('reports a registry that answers an HTTPS request with HTTP', () => {
     const opensslWords = '803C:error:0A00010B:SSL routines:ssl3_get_record:wrong version number:ssl.c:350:\n';
     const error = transportError('GET', 'https://registry.test/v2/', new Error(opensslWords));
     expect(error.message).to.equal(
@@ -55,7 +55,7 @@ describe('registry hosts', () => {
     );
   });
 
-  it("describes a registry that is not there in Go's words alone", () => {
+  it("reports an unreachable registry with only Go's message", () => {
     const refused = Object.assign(new Error('connect ECONNREFUSED 10.0.0.9:5000'), { code: 'ECONNREFUSED' });
     expect(describeError(transportError('GET', 'http://10.0.0.9:5000/v2/', refused))).to.equal(
       'Get "http://10.0.0.9:5000/v2/": dial tcp 10.0.0.9:5000: connect: connection refused',

@@ -43,7 +43,7 @@ for (const [name, rules] of Object.entries(knownRegistries)) {
       });
     };
 
-    it('take an image', async () => {
+    it('accept a pushed image', async () => {
       await push('team/x');
       expect(registry.manifests.get('team/x:5')?.bytes.equals(image.manifest)).to.equal(true);
       for (const [digest, bytes] of image.blobs) {
@@ -52,13 +52,13 @@ for (const [name, rules] of Object.entries(knownRegistries)) {
       }
     });
 
-    it('take it under a second name, whether they mount layers or not', async () => {
+    it('accept it under a second name, whether or not they mount layers', async () => {
       await push('other/y:1');
       expect(registry.manifests.has('other/y:1')).to.equal(true);
       expect(lines.includes('Mounted from team/x')).to.equal(rules.mounts === 'yes');
     });
 
-    it('name all tags and give the image back', async () => {
+    it('list all tags and serve the image', async () => {
       const tags = await opened.store.remoteTags(`${registry.host}/team/x`, { auth: user });
       expect(tags).to.deep.equal(['1', '2', '3', '4', '5']);
       const other = await openStore();
@@ -70,7 +70,7 @@ for (const [name, rules] of Object.entries(knownRegistries)) {
       }
     });
 
-    it('let their users in, by an identity token where they have one', async () => {
+    it('accept a login, and an identity token if they issue one', async () => {
       const identitytoken = await opened.store.checkLogin({ server: registry.host, auth: user });
       expect(identitytoken !== '').to.equal(rules.identityTokens === true);
       if (identitytoken === '') return;

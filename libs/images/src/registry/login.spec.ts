@@ -55,7 +55,7 @@ describe('docker login', () => {
     });
   }
 
-  it('is welcome where nobody asks', async () => {
+  it('succeeds if the registry needs no authentication', async () => {
     kind = 'open';
     expect(await login('anything')).to.equal('in');
   });

@@ -1,4 +1,6 @@
-/** Layers from other places than the registry, images for other machines, and registries that ask for patience. */
+/**
+ * Tests layers from sources other than the registry, images for other platforms, and registries that send Retry-After.
+ */
 import { expect } from 'chai';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -18,7 +20,7 @@ type Script = (request: IncomingMessage, response: ServerResponse) => boolean;
 const image = buildImage({ layers: [[{ name: 'a', content: 'one' }], [{ name: 'b', content: 'two' }]] });
 const [first = Buffer.alloc(0), second = Buffer.alloc(0)] = image.layers;
 
-/** The same image, but with other descriptors of its layers. */
+/** Returns the same image with modified layer descriptors. */
 function redescribed(change: (layer: Manifest['layers'][number], i: number) => object): BuiltImage {
   const { config, layers } = parseManifest(image.manifest) as Manifest;
   const manifest = composeManifest(
@@ -56,7 +58,7 @@ async function refusal(work: Promise<unknown>): Promise<string> {
 describe('foreign layers', () => {
   const foreignType = 'application/vnd.docker.image.rootfs.foreign.diff.tar.gzip';
 
-  it('come from where their manifest says, without credentials, and are not pushed', async () => {
+  it("are fetched from their manifest's URLs without credentials, and are not pushed", async () => {
     const asked: string[] = [];
     const owner = createServer((request, response) => {
       asked.push(`${request.url} ${request.headers.authorization ?? 'nobody'}`);
@@ -89,7 +91,7 @@ describe('foreign layers', () => {
     expect(lines).to.include('Skipped foreign layer');
   });
 
-  it('come from the registry when their owner is not there or has another file', async () => {
+  it('are fetched from the registry if their URLs are unreachable or serve other content', async () => {
     const liar = await registryOf(image, (_request, response) => {
       response.end(Buffer.alloc(second.length));
       return true;
@@ -99,7 +101,7 @@ describe('foreign layers', () => {
     expect((await opened.store.pull(`${registry.host}/x:1`, {})).id).to.equal(image.configDigest);
   });
 
-  it('are an affair of such layers only: no other is asked for at a place that a manifest names', async () => {
+  it("are the only layers that are fetched from a manifest's URLs", async () => {
     const elsewhere = await registryOf(image);
     const registry = await registryOf(redescribed(() => ({ urls: [`${elsewhere.url}/x`] })));
     await opened.store.pull(`${registry.host}/x:1`, {});
@@ -107,8 +109,8 @@ describe('foreign layers', () => {
   });
 });
 
-describe('layers packed by zstd', () => {
-  /** A frame of one raw block (RFC 8878, 3.1.1): all that is needed of the format here. */
+describe('layers compressed with zstd', () => {
+  /** Builds a frame with one raw block (RFC 8878, 3.1.1), which is enough for this test. */
   function zstdOf(bytes: Buffer): Buffer {
     const head = Buffer.from([0x28, 0xb5, 0x2f, 0xfd, 0xa0, 0, 0, 0, 0, 0, 0, 0]);
     head.writeUInt32LE(bytes.length, 5);
@@ -143,7 +145,7 @@ describe('layers packed by zstd', () => {
   });
 });
 
-describe('images for other machines', () => {
+describe('images for other platforms', () => {
   const other = buildImage({ layers: [[{ name: 'other' }]], config: { User: 'other' } });
   const index = Buffer.from(
     JSON.stringify({
@@ -171,7 +173,7 @@ describe('images for other machines', () => {
     return bytes !== undefined;
   };
 
-  it("are pulled when they are asked for, and told apart from this machine's", async () => {
+  it("are pulled on request, and distinguished from this machine's", async () => {
     const registry = await registryOf(both, serving);
     const name = `${registry.host}/x:1`;
     const platform = platformOf('linux/s390x');
@@ -187,7 +189,7 @@ describe('images for other machines', () => {
     expect(opened.store.find(digest)?.id).to.equal(image.configDigest);
   });
 
-  it('have variants, of which the one that was asked for is taken', () => {
+  it('are selected by the requested variant', () => {
     const arm = (variant?: string) => ({ os: 'linux', architecture: 'arm', ...(variant && { variant }) });
     expect(fitsPlatform(arm('v6'), arm('v7'))).to.equal(false);
     expect(fitsPlatform(arm('v7'), arm('v7'))).to.equal(true);
@@ -197,7 +199,7 @@ describe('images for other machines', () => {
   });
 });
 
-describe('a registry that asks for patience', () => {
+describe('a registry that sends Retry-After', () => {
   const busy = (status: number, after: string, times: number): Script => {
     let count = 0;
     return (_request, response) => {
@@ -207,7 +209,7 @@ describe('a registry that asks for patience', () => {
     };
   };
 
-  it('is left alone for as long as it said', async () => {
+  it('is not retried before the given time', async () => {
     const answeredAtMs: number[] = [];
     const script = busy(429, '1', 1);
     const registry = await registryOf(image, (request, response) => {
@@ -215,11 +217,11 @@ describe('a registry that asks for patience', () => {
       return script(request, response);
     });
     await opened.store.pull(`${registry.host}/x:1`, {});
-    // Timers may be a little early; never is it our own first pause of 1 ms.
+    // Timers may fire a little early, but this is clearly not the default first delay of 1 ms.
     expect((answeredAtMs[1] ?? 0) - (answeredAtMs[0] ?? 0)).to.be.above(900);
   });
 
-  it('is asked again at once when it says so, for layers, too', async () => {
+  it('is retried immediately if the delay is 0, also for layers', async () => {
     const script = busy(503, '0', 2);
     const registry = await registryOf(
       image,

@@ -35,7 +35,7 @@ const image = buildImage({
 });
 const largest = [...image.layers].sort((a, b) => b.length - a.length)[0] ?? Buffer.alloc(0);
 
-/** docker-registry is another process, which a busy machine may keep waiting. */
+/** docker-registry is a separate process, which may be slow on a busy machine. */
 const patientMs = 15_000;
 
 let folder: ReturnType<typeof testFolder>;
@@ -106,7 +106,7 @@ describe('pull from docker-registry', () => {
     registryFolder?.remove();
   });
 
-  it('brings an image and says so as Docker does', async () => {
+  it('pulls an image and reports progress as Docker does', async () => {
     const lines: Progress[] = [];
     const name = `${registry.host}/a/b:1`;
     const pulled = await store.pull(name, { progress: (line) => lines.push(line) });
@@ -200,7 +200,7 @@ describe('pull from docker-registry', () => {
     expect(store.readBlob(digestOf(index))?.mediaType).to.equal(mediaTypes.ociIndex);
   });
 
-  it('says what is missing in the registry words', async () => {
+  it("reports a missing image with the registry's message", async () => {
     expect(await refusal(store.pull(`${registry.host}/a/b:2`, {}))).to.deep.equal({
       code: 'not-found',
       message: `manifest for ${registry.host}/a/b:2 not found: manifest unknown: manifest unknown`,
@@ -225,7 +225,7 @@ describe('pull from docker-registry', () => {
     expect(readFileSync(join(layers.at(-1) ?? '', 'a'), 'utf8')).to.equal('one');
   });
 
-  it('works once for two callers, and for one when the other leaves', async () => {
+  it('shares one pull between two callers, and continues it if one aborts', async () => {
     const name = `${registry.host}/a/b:1`;
     const leaver = new AbortController();
     const leaving = store.pull(name, { signal: leaver.signal }).catch((error: unknown) => error);
@@ -238,7 +238,7 @@ describe('pull from docker-registry', () => {
 
 describe('pull from a registry that asks for a password', () => {
   useStore(patientMs);
-  it('refuses without, answers with it', async function () {
+  it('fails without credentials, and succeeds with them', async function () {
     if (!hasDockerRegistry) this.skip();
     const registryFolder = testFolder();
     // testuser:testpassword in bcrypt, the one format the registry reads.
@@ -281,7 +281,7 @@ describe('pull from a registry that misbehaves', () => {
   const isBlob = (request: IncomingMessage, bytes: Buffer): boolean =>
     request.url?.endsWith(digestOf(bytes)) === true;
 
-  it('goes on where a body was cut', async () => {
+  it('resumes a truncated download', async () => {
     let cuts = 0;
     const ranges: (string | undefined)[] = [];
     const id = await pullFrom((request, response) => {
@@ -302,7 +302,7 @@ describe('pull from a registry that misbehaves', () => {
     expect(ranges.slice(1).every((range) => /^bytes=[1-9]\d*-$/.test(range ?? ''))).to.equal(true);
   });
 
-  it('unpacks a layer while it still comes in, and shows none before it is whole', async () => {
+  it('unpacks a layer while it downloads, and exposes it only when it is complete', async () => {
     await store.close();
     store = await openStore(60_000);
     let finish = (): void => undefined;
@@ -341,7 +341,7 @@ describe('pull from a registry that misbehaves', () => {
     }
   });
 
-  it('takes any certificate of a registry on this machine', async () => {
+  it('accepts any certificate from a registry on this machine', async () => {
     const certificate = await (await createAuthority('nobody')).certify(['other.test']);
     server = await startScriptedRegistry(image);
     const { host } = server;
@@ -363,7 +363,7 @@ describe('pull from a registry that misbehaves', () => {
     }
   });
 
-  it('begins again where ranges are not known', async () => {
+  it('restarts a download if the server does not support ranges', async () => {
     let cuts = 0;
     const id = await pullFrom((request, response) => {
       if (!isBlob(request, largest)) return false;
@@ -375,7 +375,7 @@ describe('pull from a registry that misbehaves', () => {
     expect(id).to.equal(image.configDigest);
   });
 
-  it('tries again after 5xx, and not for ever', async () => {
+  it('retries after 5xx, a limited number of times', async () => {
     let failures = 0;
     const busy: Script = (_request, response) => {
       if (++failures > 2) return false;
@@ -503,7 +503,7 @@ describe('pull from a registry that misbehaves', () => {
     });
   }
 
-  it('names the server that is not there', async () => {
+  it('names the unreachable server in the error', async () => {
     server = await startScriptedRegistry(image);
     await server.close();
     const { host } = server;
@@ -557,7 +557,7 @@ describe('pull from a registry that misbehaves', () => {
     expect(elsewhere).to.deep.equal([undefined, undefined, undefined, undefined]);
   });
 
-  it('ends when its caller leaves', async () => {
+  it('stops when its caller aborts', async () => {
     const leaver = new AbortController();
     server = await startScriptedRegistry(image, (request) => {
       if (!isBlob(request, largest)) return false;
@@ -566,7 +566,7 @@ describe('pull from a registry that misbehaves', () => {
     });
     const work = store.pull(`${server.host}/x`, { signal: leaver.signal });
     expect(await work.catch((error: Error) => error.message)).to.equal('gone');
-    // The caller is told first; then the unfinished files are removed.
+    // The caller gets the error first, and the unfinished files are removed afterwards.
     const parts = ['images', 'blobs/sha256', 'layers', 'tmp'].map((part) =>
       join(folder.path, 'images', part),
     );

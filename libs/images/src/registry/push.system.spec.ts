@@ -38,7 +38,7 @@ describe('docker push', () => {
   const linesOf = (id: string): (string | undefined)[] =>
     lines.filter((line) => line.id === id && line.status !== 'Pushing').map(({ status }) => status);
 
-  it('sends every blob once, then the manifest as it is, and tells its digest', async () => {
+  it('sends every blob once, then the unchanged manifest, and reports its digest', async () => {
     await start();
     await loadPacked();
     await push('x:1');
@@ -65,7 +65,7 @@ describe('docker push', () => {
     expect(linesOf(shortId(packed, 1)).at(-1)).to.equal('Layer already exists');
   });
 
-  it('packs plain layers under a manifest of its own, by which the image is then known', async () => {
+  it('compresses uncompressed layers under a new manifest, whose digest the image then has', async () => {
     await start();
     await opened.store.load(Readable.from([dockerArchive(plain, [`${registry.host}/p:1`])]), () => undefined);
     await push('p:1');
@@ -105,7 +105,7 @@ describe('docker push', () => {
     expect(registry.blobs.has(`team/y@${digestOf(packed.layers[0] ?? Buffer.alloc(0))}`)).to.equal(true);
   });
 
-  it('sends a layer in one stream without a range, and anew when that breaks', async () => {
+  it('sends a layer in one stream without a range, and restarts if the stream breaks', async () => {
     const streams: object[] = [];
     await start((request, response) => {
       if (request.method !== 'PATCH') return false;
@@ -123,7 +123,7 @@ describe('docker push', () => {
     }
   });
 
-  it('asks the token service for what a push needs', async () => {
+  it('requests the scopes that a push needs from the token service', async () => {
     const scopes: string[][] = [];
     await start((request, response) => {
       const url = new URL(request.url ?? '', `http://${request.headers.host}`);
@@ -188,13 +188,13 @@ describe('docker push', () => {
     });
   }
 
-  it('says which tag is not here', async () => {
+  it('reports a tag that does not exist locally', async () => {
     await start();
     const words = await push('nothing:1').catch((error: Error) => error.message);
     expect(words).to.equal(`An image does not exist locally with the tag: ${registry.host}/nothing`);
   });
 
-  it("asks mirrors first for what is in Docker's own registry, and for nothing else", async () => {
+  it('tries mirrors first for Docker Hub images, and for no others', async () => {
     await start();
     await loadPacked('library/demo');
     await push('library/demo:1');
@@ -220,7 +220,7 @@ describe('docker push', () => {
     }
   });
 
-  it('asks them for descriptions and tags as well, also behind a path', async () => {
+  it('also uses mirrors for descriptions and tags, including mirrors with a path', async () => {
     await start((request, response) => {
       if (request.url?.startsWith('/docker/hub/v2/') !== true) return false;
       request.url = request.url.slice('/docker/hub'.length);
@@ -257,7 +257,7 @@ describe('docker push', () => {
     expect(words).to.match(/has no tags or does not exist/);
   });
 
-  it('searches a registry without a search among its repositories', async () => {
+  it('searches the catalog of a registry that has no search API', async () => {
     await start((request, response) => {
       if (!request.url?.startsWith('/v2/_catalog')) return false;
       response.end('{"repositories":["redis","team/redis-ui","nginx"]}');

@@ -1,4 +1,4 @@
-/** Several pulls at a time whose images have a layer in common. */
+/** Tests concurrent pulls of images that share a layer. */
 import { eventually } from '#libs/concurrency/testing';
 import type { ImageId } from '#libs/model';
 import { expect } from 'chai';
@@ -42,12 +42,12 @@ describe('pulls that share a layer', () => {
   };
   const statusesOf = ({ lines }: Pulling): (string | undefined)[] =>
     lines.filter(({ id }) => id === digestOf(common).slice(7, 19)).map(({ status }) => status);
-  /** The first download stands at its half; the others are told so. */
+  /** Waits until the pull reports the progress of the shared download, which is stalled halfway. */
   const joined = async (pulling: Pulling): Promise<void> => {
     await eventually(() => statusesOf(pulling).includes('Downloading'));
   };
 
-  /** The first request for the layer is answered by half; what becomes of it is each test's to say. */
+  /** The first request for the layer gets half of its response. Each test decides how it ends. */
   beforeEach(async () => {
     opened = await openStore({ registry: { retryDelayMs: 1, attemptsMax: 1, idleTimeoutMs: 60_000 } });
     let begin: (response: ServerResponse) => void = () => undefined;
@@ -69,7 +69,7 @@ describe('pulls that share a layer', () => {
     await registry.close();
   });
 
-  it('download it once, and all tell of it', async () => {
+  it('download it once, and all report its progress', async () => {
     const one = pull('one');
     const answer = await firstAnswer;
     const others = [pull('two'), pull('three')];
@@ -84,7 +84,7 @@ describe('pulls that share a layer', () => {
     }
   });
 
-  it('go on with it when the one that began has left', async () => {
+  it('continue the download when the pull that started it aborts', async () => {
     const leaver = new AbortController();
     const one = pull('one', leaver.signal);
     const answer = await firstAnswer;
@@ -97,7 +97,7 @@ describe('pulls that share a layer', () => {
     expect(downloads().length).to.equal(1);
   });
 
-  it('ask for themselves when the one that began was refused', async () => {
+  it('download it themselves when the pull that started it fails', async () => {
     const one = pull('one');
     const answer = await firstAnswer;
     const two = pull('two');

@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { SharedWork } from './shared-work.js';
 
 describe('work that several callers share', () => {
-  it('fails for all of them where a callback of it throws, and begins anew for the next', async () => {
+  it('fails for all callers if a callback throws, and restarts for the next caller', async () => {
     const last = new LastResort();
     const pulls = new SharedWork<string, { id?: string }>('pull', last.faults);
     let begun = 0;

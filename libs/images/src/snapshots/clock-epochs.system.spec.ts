@@ -1,9 +1,9 @@
-/** `e2e/virtual-machine/cluster-v2.e2e.ts` tests jumps of the clock, on a machine of its own. */
+/** `e2e/virtual-machine/cluster-v2.e2e.ts` tests clock jumps, in its own virtual machine. */
 import { expect } from 'chai';
 import { ClockEpochs } from './clock-epochs.js';
 
 describe('the epochs of the clock', () => {
-  it('last for a week, and end when their watch does', async () => {
+  it('last for a week, and end when the watcher process exits', async () => {
     let days = 0;
     const epochs = new ClockEpochs(() => days * 86_400_000);
     const ids: string[] = [];

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TreeMirror, type MirrorPass } from './tree-mirror.js';
 
-/** Changes within a second before a pass are looked at again anyway, which would hide a missed one. */
+/** Files that changed within a second before a pass are rechecked anyway, which would hide a missed change. */
 const pastTimeMarginMs = 1_100;
 
 describe('the tree mirror', function () {
@@ -32,7 +32,7 @@ describe('the tree mirror', function () {
     await sleep(pastTimeMarginMs);
     await mirror.pass('live');
   };
-  /** tar has contents, extended attributes and which names share an inode. */
+  /** The tar checksum covers contents, extended attributes and hard links. */
   const listing = `find . -printf '%p %y %m %U:%G %n %T@ %l\\n' | sort
     tar -c --sort=name --xattrs --xattrs-include='*' --pax-option=exthdr.name=x,delete=atime,delete=ctime . | cksum`;
   const finish = async (): Promise<MirrorPass> => {
@@ -109,7 +109,7 @@ describe('the tree mirror', function () {
     expect(sh(listing, 'outside')).to.equal(before);
   });
 
-  it('ends exact after random changes during its passes', async () => {
+  it('produces an exact copy after random changes during its passes', async () => {
     const path = fc
       .array(fc.constantFrom('a', 'b', 'c'), { minLength: 1, maxLength: 2 })
       .map((names) => names.join('/'));
@@ -159,7 +159,7 @@ describe('the tree mirror', function () {
     expect(Number(sh('df --output=avail -k . | tail -1', 'staging'))).to.be.above(7 * 1024);
   });
 
-  it('refuses directories nested without end', async () => {
+  it('rejects directories that are nested too deeply', async () => {
     sh(`mkdir -p ${'d/'.repeat(600)}`);
     start();
     expect(await mirror.pass('live').catch(String)).to.contain('nested more than 512 levels');

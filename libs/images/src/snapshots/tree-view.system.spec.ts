@@ -81,7 +81,7 @@ for (const type of ['ext4', 'xfs', 'btrfs'] satisfies FileSystem[])
       rmSync(folder, { recursive: true });
     });
 
-    it('has the names, attributes and contents of the pause, whatever happens afterwards', async () => {
+    it('shows the names, attributes and contents from the frozen pass, regardless of later changes', async () => {
       const xattr = compileProgram(
         folder,
         `char acl[] = "\\2\\0\\0\\0\\1\\0\\6\\0\\0\\0\\0\\0\\2\\0\\4\\0\\7\\0\\0\\0\\4\\0\\4\\0\\0\\0\\0\\0\\20\\0\\4\\0\\0\\0\\0\\0\\40\\0\\0\\0\\0\\0\\0\\0";
@@ -104,7 +104,7 @@ for (const type of ['ext4', 'xfs', 'btrfs'] satisfies FileSystem[])
       expect(await view!.isOutdated()).to.equal(false);
     });
 
-    it('fails the read of a file without a copy once it has changed, in whatever way', async () => {
+    it('fails reads of an uncopied file after any kind of change', async () => {
       const changes = {
         overwritten: 'echo 2 > F; touch -d 2001-01-01 F',
         truncated: 'truncate -s 1 F',

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { chooseAddressPool } from './address-pools.js';
 
 describe('chooseAddressPool', () => {
-  it('takes Docker`s choice, the first other one that is free, or Docker`s choice after all', () => {
+  it("chooses Docker's default, else the first free pool, else Docker's default anyway", () => {
     const beside = (...taken: string[]): string => chooseAddressPool((pool) => !taken.includes(pool));
     expect(beside()).to.equal('10.0.0.0/8');
     expect(beside('10.0.0.0/8')).to.equal('172.24.0.0/13');

@@ -43,7 +43,7 @@ describe('allocateAttachments', () => {
     attachments,
   });
 
-  it('gives addresses of the blocks that the nodes have, as for tasks', () => {
+  it("allocates addresses from the nodes' blocks, as for tasks", () => {
     const world = allocated(wide([attachment('a', 'n1'), attachment('b', 'n2'), attachment('c', 'n1')]));
     expect(world.networks[0]?.blocks).to.deep.equal({ n1: ['10.255.1.0/24'], n2: ['10.255.2.0/24'] });
     const addresses = world.attachments.map(({ address }) => address);
@@ -56,7 +56,7 @@ describe('allocateAttachments', () => {
     expect(allocateAttachments(viewOf(world)), 'nothing is left to do').to.deep.equal([]);
   });
 
-  it('keeps an address that was asked for or had before, where that can be', () => {
+  it('keeps a requested or previous address if possible', () => {
     const had = (address: string) => ({ wanted: { address, isRequired: false } });
     const asks = (address: string) => ({ wanted: { address, isRequired: true } });
     const first = allocated(wide([attachment('a', 'n1')]));
@@ -86,7 +86,7 @@ describe('allocateAttachments', () => {
     expect(world.attachments[7]?.error, "the network's own").to.equal(taken);
   });
 
-  it('gives the address that goes with one of IPv6 that was asked for', () => {
+  it('allocates the IPv4 twin of a requested IPv6 address', () => {
     const asks = (address: string) => ({ wanted: { address, isRequired: true } });
     const six = network('net');
     const Config = [{ Subnet: 'fd77::/64' }];

@@ -12,7 +12,7 @@ function prepared(objects: TestObjects): TestObjects {
   return applied(objects, planNetworkAllocation(viewOf(objects), 0).changes);
 }
 
-/** Places tasks and gives the cluster that the scheduler's transaction would leave. */
+/** Places tasks and returns the cluster as the scheduler's transaction would leave it. */
 function placed(objects: TestObjects, placements: { task: Task; nodeId: NodeId }[]) {
   const result = allocateTaskAddresses(viewOf(objects), placements);
   const next = applied(objects, result.changes);
@@ -49,7 +49,7 @@ describe('allocateTaskAddresses', () => {
     expect(second.result.changes, 'the node has its block').to.deep.equal([]);
   });
 
-  it('never gives an address twice, and goes on in a second block', () => {
+  it('never allocates an address twice, and continues in a second block', () => {
     const web = service('web');
     const tasks = Array.from({ length: 400 }, (_, index) => task(`t${index}`, web));
     const world = prepared({ ...emptyCluster(), networks: [network('ingress')], services: [web], tasks });
@@ -63,7 +63,7 @@ describe('allocateTaskAddresses', () => {
     expect(addresses.some((address) => address?.endsWith('.0') || address?.endsWith('.255'))).to.equal(false);
   });
 
-  it('takes single addresses of a small subnet until it is full, and says so then', () => {
+  it('allocates single addresses from a small subnet, and reports when it is full', () => {
     const web = service('web', { networks: ['tiny'] });
     const tasks = Array.from({ length: 5 }, (_, index) => task(`t${index}`, web));
     const world = prepared({
@@ -82,7 +82,7 @@ describe('allocateTaskAddresses', () => {
     expect([...result.failures.values()]).to.deep.equal(['network tiny has no free address']);
   });
 
-  it('reuses an address only when its task is over', () => {
+  it('reuses an address only after its task has ended', () => {
     const web = service('web', { networks: ['tiny'] });
     const [a, b] = [task('a', web), task('b', web)];
     const used = ['10.9.9.2', '10.9.9.3', '10.9.9.4', '10.9.9.5', '10.9.9.6'];
@@ -130,7 +130,7 @@ describe('allocateTaskAddresses', () => {
     expect(result.changes).to.deep.equal([]);
   });
 
-  it('gives single addresses where other nodes have all blocks', () => {
+  it('allocates single addresses if other nodes own all blocks', () => {
     const web = service('web', { networks: ['large'] });
     const subject = task('a', web);
     const world: TestObjects = {
@@ -144,7 +144,7 @@ describe('allocateTaskAddresses', () => {
     expect([result.failures.size, result.changes]).to.deep.equal([0, []]);
   });
 
-  it('gives what the ranges of each subnet have, one subnet after the other', () => {
+  it("allocates from each subnet's range in turn", () => {
     const Config = [
       { Subnet: '10.9.0.0/24', IPRange: '10.9.0.16/30', AuxiliaryAddresses: { printer: '10.9.0.17' } },
       { Subnet: '10.8.0.0/16', IPRange: '10.8.128.0/17', Gateway: '10.8.0.254' },
@@ -170,7 +170,7 @@ describe('allocateTaskAddresses', () => {
   });
 });
 
-/** All 255 blocks of a /20 in the hands of another node. */
+/** Assigns all 255 blocks of a /20 to another node. */
 function fullBlocks(): Record<NodeId, string[]> {
   const blocks: string[] = [];
   for (let base = 16; base < 4096; base += 16) blocks.push(`10.2.${base >> 8}.${base & 255}/28`);

@@ -49,7 +49,7 @@ describe('planNetworkAllocation', () => {
     });
   });
 
-  it('steers clear of other networks and of the addresses nodes have', () => {
+  it("avoids other networks and the nodes' addresses", () => {
     const next = allocated({
       ...emptyCluster(['10.88.0.0/14'], 16),
       nodes: [node('n1', '10.89.0.2')],
@@ -63,7 +63,7 @@ describe('planNetworkAllocation', () => {
     });
   });
 
-  it('leaves subnets at the beginning to users, unless their size is that of Docker', () => {
+  it("leaves the start of a pool to users, unless subnets have Docker's size", () => {
     const subnetsOf = (size: number) => {
       const networks = [network('ingress'), network('b'), network('named', {}, '10.0.9.0/24')];
       return allocated({ ...emptyCluster(['10.0.0.0/8'], size), networks }).networks.map(
@@ -74,7 +74,7 @@ describe('planNetworkAllocation', () => {
     expect(subnetsOf(24)).to.deep.equal(['10.0.1.0/24', '10.0.0.0/24', '10.0.9.0/24']);
   });
 
-  it('gives one of two networks the IPv6 subnet that both were made with at one moment', () => {
+  it('gives an IPv6 subnet to only one of two networks that request it concurrently', () => {
     const six = (name: string, Subnet: string) => ({
       ...network(name),
       spec: { ...network(name).spec, EnableIPv6: true, IPAM: { Config: [{ Subnet }] } },
@@ -87,7 +87,7 @@ describe('planNetworkAllocation', () => {
     );
   });
 
-  it('says why a network, and with it a task, has to wait', () => {
+  it('reports why a network and its tasks must wait', () => {
     const app = service('app', { networks: ['mine'] });
     const lost = service('lost', { networks: ['nowhere'] });
     const both = service('both', { networks: ['host', 'other'] });
@@ -114,7 +114,7 @@ describe('planNetworkAllocation', () => {
     expect(endpointOf(next, 'app')).to.equal(undefined);
   });
 
-  it('keeps addresses and dynamic ports when the spec moves on, and frees what it drops', () => {
+  it('keeps addresses and dynamic ports when the spec changes, and frees those that it drops', () => {
     const web = service('web', { ports: [{ TargetPort: 80 }, { TargetPort: 53, Protocol: 'udp' }] });
     const first = allocated({
       ...emptyCluster(),
@@ -144,7 +144,7 @@ describe('planNetworkAllocation', () => {
     expect(ports(third, 'x')).to.deep.equal(['30000:1/tcp']);
   });
 
-  it('leaves networks alone that each node makes for itself, and lets ports come in by the ingress network', () => {
+  it('skips node-local networks, and publishes ports through the ingress network', () => {
     const lan = network('lan', { spec: { Name: 'lan', Driver: 'macvlan' } });
     const quiet = service('quiet', { networks: ['lan', 'bridge'] });
     const open = service('open', { networks: ['lan'], ports: [{ TargetPort: 80, PublishedPort: 8080 }] });
@@ -162,7 +162,7 @@ describe('planNetworkAllocation', () => {
     expect(next.tasks[0]?.status.state).to.equal('pending');
   });
 
-  it('lets a service on the host network name the ports that it has there', () => {
+  it('lets a service on the host network declare host-mode ports', () => {
     const exporter = service('exporter', {
       networks: ['host'],
       ports: [{ TargetPort: 9100, PublishedPort: 9100, PublishMode: 'host' }],
@@ -174,7 +174,7 @@ describe('planNetworkAllocation', () => {
     expect(next.tasks[0]?.status.state).to.equal('pending');
   });
 
-  it('holds up without an ingress network what needs one, and no other service', () => {
+  it('blocks only the services that need an ingress network when there is none', () => {
     const plain = service('plain');
     const web = service('web', { ports: [{ TargetPort: 80, PublishedPort: 8080 }] });
     const objects = {
@@ -212,7 +212,7 @@ describe('planNetworkAllocation', () => {
     expect(counts).to.deep.equal([0, 0, 1]);
   });
 
-  it('lets the older of two claims on a port have it', () => {
+  it('gives a contested port to the older claim', () => {
     const next = allocated({
       ...emptyCluster(),
       networks: [network('ingress')],
@@ -225,7 +225,7 @@ describe('planNetworkAllocation', () => {
     expect(endpointOf(next, 'b')).to.equal(undefined);
   });
 
-  it('gives more virtual IPs than the first block has, each its own', () => {
+  it('allocates unique virtual IPs beyond the first block', () => {
     const services = Array.from({ length: 600 }, (_, index) => service(`s${index}`, { networks: ['front'] }));
     const next = allocated({ ...emptyCluster(), networks: [network('front')], services });
     const given = new Set(next.services.map((entry) => entry.endpoint?.virtualIps[0]?.address));
@@ -234,7 +234,7 @@ describe('planNetworkAllocation', () => {
     expect(given.has('10.255.0.1'), 'the gateway').to.equal(false);
   });
 
-  it('gives more virtual IPs than the first block has where nodes have all other blocks', () => {
+  it('allocates virtual IPs beyond the first block when nodes own all other blocks', () => {
     const nodes = Array.from({ length: 255 }, (_, index) => node(`n${index}`));
     const blocks = Object.fromEntries(nodes.map(({ id }, index) => [id, [`10.0.${index + 1}.0/24`]]));
     const networks = [network('front', { subnet: '10.0.0.0/16', vni: 4096, blocks })];
@@ -245,7 +245,7 @@ describe('planNetworkAllocation', () => {
     ).to.equal(300);
   });
 
-  it('finds a virtual IP among 2,100 others without asking for each of them', () => {
+  it('finds a free virtual IP among 2,100 without querying each one', () => {
     const services = Array.from({ length: 2_100 }, (_, index) =>
       service(`s${index}`, { networks: ['front'] }),
     );
@@ -261,7 +261,7 @@ describe('planNetworkAllocation', () => {
     expect(questions).to.be.within(1, 50);
   });
 
-  it('takes back the blocks of nodes that left, unless a task of theirs may still run', () => {
+  it('releases the blocks of nodes that left, unless one of their tasks may still run', () => {
     const web = service('web');
     const gone = 'gone' as NodeId;
     const busy = 'busy' as NodeId;
@@ -331,13 +331,13 @@ describe('findPortConflict', () => {
     });
   }
 
-  it('never finds a service in its own way', () => {
+  it('never reports a conflict of a service with itself', () => {
     expect(findPortConflict(view, taken)).to.equal(undefined);
   });
 });
 
-describe('a further network', () => {
-  it('has no subnet once those that have none yet have taken the last, whoever asked first', () => {
+describe('an additional network', () => {
+  it('gets no subnet if waiting networks will take the last ones', () => {
     const pools = emptyCluster(['10.0.0.0/15'], 16);
     const find = (networks: TestObjects['networks']): string | undefined =>
       findSubnetConflict(viewOf({ ...pools, networks }), network('new'));
@@ -346,7 +346,7 @@ describe('a further network', () => {
     expect(find([one, network('waits')])).to.equal('no free /16 subnet is left in the address pools');
   });
 
-  it('keeps the gateway that its user has chosen free, and gives away the usual one', () => {
+  it("reserves a custom gateway, and allocates the default gateway's address", () => {
     const subnet = '10.9.0.0/29';
     const asked = network('small', { subnet, vni: 4096 }, subnet);
     asked.spec.IPAM!.Config![0]!.Gateway = '10.9.0.6';

@@ -178,7 +178,7 @@ describe('DNS server', () => {
       });
       socket.on('error', () => socket.destroy());
     });
-    // TCP chooses: the connections of other tests take its ports, and hardly anybody those of UDP.
+    // Let TCP choose the port, because other tests' connections use up TCP ports and UDP ports are nearly all free.
     await new Promise<void>((resolve) => upstreamTcp.listen(0, '127.0.0.1', resolve));
     upstreamPort = (upstreamTcp.address() as AddressInfo).port;
     await new Promise<void>((resolve) => upstream.bind(upstreamPort, '127.0.0.1', resolve));
@@ -234,7 +234,7 @@ describe('DNS server', () => {
     });
   }
 
-  it('gives all tasks, each first in turn', async () => {
+  it('returns all tasks, in rotating order', async () => {
     scope = [front, back];
     const firsts = new Set<string>();
     for (let i = 0; i < 2; i++) {
@@ -245,13 +245,13 @@ describe('DNS server', () => {
     expect([...firsts].sort()).to.deep.equal(['10.1.1.5', '10.1.1.6']);
   });
 
-  it('gives the tasks behind an alias, too, as a stack asks for `tasks.web` of its service `app_web`', async () => {
+  it('resolves `tasks.ALIAS` too, because a stack asks for `tasks.web` for its service `app_web`', async () => {
     const { answers = [] } = await askUdp(server.port, encodeQuery('tasks.www', 'A'));
     const addresses = answers.map((answer) => ('data' in answer ? String(answer.data) : ''));
     expect(addresses.sort()).to.deep.equal(['10.0.1.5', '10.0.2.5']);
   });
 
-  it('cuts an answer that does not fit a datagram and gives it whole over TCP', async () => {
+  it('truncates a response that does not fit in a datagram, and returns it whole over TCP', async () => {
     const query = encodeQuery('many', 'A');
     const short = await askUdp(server.port, query);
     expect(short.flag_tc).to.equal(true);
@@ -261,7 +261,7 @@ describe('DNS server', () => {
     expect(second && summary(second)).to.deep.equal(['NOERROR', '10.0.0.9']);
   });
 
-  it('passes questions on over the transport they came by, under an id of its own', async () => {
+  it('forwards queries over the transport that they arrived on, with its own ID', async () => {
     const [answer] = await askTcp(server.port, [encodeQuery('example.org', 'A')]);
     expect(answer && summary(answer)).to.deep.equal(['NOERROR', '203.0.113.1']);
     expect(answer?.id).to.equal(77);
@@ -300,7 +300,7 @@ describe('DNS server', () => {
     expect(forwarded).to.deep.equal([]);
   });
 
-  it('says server failure when upstreams are silent', async () => {
+  it('returns SERVFAIL when upstream servers do not respond', async () => {
     const responder = new Responder({
       upstreams: () => [`127.0.0.1:${upstreamPort}`],
       upstreamTimeoutMs: 200,
@@ -319,8 +319,8 @@ describe('DNS server', () => {
     }
   });
 
-  it('says server failure when the machine cannot send to its upstream at all', async () => {
-    // A socket may not connect to the broadcast address: the same refusal as without any route, on every machine.
+  it('returns SERVFAIL when the machine cannot send to its upstream server', async () => {
+    // Connecting to the broadcast address fails on every machine, as it would without a route.
     const cutOff = new DnsServer(
       { address: '127.0.0.1', port: 0 },
       new Responder({ upstreams: () => ['255.255.255.255'], networksOf: () => [], nodeAddresses: [] }),
@@ -336,7 +336,7 @@ describe('DNS server', () => {
     }
   });
 
-  it('goes on with other questions where a callback throws', async () => {
+  it('keeps serving other queries if a callback throws', async () => {
     let faults = 2;
     class Faulty extends Responder {
       override reply(...question: Parameters<Responder['reply']>): Promise<Buffer | undefined> {
@@ -370,7 +370,7 @@ describe('DNS server', () => {
     expect([last.ended, last.fatal]).to.deep.equal([['names: a bug', 'names: a bug'], []]);
   });
 
-  it('survives what is no question', async () => {
+  it('survives malformed messages', async () => {
     const socket = createSocket('udp4');
     for (const junk of [
       Buffer.alloc(0),

@@ -25,7 +25,7 @@ describe("the machine's name servers", () => {
   for (const [name, own, resolved, expected] of cases)
     it(name, () => expect(serversOf([own, resolved])).to.deep.equal(expected));
 
-  it('are those of now, however their file is changed', () => {
+  it('follow every kind of change to their file', () => {
     const folder = mkdtempSync(join(tmpdir(), 'enxame-resolvers-'));
     const file = join(folder, 'resolv.conf');
     let now = 0;

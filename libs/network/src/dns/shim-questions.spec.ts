@@ -27,7 +27,7 @@ function told(message: Buffer): unknown[] {
   return [rcode, ...answers.map((answer) => ('data' in answer ? answer.data : answer.type))];
 }
 
-/** A shim: writes frames, and waits for the next one. */
+/** A fake shim, which writes frames and waits for the next one. */
 class Shim {
   readonly #socket: Socket;
   #pending = Buffer.alloc(0);
@@ -73,7 +73,7 @@ class Shim {
   }
 }
 
-describe('questions that shims bring', () => {
+describe('queries that shims forward', () => {
   const folder = mkdtempSync(join(tmpdir(), 'enxame-names-'));
   const path = join(folder, 'names.sock');
   const client = Buffer.from([127, 0, 0, 1, 200, 1, 0, 0]);
@@ -114,7 +114,7 @@ describe('questions that shims bring', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it("are answered from the container's networks, whatever address it had at its start", async () => {
+  it("are answered from the container's current networks, regardless of its initial address", async () => {
     shim.write(frame(types.asker, asker()), frame(types.question, client, question('db')));
     const answer = await shim.frame();
     expect({ type: answer.type, place: answer.place, told: told(answer.message) }).to.deep.equal({
@@ -130,7 +130,7 @@ describe('questions that shims bring', () => {
     expect(told((await shim.frame()).message)).to.deep.equal(['NXDOMAIN']);
   });
 
-  it("go on to the container's own servers through its network, but for names of its networks", async () => {
+  it("are forwarded to the container's own servers through its network, except for names on its networks", async () => {
     shim.write(
       frame(types.asker, asker({ servers: ['10.9.0.1'] })),
       frame(types.question, client, question('printer.corp')),
@@ -145,7 +145,7 @@ describe('questions that shims bring', () => {
         questions: same,
         answers: [{ type: 'A', name: 'printer.corp', data }],
       });
-    // Somebody else, and a guess, come first.
+    // A response from another server and one with a wrong ID arrive first.
     shim.write(
       frame(types.heard, Buffer.from([10, 9, 0, 2, 0, 53, 0, 0]), answer('6.6.6.6', id)),
       frame(types.heard, asked.place, answer('6.6.6.6', (id + 1) & 0xffff)),
@@ -167,7 +167,7 @@ describe('questions that shims bring', () => {
     }
   });
 
-  it('end with what no shim says, which nobody else notices', async () => {
+  it('close a connection that sends invalid frames, without affecting others', async () => {
     for (const junk of [Buffer.alloc(64, 0xff), frame(1), frame(types.asker, Buffer.from('{'))]) {
       const other = await Shim.open(path);
       other.write(junk);

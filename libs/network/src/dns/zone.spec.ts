@@ -43,7 +43,7 @@ describe('a name that several stacks have', () => {
   });
 });
 
-describe("names of the node's own networks", () => {
+describe('names on node-local networks', () => {
   const zone = new Zone(undefined, {
     networks: [
       { id: 'front', name: 'shop_front', subnet: '172.18.0.0/16', gateway: '172.18.0.1', internal: false },
@@ -66,7 +66,7 @@ describe("names of the node's own networks", () => {
     ],
   });
 
-  it('are those of the networks of the container that asks', () => {
+  it('are visible only to containers on the same network', () => {
     expect(zone.networksOf('172.18.0.5')).to.deep.equal(['front', 'back']);
     expect(zone.networksOf('172.17.0.5'), 'on the bridge as well').to.deep.equal(['front', 'back']);
     expect(zone.networksOf('172.18.0.77'), 'one that is just starting').to.deep.equal(['front']);
@@ -76,7 +76,7 @@ describe("names of the node's own networks", () => {
     expect(zone.lookup('web', [])).to.equal(undefined);
   });
 
-  it('are looked for on one network after the other, the internal ones last', () => {
+  it('are searched network by network, with internal networks last', () => {
     for (const networks of [
       ['front', 'back'],
       ['back', 'front'],
@@ -86,13 +86,13 @@ describe("names of the node's own networks", () => {
     expect(zone.lookup('web.shop_back', ['front'])).to.equal(undefined);
   });
 
-  it('may be other words for the container that has links', () => {
+  it("can be aliased by a container's links", () => {
     const networks = ['front', 'back'];
     expect(zone.meant('DB', '172.18.0.5', networks)).to.deep.equal({ name: 'web2', networkIds: ['back'] });
     expect(zone.meant('DB', '172.18.0.6', networks)).to.deep.equal({ name: 'DB', networkIds: networks });
   });
 
-  it('have addresses of both families where the network has', () => {
+  it('have addresses of both families on a dual-stack network', () => {
     const both = new Zone(undefined, {
       networks: [
         {
@@ -138,7 +138,7 @@ describe("names of the node's own networks", () => {
     expect(cluster.reverse('fd00:1::105', ['front'])).to.equal('web.1.t');
   });
 
-  it('lead back from addresses', () => {
+  it('resolve in reverse from addresses', () => {
     expect(zone.reverse('172.18.0.6', ['front'])).to.equal('web2.shop_front');
     expect(zone.reverse('172.18.0.6', ['back'])).to.equal(undefined);
     expect(zone.reverse('172.17.0.2', ['front'])).to.equal(undefined);

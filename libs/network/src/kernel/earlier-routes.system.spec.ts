@@ -49,12 +49,12 @@ const programOf = (generation: number): NetworkProgram => ({
   balance: [balance],
 });
 
-describe('containers of the first version', function () {
+describe('containers started by the first version', function () {
   this.timeout(30_000);
   const world = new TestWorld();
   after(() => world.close());
 
-  it('are reached after an upgrade, also where the machine filters by the way back', async () => {
+  it('stay reachable after an upgrade, even with reverse path filtering', async () => {
     const options: NodeNetworkOptions = {
       tag: 'was1',
       stateDir: `${world.stateDir}/a`,

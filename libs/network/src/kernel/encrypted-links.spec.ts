@@ -63,7 +63,7 @@ const stateOf = (networks: NetworkItem[]): ReturnType<typeof desiredKernelState>
   });
 
 describe('encrypted links', () => {
-  it('have keys as WireGuard writes them', () => {
+  it("have keys in WireGuard's format", () => {
     const { privateKey, publicKey } = newLinkKey();
     const key = createPrivateKey({
       key: { kty: 'OKP', crv: 'X25519', d: url(privateKey), x: url(publicKey) },
@@ -73,7 +73,7 @@ describe('encrypted links', () => {
     expect([privateKey.length, publicKey.length]).to.deep.equal([44, 44]);
   });
 
-  it('lead to every other node that has a key', () => {
+  it('connect to every other node that has a key', () => {
     expect(
       linkConfiguration(program([network(2, { encrypted: true })]), {
         privateKey: 'secret=',
@@ -90,7 +90,7 @@ PersistentKeepalive = 25
 `);
   });
 
-  it('lead to nodes with public addresses alone where no network asks for more', () => {
+  it('connect only to nodes with public addresses if no network is encrypted', () => {
     const [own, , without] = program([]).peers;
     const known = { linksNodes: true } as const;
     const peers = [
@@ -98,7 +98,7 @@ PersistentKeepalive = 25
       peer(2, known),
       { ...without!, ...known, address: '198.51.100.3' },
       peer(4, { ...known, address: '198.51.100.4' }),
-      // An earlier version, which sends in plain.
+      // An earlier version, which sends unencrypted.
       peer(5, { address: '198.51.100.5' }),
     ];
     const settings = { ...program([]).settings, encryptsPublicLinks: true } as const;
@@ -117,7 +117,7 @@ PersistentKeepalive = 25
     ]);
   });
 
-  it('lead through the relay to a node behind another router, and not to one nearby', () => {
+  it('use the relay for a node behind another router, but not for one at the same site', () => {
     const known = { linksNodes: true } as const;
     const [one, other] = ['203.0.113.1', '203.0.113.2'];
     const peers = [
@@ -137,7 +137,7 @@ PersistentKeepalive = 25
         ['AllowedIPs = 198.51.100.2/32, 10.0.9.3/32', 'Endpoint = 198.51.100.2:2378'],
         ['AllowedIPs = 10.0.1.4/32', 'Endpoint = 10.0.1.4:2378'],
       ],
-      // They call by themselves.
+      // These peers initiate the connection themselves.
       [['AllowedIPs = 10.0.1.1/32'], ['AllowedIPs = 10.0.9.3/32'], ['AllowedIPs = 10.0.1.4/32']],
     ]);
     const auto = { ...program([]).settings, encryptsPublicLinks: true } as const;
@@ -152,7 +152,7 @@ PersistentKeepalive = 25
     expect(tcpPortsBesideLinks({ ...own, settings }, [2377, 2378])).to.deep.equal([]);
   });
 
-  it('are told in a few words, and where they lack', () => {
+  it('are summarized, with warnings where they are missing', () => {
     const secret = network(2, { encrypted: true });
     const at = (address: string, fields: Partial<PeerItem> = {}): PeerItem =>
       peer(1, { address, linksNodes: true, ...fields });
@@ -184,12 +184,12 @@ PersistentKeepalive = 25
     ]);
   });
 
-  it('know who answers', () => {
+  it('identify the peers with a recent handshake', () => {
     const listing = `key1=\t1000\nkey2=\t0\nkey3=\t700\n`;
     expect([...reachedIn(listing, 1_100_000)]).to.deep.equal(['key1=']);
   });
 
-  it('change nothing of other networks', () => {
+  it('do not affect other networks', () => {
     const plain = stateOf([network(1)]);
     const both = stateOf([network(1), network(2, { encrypted: true })]);
     for (const name of ['devices', 'neighbours', 'forwarding', 'routes'] as const)
@@ -197,7 +197,7 @@ PersistentKeepalive = 25
     expect([...both.rules]).to.include.members([...plain.rules]);
   });
 
-  it('carry their networks’ packets, and what these answer to connections through another node', () => {
+  it("carry their networks' packets, including replies to connections through another node", () => {
     const state = stateOf([network(1), network(2, { encrypted: true })]);
     expect(state.devices.get('xlab-2')).to.deep.include({ below: 'wlab', mtu: 1390 });
     const { addIp } = diffKernelStates(emptyKernelState(), state, true);

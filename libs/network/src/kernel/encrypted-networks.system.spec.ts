@@ -1,4 +1,6 @@
-/** Encrypted traffic between two nodes on a real kernel, which needs WireGuard: that of the virtual machine has it. */
+/**
+ * Tests encrypted traffic between two nodes on a real kernel. Needs WireGuard, which the virtual machine's kernel has.
+ */
 import { expect } from 'chai';
 import type { ContainerInterface, NetworkId, NetworkItem, NodeId, PeerItem } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
@@ -7,7 +9,7 @@ import { newLinkKey } from './encrypted-links.js';
 import { TestWorld, type TestNode } from './testing/test-world.js';
 
 const port = 2378;
-/** How nodes reach each other, and what a packet has less for it: plain, and encrypted. */
+/** The underlay's address families, and the overhead per packet without and with encryption. */
 const underlays = [
   { family: 'IPv4', prefix: '192.0.2.', plainBytes: 50, encryptedBytes: 110 },
   { family: 'IPv6', prefix: '2001:db8::', plainBytes: 70, encryptedBytes: 150 },
@@ -98,7 +100,7 @@ add rule inet wire come iifname "eth0" udp dport ${port} counter`;
       balance: [],
     });
 
-    /** Packets that have come to the second node by the wire: plain, and encrypted. */
+    /** Returns the numbers of unencrypted and encrypted packets that the second node has received. */
     async function seen(): Promise<[plain: number, encrypted: number]> {
       const words = ['netns', 'exec', nodes[1]!.namespace, 'nft', 'list', 'chain', 'inet', 'wire', 'come'];
       const [plain = 0, encrypted = 0] = [...(await mustRun('ip', words)).matchAll(/packets (\d+)/g)].map(
@@ -112,7 +114,7 @@ add rule inet wire come iifname "eth0" udp dport ${port} counter`;
       return (await runCommand('ip', ['netns', 'exec', containers[from]!, 'busybox', ...words])).code;
     };
 
-    it('carries full packets, none of them plain, and leaves others as they are', async () => {
+    it('carries full-size packets, all encrypted, and leaves other networks unencrypted', async () => {
       expect(await ping('10.70.2.5', 1500 - encryptedBytes - 28)).to.equal(0);
       const [plain, encrypted] = await seen();
       expect(plain).to.equal(0);
@@ -121,7 +123,7 @@ add rule inet wire come iifname "eth0" udp dport ${port} counter`;
       expect((await seen())[0]).to.be.greaterThan(2);
     });
 
-    it('is all there is between public addresses, also for containers that were there before', async () => {
+    it('encrypts everything between public addresses, even for existing containers', async () => {
       for (const [place, node] of nodes.entries())
         await node.send({ verb: 'apply', program: programOf(place, 2, true) });
       const [plain, encrypted] = await seen();
@@ -130,7 +132,7 @@ add rule inet wire come iifname "eth0" udp dport ${port} counter`;
       expect((await seen())[1]).to.be.greaterThan(encrypted + 2);
     });
 
-    it('finds a node behind a router where it was last, whatever changes in the cluster', async () => {
+    it('keeps the last known endpoint of a node behind a router when the cluster changes', async () => {
       const router = `table inet router {
   chain in { type filter hook input priority 0; udp dport ${port} ct state new drop; }
   chain out { type nat hook postrouting priority 100; udp sport ${port} masquerade to :40000; }

@@ -16,7 +16,7 @@ import {
 const folder = fileURLToPath(new URL('../../../../../libs/network/src/kernel/testdata', import.meta.url));
 const passage = { tag: 'node', devices: ['eabcd-*', 'br-own'], dnsAddress: '169.254.1.1' };
 
-/** As `nft -j` printed it on a machine with that firewall. */
+/** Loads the output of `nft -j` from a machine with that firewall. */
 function load(name: string, hook: BaseChain['hook']): [BaseChain, FirewallTable] {
   const listing = readFileSync(`${folder}/firewall-${name}.json`, 'utf8');
   const base = foreignBaseChains(listing).find((chain) => chain.hook === hook);
@@ -35,8 +35,8 @@ const ownChain = (path: string): string[] => [
   `flush chain ${path} enxame_node_forward`,
 ];
 
-describe('containers` way through the machine`s firewall', () => {
-  it('is the first thing that ufw`s FORWARD asks', () => {
+describe("the passage for containers through the machine's firewall", () => {
+  it("comes first in ufw's FORWARD chain", () => {
     expect(planPassage(...load('ufw', 'forward'), passage)).to.deep.equal([
       ...ownChain('ip filter'),
       ...accepted('ip filter'),
@@ -44,13 +44,13 @@ describe('containers` way through the machine`s firewall', () => {
     ]);
   });
 
-  it('asks DOCKER-USER before it accepts', () => {
+  it('jumps to DOCKER-USER before it accepts', () => {
     const plan = planPassage(...load('docker', 'forward'), passage);
     expect(plan[2]).to.equal('add rule ip filter enxame_node_forward jump DOCKER-USER');
     expect(plan).to.include.members(accepted('ip filter'));
   });
 
-  it('leaves in force what a table for nft refuses by name, and comes before what refuses the rest', () => {
+  it("keeps an nft table's explicit denials in force, and precedes its catch-all rule", () => {
     expect(planPassage(...load('own', 'forward'), passage).at(-1)).to.equal(
       'add rule inet own forward jump enxame_node_forward',
     );
@@ -59,14 +59,14 @@ describe('containers` way through the machine`s firewall', () => {
     );
   });
 
-  it('opens DNS alone where the node itself is asked', () => {
+  it('opens only DNS for traffic to the node itself', () => {
     const rules = planPassage(...load('ufw', 'input'), passage).filter((line) => line.startsWith('add rule'));
     expect(rules).to.have.length(4);
     for (const rule of rules)
       expect(rule).to.match(/ iifname "[^"]+" ip daddr 169\.254\.1\.1 (udp|tcp) dport 653 accept$/);
   });
 
-  it('lets IPv6 clients in to published ports by their mark', () => {
+  it('admits IPv6 clients of published ports by their mark', () => {
     const base: BaseChain = { family: 'ip6', table: 'filter', name: 'INPUT', hook: 'input', policy: 'drop' };
     const own = 'enxame_node_input';
     const accepting = { match: { op: '==', left: { meta: { key: 'mark' } }, right: 0x0de00006 } };
@@ -90,7 +90,7 @@ describe('containers` way through the machine`s firewall', () => {
     expect(needsPortMarks(...load('ufw', 'input')), 'IPv4').to.equal(false);
   });
 
-  it('needs nothing once it stands, follows its devices, and goes whole', () => {
+  it('needs no change once installed, follows its devices, and is removed completely', () => {
     const [base, table] = load('own', 'forward');
     const own = 'enxame_node_forward';
     const rule = (handle: number, key: string, right: string) => ({
@@ -121,7 +121,7 @@ describe('containers` way through the machine`s firewall', () => {
     expect(planRemoval(base, table, 'node')).to.deep.equal([]);
   });
 
-  it('leaves alone what lets everything through, and tables of other nodes', () => {
+  it("ignores chains that accept everything, and other nodes' tables", () => {
     const chain = { family: 'ip', table: 'filter', name: 'FORWARD', type: 'filter', hook: 'forward' };
     const listing = JSON.stringify({
       nftables: [{ chain: { ...chain, policy: 'accept' } }, { chain: { ...chain, table: 'enxame_d0n1' } }],
@@ -131,7 +131,7 @@ describe('containers` way through the machine`s firewall', () => {
     expect(planPassage(found[0]!, { chains: [], rules: [] }, passage)).to.deep.equal([]);
   });
 
-  it('names the cluster`s ports that are closed', () => {
+  it("reports the cluster's ports that are blocked", () => {
     const ports = [
       { protocol: 'tcp' as const, port: 2378 },
       { protocol: 'udp' as const, port: 4789 },
@@ -142,7 +142,7 @@ describe('containers` way through the machine`s firewall', () => {
     expect(closedPorts(...load('own', 'input'), ports), 'a range of tcp ports').to.deep.equal([ports[1]]);
   });
 
-  it('names ports that firewalld closes, though its zones accept all that containers ask', () => {
+  it('reports ports that firewalld blocks, even though its zones accept all traffic from containers', () => {
     const firewalld = load('firewalld', 'input');
     const containers = ['eabcd-*', 'xabcd-*'];
     const open = { protocol: 'tcp' as const, port: 2378 };
@@ -150,7 +150,7 @@ describe('containers` way through the machine`s firewall', () => {
     expect(closedPorts(...firewalld, [open, closed], containers)).to.deep.equal([closed]);
   });
 
-  it('goes through a zone of firewalld', () => {
+  it('uses a zone with firewalld', () => {
     const rule = {
       chain: 'filter_FORWARD_ZONES',
       handle: 1,
@@ -160,7 +160,7 @@ describe('containers` way through the machine`s firewall', () => {
     expect(devicesWithoutZone({ chains: [], rules: [] }, passage)).to.deep.equal(['eabcd-+', 'br-own']);
   });
 
-  it('replaces a chain with as many rules but other content, as saved rules may bring back', () => {
+  it('replaces a chain with the same number of rules but different content, as restored rules may have', () => {
     const base: BaseChain = { family: 'ip6', table: 'own', name: 'input', hook: 'input', policy: 'drop' };
     const own = 'enxame_node_input';
     const rules = [
@@ -172,7 +172,7 @@ describe('containers` way through the machine`s firewall', () => {
     );
   });
 
-  it('comes before a last rule that refuses by iptables` REJECT, or by another chain', () => {
+  it("precedes a final rule that denies with iptables' REJECT or through another chain", () => {
     const base: BaseChain = {
       family: 'ip',
       table: 'own',

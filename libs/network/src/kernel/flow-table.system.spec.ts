@@ -1,4 +1,4 @@
-/** Connections in the kernel's flow table: that of the virtual machine has one. */
+/** Tests connections in the kernel's flow table, which the virtual machine's kernel has. */
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import type { ChildProcess } from 'node:child_process';
@@ -58,7 +58,7 @@ function programFor(number: number): NetworkProgram {
 }
 
 describe('flowDevices', () => {
-  it("are the machine's own and this node's, but no ports of bridges", () => {
+  it("returns the machine's and this node's devices, but no bridge ports", () => {
     const links = [
       { ifname: 'lo', link_type: 'loopback' },
       { ifname: 'eth0', link_type: 'ether' },
@@ -101,7 +101,7 @@ describe('the flow table of the kernel', function () {
   };
   const count = (): Promise<unknown> =>
     nodes[0]!.send({ verb: 'countConnections', address: place.address, idleMs: 1000 });
-  /** Says this and hears it again, with the client's address as the server sees it. */
+  /** Sends a word and waits for its echo, which includes the client's address as the server sees it. */
   const talk = async (held: ChildProcess, word: string): Promise<void> => {
     let output = '';
     const hear = (chunk: Buffer): void => void (output += chunk.toString());
@@ -138,7 +138,7 @@ describe('the flow table of the kernel', function () {
   });
   after(() => world.close());
 
-  it('takes connections of published ports on the node that the client reached', async () => {
+  it('offloads connections of published ports on the node that the client reached', async () => {
     const [first, second] = nodes as [TestNode, TestNode];
     const near = call(1);
     for (const word of ['one', 'two', 'three']) await talk(near, word);
@@ -150,7 +150,7 @@ describe('the flow table of the kernel', function () {
     near.kill();
   });
 
-  it('gives those of a container that drains back, so that they are counted, and end by themselves', async () => {
+  it("returns a draining container's connections to conntrack, so that they are counted and end normally", async () => {
     const [first] = nodes as [TestNode];
     const held = call(1);
     for (const word of ['one', 'two', 'three']) await talk(held, word);
@@ -171,7 +171,7 @@ describe('the flow table of the kernel', function () {
     await talk(held, 'five');
   });
 
-  it('has no connections while the machine has rules of others', async () => {
+  it('offloads nothing while the machine has foreign rules', async () => {
     const [, second] = nodes as [TestNode, TestNode];
     const held = call(2);
     for (const word of ['one', 'two', 'three']) await talk(held, word);

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { freeAddressPool, isFreeOnHost, isFreeOnSite, parseHostRoutes } from './host-routes.js';
 
 const heading = 'Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n';
-/** `device destination/length gateway flags` as the kernel prints them. */
+/** Formats routes as the kernel prints them in /proc/net/route. */
 function tableOf(
   ...routes: [device: string, destination: string, gateway?: string, flags?: string][]
 ): string {
@@ -35,7 +35,7 @@ const own = tableOf(
   ['br-own', '10.0.4.0/24'],
 );
 
-describe('a subnet of containers, beside the routes of the machine', () => {
+describe("a container subnet, given the machine's routes", () => {
   const table: [what: string, routes: string, subnet: string, onHost: boolean, onSite: boolean][] = [
     ['of a neighbouring subnet in a cloud', cloud, '10.0.0.0/24', true, false],
     ['of the machine itself', cloud, '10.0.1.0/24', false, false],
@@ -55,14 +55,14 @@ describe('a subnet of containers, beside the routes of the machine', () => {
     });
   }
 
-  it('is of addresses that neither the site nor the node has, for a new cluster', () => {
+  it('is chosen for a new cluster from addresses that neither the site nor the node uses', () => {
     const pools = [home, cloud, vpn].map((routes) => freeAddressPool([], undefined, parseHostRoutes(routes)));
     expect(pools).to.deep.equal(['10.0.0.0/8', '172.24.0.0/13', '172.24.0.0/13']);
     const own = [{ subnet: '172.25.0.0/16' }];
     expect(freeAddressPool(own, undefined, parseHostRoutes(cloud))).to.equal('192.168.128.0/17');
   });
 
-  it("does not begin at the node's name server, for a new cluster", () => {
+  it("is chosen for a new cluster so that it does not start at the node's name server", () => {
     const poolWith = (server: string) =>
       freeAddressPool([], { nameServers: [server] }, parseHostRoutes(home));
     expect(['10.0.0.2', '10.200.0.2', '::1'].map(poolWith)).to.deep.equal([
@@ -72,7 +72,7 @@ describe('a subnet of containers, beside the routes of the machine', () => {
     ]);
   });
 
-  it('belongs to the site that the configuration names, and to no other', () => {
+  it('conflicts only with the site networks that the configuration names', () => {
     const host = parseHostRoutes(cloud);
     expect(isFreeOnSite('10.0.0.0/24', host, ['10.0.0.0/16'])).to.equal(false);
     expect(isFreeOnSite('10.5.0.0/24', host, ['10.0.0.0/16'])).to.equal(true);

@@ -18,8 +18,8 @@ function table(rules: readonly string[], family: IptablesTable['family'] = 'ip')
   return { family, backend: 'nft', name: 'filter', listing: rules.join('\n') };
 }
 
-describe('containers` way through iptables', () => {
-  it('asks DOCKER-USER first, needs nothing once it is there, and goes whole', () => {
+describe('the passage for containers through iptables', () => {
+  it('jumps to DOCKER-USER first, needs no change once installed, and is removed completely', () => {
     const rules = ['-P INPUT ACCEPT', '-P FORWARD DROP', '-N DOCKER-USER', '-A DOCKER-USER -j RETURN'];
     const wanted = [`-A ${forward} -j DOCKER-USER`, ...accepted];
     expect(planIptablesPassage(table(rules), passage)).to.deep.equal([
@@ -128,7 +128,7 @@ describe('rules of iptables', () => {
     });
   }
 
-  it('mean the same with any comment', () => {
+  it('parse the same with any comment', () => {
     const property = fc.property(fc.string(), (comment) => {
       const quoted = `"${comment.replace(/["\\']/g, '\\$&')}"`;
       expect(parseRules([`-A INPUT -p tcp -m comment --comment ${quoted} -j DROP`])).to.deep.equal(
@@ -138,7 +138,7 @@ describe('rules of iptables', () => {
     fc.assert(property, { seed: 1 });
   });
 
-  it('are judged whatever their words are, also when chains jump in a circle', () => {
+  it('are evaluated for arbitrary input, even if chains jump in a cycle', () => {
     const word = fc.constantFrom(
       '-j',
       '-g',

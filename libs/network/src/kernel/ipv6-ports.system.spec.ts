@@ -11,7 +11,7 @@ import { hasOwnIpv6, Ipv6Ports, ipv6PortsOf } from './ipv6-ports.js';
 import { portsProgram } from './testing/test-world.js';
 
 describe('published ports for IPv6 clients', () => {
-  it('are those of every address and of IPv6 ones, but of SCTP', () => {
+  it('include ports on all addresses and on IPv6 addresses, except for SCTP', () => {
     const port: LocalPort = { protocol: 'tcp', hostPort: 8080, address: '172.17.0.2', port: 80 };
     const service = { serviceId: 's', targetPort: 80, isHostMode: false };
     const services: ServicePort[] = [{ ...service, protocol: 'udp', publishedPort: 53 }];
@@ -41,13 +41,13 @@ describe('enxame-ports', () => {
 
   const portOf = (of: { address(): AddressInfo | string | null }): number =>
     (of.address() as AddressInfo).port;
-  /** The same number for IPv6 as the server has for IPv4. */
+  /** Listens on IPv6 with the same port number that the server has on IPv4. */
   const forward = (protocol: 'tcp' | 'udp', port: number, address = '::1'): string =>
     `${protocol} ${address} ${port} 127.0.0.1 ${port}`;
 
   before(async () => {
     expect(hasOwnIpv6()).to.equal(true);
-    // Answers when all has come: whoever asks has to close its side and go on listening.
+    // Replies only after the client's last byte, so the client must half-close and keep reading.
     server = createServer({ allowHalfOpen: true }, (socket) => {
       const chunks: Buffer[] = [];
       socket.on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -72,7 +72,7 @@ describe('enxame-ports', () => {
     return buffer(socket);
   };
 
-  it('passes on all that either side says, each to its end', async () => {
+  it('relays all data in both directions, with half-close', async () => {
     const port = portOf(server);
     await ports.reconcile([forward('tcp', port)]);
     const data = Buffer.alloc(5_000_000, 'all kinds of words; ');
@@ -81,7 +81,7 @@ describe('enxame-ports', () => {
     expect(answers.join('')).to.equal('abc');
   });
 
-  it('waits for a program that begins to listen, and not for ever', async () => {
+  it('waits a limited time for a program that is about to listen', async () => {
     const late = createServer((socket) => socket.end('here')).listen(0, '127.0.0.1');
     await once(late, 'listening');
     const port = portOf(late);
@@ -93,14 +93,15 @@ describe('enxame-ports', () => {
     const socket = createConnection({ host: '::1', port, allowHalfOpen: true });
     await once(socket, 'connect');
     const answer = buffer(socket.end('x'));
-    // The relay waits only half a second. It takes events in order, so it has tried once when it answers a new list.
+    // The relay retries for only half a second. It handles events in order, so it has tried once by the time it answers
+    // a new list.
     await ports.reconcile([forward('tcp', port), forward('udp', portOf(echo))]);
     late.listen(port, '127.0.0.1');
     expect((await answer).toString()).to.equal('here');
     late.close();
   });
 
-  it('passes on datagrams, and their answers to whom they are for', async () => {
+  it('relays datagrams, and returns each reply to its client', async () => {
     const port = portOf(echo);
     await ports.reconcile([forward('udp', port, '::')]);
     const clients = ['one', 'two'].map((word) => ({ word, socket: createSocket('udp6') }));
@@ -113,7 +114,7 @@ describe('enxame-ports', () => {
     }
   });
 
-  it('keeps connections while other ports come and go, and closes those that are taken off the list', async () => {
+  it('keeps connections while other ports change, and closes ports that are removed from the list', async () => {
     const port = portOf(server);
     await ports.reconcile([forward('tcp', port)]);
     const socket = createConnection({ host: '::1', port, allowHalfOpen: true });
@@ -126,7 +127,7 @@ describe('enxame-ports', () => {
     expect(refused).to.equal('ECONNREFUSED');
   });
 
-  it('says which port another program has, and takes it when it is free', async () => {
+  it('reports a port that another program holds, and opens it once it is free', async () => {
     const port = portOf(server);
     const other = createServer().listen({ host: '::1', port, ipv6Only: true });
     await once(other, 'listening');
@@ -141,7 +142,7 @@ describe('enxame-ports', () => {
     expect((await send(port, Buffer.from('mine'))).toString()).to.equal('mine');
   });
 
-  it('outlives who started it, is found by the next, and ends when no port is left', async () => {
+  it('outlives the agent, is found by the next one, and exits when no port is left', async () => {
     const port = portOf(server);
     await ports.reconcile([forward('tcp', port)]);
     ports.close();

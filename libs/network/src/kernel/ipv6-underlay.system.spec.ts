@@ -1,4 +1,4 @@
-/** Two nodes that reach each other by IPv6 alone, on a real kernel: what containers and clients have of it. */
+/** Tests containers and clients of two nodes that reach each other only over IPv6, on a real kernel. */
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import type { ContainerInterface, NetworkId, NodeId, ServiceId, TaskId } from '#libs/model';
@@ -8,7 +8,7 @@ import { portsProgram, TestWorld, type TestNode } from './testing/test-world.js'
 
 const network = 'net1' as NetworkId;
 const addresses = ['2001:db8::1', '2001:db8::2'];
-/** What IPv4 knows the nodes by. */
+/** The nodes' IPv4 addresses inside the overlay. */
 const inner = ['169.254.208.1', '169.254.208.2'];
 const vip = '10.77.0.20';
 const task = { address: '10.77.2.5', ipv6: 'fd77::205' };
@@ -125,7 +125,7 @@ describe('nodes that reach each other by IPv6', function () {
     expect(await world.ask(nodes[1]!.namespace, '192.0.2.1', 8080)).to.equal(`web1 ::ffff:${inner[0]} hello`);
   });
 
-  it('takes no overlay packets of others', async () => {
+  it('drops overlay packets from non-members', async () => {
     const stranger = `
       const socket = require('node:dgram').createSocket('udp6');
       socket.send(Buffer.alloc(64), 4789, '${addresses[0]}', () => socket.close());`;
@@ -142,7 +142,7 @@ add rule ip6 enxame_six0-underlay seen udp dport 4789 ip6 saddr ${addresses[1]} 
     expect(await drops()).to.match(/::9 counter packets 0 .*::2 counter packets [1-9]/);
   });
 
-  it('takes no overlay packets of containers', async () => {
+  it('drops overlay packets from containers', async () => {
     const inNode = (args: string[], input?: string): Promise<string> =>
       mustRun('ip', ['netns', 'exec', nodes[1]!.namespace, ...args], input);
     // 8 bytes of UDP and 6 of text: no packet of the overlay is that short.

@@ -23,8 +23,8 @@ const refusal = (request: Partial<LocalInterfaceRequest>): string => {
   }
 };
 
-describe('place of a container on a network of its node', () => {
-  it('has the node as the way out, in both address families', () => {
+describe("a container's interface on a node-local network", () => {
+  it('uses the node as its gateway in both address families', () => {
     expect(place({ wantedIpv6: 'FD07:0::80' })).to.deep.include({
       address: '10.7.0.80',
       gateway: '169.254.1.1',
@@ -41,7 +41,7 @@ describe('place of a container on a network of its node', () => {
     expect(place({}).ipv6?.address).to.match(/^fd07::[0-9a-f]{1,4}$/);
   });
 
-  it('on the bridge has IPv6 where the bridge has', () => {
+  it('has IPv6 on the default bridge if the bridge has it', () => {
     const bridge = {
       subnet: '172.17.0.0/16',
       gateway: '172.17.0.1',
@@ -58,7 +58,7 @@ describe('place of a container on a network of its node', () => {
     expect(ipv6?.address).to.match(/^fd17::[0-9a-f]{1,4}$/);
   });
 
-  it('beyond a device has the router there, or nobody', () => {
+  it('uses the external router, or no gateway, on a parent device', () => {
     const beyond = { ...network, parent: { device: 'eth9', kind: 'macvlan bridge' } as const };
     const { gateway, ipv6, mtu, parent } = place({ network: beyond });
     expect({ gateway, ipv6Gateway: ipv6?.gateway, mtu, parent }).to.deep.equal({
@@ -71,7 +71,7 @@ describe('place of a container on a network of its node', () => {
     expect([inner.gateway, inner.ipv6?.gateway, inner.isInternal]).to.deep.equal(['', '', true]);
   });
 
-  it('comes from the next subnet once one has no address left', () => {
+  it('gets its address from the next subnet once one is full', () => {
     const further = [
       { subnet: '10.8.0.0/24', gateway: '10.8.0.254', addressRange: '10.8.0.16/32' },
       { subnet: 'fd08::/64', gateway: 'fd08::fe' },
@@ -102,7 +102,7 @@ describe('place of a container on a network of its node', () => {
     expect(() => on({ wanted: '10.9.0.1' })).to.throw('no configured subnet contains IP address 10.9.0.1');
   });
 
-  it("is refused in Docker's words", () => {
+  it("is rejected with Docker's messages", () => {
     const ipvlan = { ...network, parent: { device: 'eth9', kind: 'ipvlan l2 bridge' } as const };
     const { ipv6: _, ...ipv4 } = network;
     const table: [Partial<LocalInterfaceRequest>, string][] = [

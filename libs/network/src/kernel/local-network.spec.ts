@@ -9,7 +9,7 @@ function prefixes(...texts: string[]): Prefix[] {
   return texts.map((text) => parsePrefix(text)!);
 }
 
-describe('subnet of the own network of a node', () => {
+describe("the subnet of a node's default bridge", () => {
   const all = [...localSubnets()].map(formatPrefix);
   const cases: [what: string, remembered: string | undefined, taken: string[], chosen: string | undefined][] =
     [
@@ -31,12 +31,12 @@ describe('subnet of the own network of a node', () => {
   }
 });
 
-describe('subnets that a configuration names', () => {
+describe('configured address pools', () => {
   const pools = [
     { base: '10.10.0.0/23', size: 24 },
     { base: '192.168.7.0/24', size: 25 },
   ];
-  it('are taken in their order', () =>
+  it('are used in order', () =>
     expect([...localSubnets(pools)].map(formatPrefix)).to.deep.equal([
       '10.10.0.0/24',
       '10.10.1.0/24',
@@ -45,7 +45,7 @@ describe('subnets that a configuration names', () => {
     ]));
 });
 
-describe('address of a container in a network its user made', () => {
+describe("a container's address on a user-defined network", () => {
   const network: AddressPlan = { subnet: '10.7.0.0/29', gateway: '10.7.0.3' };
   const choose = (wanted?: string, taken: string[] = [], plan = network): string => {
     try {
@@ -68,7 +68,7 @@ describe('address of a container in a network its user made', () => {
     it(what, () => expect(choose(wanted, taken)).to.equal(answer));
   }
 
-  /** All that it gets one after the other. */
+  /** Allocates until the network is full, and returns all the addresses. */
   function all(plan: AddressPlan): string[] {
     const taken: string[] = [];
     for (
@@ -82,12 +82,12 @@ describe('address of a container in a network its user made', () => {
     return taken.map((address) => address.slice('10.7.0.'.length)).sort();
   }
 
-  it('is the same for one container, and nobody else’s', () => {
+  it('is stable for one container, and never one that is taken', () => {
     expect(choose()).to.equal(choose());
     expect(choose(undefined, [choose()])).to.not.equal(choose());
   });
 
-  it('is never that of the node, of the network or of everybody, and ends when all are taken', () => {
+  it('is never the gateway, network or broadcast address, and fails when all are taken', () => {
     expect(all(network)).to.deep.equal(['1', '2', '4', '5', '6']);
     expect(all({ ...network, auxiliaryAddresses: { printer: '10.7.0.5' } })).to.deep.equal([
       '1',
@@ -97,7 +97,7 @@ describe('address of a container in a network its user made', () => {
     ]);
   });
 
-  it('is any of a range, also the only one', () => {
+  it('can be any address in a range, even if it is the only one', () => {
     expect(all({ ...network, addressRange: '10.7.0.4/30' })).to.deep.equal(['4', '5', '6']);
     expect(all({ ...network, addressRange: '10.7.0.2/32' })).to.deep.equal(['2']);
   });

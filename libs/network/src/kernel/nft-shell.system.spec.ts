@@ -39,7 +39,7 @@ describe('NftShell', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('minds no terminal that nobody knows', async () => {
+  it('works with an unknown terminal type', async () => {
     const { TERM } = process.env;
     process.env.TERM = 'no-such-terminal';
     const other = new NftShell();
@@ -62,7 +62,7 @@ describe('NftShell', () => {
     expect(await elements()).to.deep.equal(['192.0.2.2']);
   });
 
-  it('applies nothing of a script with a fault, says which, and goes on with the next', async () => {
+  it('applies nothing from a faulty script, reports the error, and continues with the next', async () => {
     const bad = script(
       `add element ip ${table} s { 192.0.2.3 }`,
       `add element ip ${table} nosuch { 192.0.2.4 }`,
@@ -74,9 +74,9 @@ describe('NftShell', () => {
     expect(await elements()).to.deep.equal(['192.0.2.2', '192.0.2.5']);
   });
 
-  it('starts again after it was ended in the middle', async () => {
+  it('restarts after being closed in the middle of a script', async () => {
     const cut = refusal(script(`add element ip ${table} s { 192.0.2.6 }`));
-    // After what is due already and before any answer can be read.
+    // Runs after the pending work, but before any output can be read.
     await new Promise<void>((resolve) => process.nextTick(resolve));
     shell.close();
     expect(await cut).to.include('nft was stopped');

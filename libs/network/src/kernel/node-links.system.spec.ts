@@ -1,6 +1,6 @@
 /**
- * What agents and managers of different nodes say to each other, with one UDP port open: a manager with a public address, and two
- * nodes behind routers of their own. Needs WireGuard: the virtual machine's kernel has it.
+ * Tests traffic between agents and managers with only one UDP port open. The manager has a public address, and two
+ * nodes are behind separate NAT routers. Needs WireGuard, which the virtual machine's kernel has.
  */
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
@@ -27,7 +27,7 @@ const optionsOf = (place: number, stateDir: string): NodeNetworkOptions => ({
   stateDir: `${stateDir}/${place + 1}`,
 });
 
-/** All that comes by the cable and is no answer, but for `open`. */
+/** Drops all new incoming traffic on eth0, except what matches `open`. */
 const closedBut = (open: string): string => `table inet closed
 delete table inet closed
 table inet closed {
@@ -41,7 +41,7 @@ describe("links between nodes' own programs", function () {
   const nodes: TestNode[] = [];
 
   before(async function () {
-    // The first one makes the network that the others are on.
+    // The first node creates the LAN that the others join.
     nodes.push(await start(0), ...(await Promise.all([start(1), start(2)])));
     const keys = await Promise.all(nodes.map((node) => node.send({ verb: 'linkKey' })));
     if (typeof keys[0] !== 'string') this.skip();
@@ -69,7 +69,9 @@ describe("links between nodes' own programs", function () {
   const idOf = (place: number): NodeId => `n${place + 1}` as NodeId;
   const inside = (place: number): string[] => ['netns', 'exec', nodes[place]!.namespace];
 
-  /** Answers with its name and the caller's address. An emulated processor would take long to start anything larger. */
+  /**
+   * Replies with its name and the caller's address. Anything larger would start too slowly on an emulated processor.
+   */
   async function serve(place: number, port: number, name: string): Promise<void> {
     const folder = `${world.stateDir}/${name}`;
     mkdirSync(`${folder}/cgi-bin`, { recursive: true });
@@ -109,7 +111,7 @@ describe("links between nodes' own programs", function () {
     const { address, site } = { site: undefined, ...places[place]! };
     if (site === undefined) {
       const node = await world.node(`n${place + 1}`, options);
-      // As everywhere, there is a way to addresses that nobody near has.
+      // A default route, as every real machine has.
       await mustRun('ip', ['-n', node.namespace, 'route', 'add', 'default', 'via', '192.0.2.254']);
       return node;
     }
@@ -123,7 +125,7 @@ describe("links between nodes' own programs", function () {
     await mustRun('ip', ['-n', router, '-batch', '-'], `${wires.join('\n')}\n`);
     const own = [`addr add ${address}/24 dev eth0`, 'link set eth0 up', `route add default via ${gateway}`];
     await mustRun('ip', ['-n', home, '-batch', '-'], `${own.join('\n')}\n`);
-    // Each way out has another port, which nobody outside could guess.
+    // Each outgoing flow gets a random source port, which cannot be guessed from outside.
     const rules = `table ip router {
   chain in { type filter hook forward priority 0; ct state established accept; iifname "eth0" drop; }
   chain out { type nat hook postrouting priority 100; oifname "eth0" masquerade random; }
@@ -133,18 +135,18 @@ describe("links between nodes' own programs", function () {
     return world.restart(`n${place + 1}`, options);
   }
 
-  it('need no TCP port open, at whichever port the other one listens', async () => {
+  it('need no open TCP port, whichever port the peer listens on', async () => {
     expect(await ask(1, 0)).to.equal('n1 192.168.2.2');
     expect(await ask(1, 0, managerPort)).to.equal('manager 192.168.2.2');
   });
 
-  it('lead to nodes behind a router, and from one of these to another', async () => {
+  it('reach nodes behind a router, and connect two such nodes', async () => {
     expect(await ask(0, 1)).to.equal('n2 192.0.2.1');
     expect(await ask(1, 2)).to.equal('n3 192.168.2.2');
     expect(await ask(2, 1)).to.equal('n2 192.168.3.2');
   });
 
-  it('give way to the open port where they are broken', async () => {
+  it('fall back to the open port when they are broken', async () => {
     await mustRun('ip', [...inside(0), 'nft', '-f', '-'], closedBut(`tcp dport ${managerPort}`));
     await mustRun('ip', [...inside(0), 'ip', 'link', 'set', 'wlnk1', 'down']);
     expect(await ask(1, 0, managerPort)).to.equal('manager 192.0.2.102');

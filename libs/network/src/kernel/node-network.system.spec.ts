@@ -25,7 +25,7 @@ const back = 'net-back' as NetworkId;
 const small = 'net-small' as NetworkId;
 const nodeA = 'node-a' as NodeId;
 const nodeB = 'node-b' as NodeId;
-/** Runs no task: it only passes connections on. */
+/** Runs no task, and only forwards connections. */
 const nodeC = 'node-c' as NodeId;
 const vip = { web: '10.77.0.20', api: '10.78.0.20', empty: '10.77.0.30' };
 
@@ -174,7 +174,7 @@ describe('node network on the kernel', function () {
     return inside.get(task) ?? '';
   }
 
-  /** Answers of several connections: `web1 <client>`, each once. */
+  /** Opens several connections and returns the distinct replies, such as `web1 <client>`. */
   async function answers(from: string, address: string, port: number, count = 4): Promise<string[]> {
     const seen = new Set<string>();
     for (let i = 0; i < count; i++) {
@@ -205,7 +205,8 @@ describe('node network on the kernel', function () {
 
   it('spreads a virtual address over tasks of both nodes, for tasks and for the node itself', async () => {
     expect(await answers(container('web1'), vip.web, 80)).to.deep.equal([
-      // Through its own virtual address a task sees the node, the only one that can undo the translation.
+      // A task that reaches itself through its virtual address sees the node's address, because only the node can undo
+      // the translation.
       `web1 ${addresses.a}`,
       'web2 10.77.1.5',
     ]);
@@ -221,7 +222,7 @@ describe('node network on the kernel', function () {
     expect(await answers(client, addresses.b, 8080)).to.deep.equal(both);
   });
 
-  it('keeps connections apart that come with one client port through two nodes', async () => {
+  it('distinguishes connections from the same client port through two nodes', async () => {
     await apply(['web2', 'api1']);
     const asks = `
       const net = require('node:net');
@@ -243,7 +244,7 @@ describe('node network on the kernel', function () {
     await apply(all);
   });
 
-  it('serves a node that comes through another node, from its own task, too', async () => {
+  it('serves a node that connects through another node, even from its own task', async () => {
     expect(await answers(a.namespace, addresses.b, 8080)).to.deep.equal([
       `web1 ${addresses.b}`,
       `web2 ${addresses.a}`,
@@ -262,7 +263,7 @@ describe('node network on the kernel', function () {
     expect(await answers(client, addresses.b, 8081, 2)).to.deep.equal([`web2 ${addresses.client}`]);
   });
 
-  it('refuses at once what has no endpoint', async () => {
+  it('immediately refuses connections to a service without endpoints', async () => {
     const startMs = Date.now();
     expect(await world.ask(container('web1'), vip.empty, 80)).to.equal(undefined);
     expect(await world.ask(client, addresses.b, 8090)).to.equal(undefined);
@@ -270,7 +271,7 @@ describe('node network on the kernel', function () {
     expect(Date.now() - startMs).to.be.below(2900);
   });
 
-  it('gives containers outside services a network that ends at their node', async () => {
+  it('gives standalone containers a node-local network', async () => {
     const attach = async (node: TestNode, name: string, taken: string[] = []): Promise<string> => {
       const link = (await node.send({
         verb: 'localInterface',
@@ -287,7 +288,7 @@ describe('node network on the kernel', function () {
     await world.serve(container('local2'), 80, 'local2');
     expect(await world.ask(container('local1'), second, 80)).to.equal(`local2 ${first} hello`);
     expect(await world.ask(a.namespace, second, 80)).to.match(/^local2 /);
-    // Out into the world, and to published ports on both nodes, with the node's address where others need to answer.
+    // They reach the outside and published ports on both nodes, with the node's address if another host must reply.
     await world.serve(client, 8070, 'outside');
     expect(await world.ask(container('local1'), addresses.client, 8070)).to.equal(
       `outside ${addresses.a} hello`,
@@ -303,7 +304,7 @@ describe('node network on the kernel', function () {
     expect(await world.ask(b.namespace, second, 80)).to.equal(undefined);
   });
 
-  it('keeps networks apart, and strangers out', async () => {
+  it('isolates networks from each other and from outside hosts', async () => {
     expect(await world.ask(container('web2'), '10.78.2.5', 80), 'a task of another network').to.equal(
       undefined,
     );
@@ -314,7 +315,7 @@ describe('node network on the kernel', function () {
     expect(await world.ask(container('api1'), vip.api, 80), 'its own service').to.match(/^api1/);
   });
 
-  it('hears a container by its own address alone, not by that of its node or of an outsider', async () => {
+  it("drops a container's packets with the forged address of its node or an outside host", async () => {
     const forged = [addresses.a, addresses.client];
     const listener = world.background(b.namespace, [
       process.execPath,
@@ -355,12 +356,12 @@ describe('node network on the kernel', function () {
     expect(await world.ask(a.namespace, '10.79.0.5', 80)).to.equal(`api1 ${addresses.a} hello`);
   });
 
-  it('lets a container out as its node, unless its network is internal', async () => {
+  it("masquerades a container's outgoing traffic, unless its network is internal", async () => {
     await world.serve(client, 99, 'outside');
     expect(await world.ask(container('web1'), addresses.client, 99)).to.equal(`outside ${addresses.a} hello`);
   });
 
-  it('answers names by the networks of the asker', async () => {
+  it("resolves names on the querying container's networks", async () => {
     const ask = async (from: string, name: string): Promise<string> => {
       const args = ['netns', 'exec', from, '/bin/busybox', 'nslookup', name, gateway];
       const { stdout, stderr } = await runCommand('ip', args);
@@ -375,14 +376,14 @@ describe('node network on the kernel', function () {
     expect(await ask(container('web1'), 'api'))
       .to.include('NXDOMAIN')
       .and.not.include(vip.api);
-    // Of its two networks the internal one is asked last.
+    // Its internal network is searched last.
     expect(await ask(container('api1'), 'api'))
       .to.include('10.79.0.5')
       .and.not.include(vip.api);
     expect(await ask(container('api1'), 'api.back')).to.include(vip.api);
   });
 
-  it('takes an endpoint out: open connections stay, new ones go elsewhere', async () => {
+  it('removes an endpoint: open connections stay, new ones go elsewhere', async () => {
     const held = world.background(client, ['/bin/busybox', 'nc', addresses.a, '8081']);
     let output = '';
     held.stdout?.on('data', (chunk: Buffer) => {
@@ -444,7 +445,7 @@ describe('node network on the kernel', function () {
     await apply(['web2', 'api1']);
   });
 
-  it('comes back after a kill without a break, and mends what others destroyed', async () => {
+  it('restarts after a kill without interrupting traffic, and repairs what others removed', async () => {
     const held = world.background(client, ['/bin/busybox', 'nc', addresses.a, '8080']);
     let output = '';
     held.stdout?.on('data', (chunk: Buffer) => {

@@ -1,6 +1,6 @@
 /**
- * Machines at 10.0.1.x in a site 10.0.0.0/16, whose cluster gives its containers addresses of the same site: the machine, whoever
- * talks to it and the containers each find what they look for.
+ * Tests machines at 10.0.1.x in a site 10.0.0.0/16, whose cluster gives containers addresses in the same range. The
+ * machines, their clients and the containers must each reach the right host.
  */
 import { expect } from 'chai';
 import type {
@@ -20,7 +20,7 @@ import type { TestNode } from './testing/test-world.js';
 const gateway = '169.254.79.1';
 const addresses = { a: '10.0.1.16', b: '10.0.1.17' };
 const router = { near: '10.0.1.1', far: '10.0.0.1' };
-/** Of the site's next subnet, known to the router alone. A container has the same address. */
+/** A host in the site's next subnet, reachable only through the router. A container has the same address. */
 const database = '10.0.0.2';
 
 const networkOf = (name: string, subnet: string, vni: number): NetworkItem => ({
@@ -94,7 +94,7 @@ describe('subnets of containers that overlap those of the machines', function ()
     const { stdout, stderr } = await runCommand('ip', ['-n', namespace, ...args]);
     return stdout + stderr;
   };
-  /** How the machine finds addresses of the site, of containers and of the world. */
+  /** Returns the machine's routes to addresses of the site, of containers and of the internet. */
   const ways = (namespace: string): Promise<string[]> =>
     Promise.all(
       [database, '10.0.0.5', '10.0.0.20', '10.0.2.5', '10.0.2.77', '10.9.8.7', '192.0.2.1', addresses.b].map(
@@ -153,23 +153,23 @@ describe('subnets of containers that overlap those of the machines', function ()
   const both = async (from: string, address: string, port: number): Promise<string[]> =>
     [...new Set([await ask(from, address, port), await ask(from, address, port)])].map(String).sort();
 
-  it('change none of the ways of the machine', async () => {
+  it("change none of the machine's routes", async () => {
     expect(await ways(world.name('a'))).to.deep.equal(found);
     expect(await ask(world.name('a'), database, 5432)).to.equal(`database ${addresses.a} hello`);
   });
 
-  it('let others find the machine and its published ports, wherever the task is and whatever its address', async () => {
+  it("let clients reach the machine and its published ports, regardless of the task's node and address", async () => {
     await world.serve(world.name('a'), 22, 'machine');
     expect(await ask(far, addresses.a, 22)).to.equal(`machine ${database} hello`);
     for (const node of [addresses.a, addresses.b]) {
       const [one, two] = await both(far, node, 8080);
       expect(one).to.equal(`web1 ${database} hello`);
-      // The task has the client's own address, and would answer itself.
+      // This task has the same address as the client, and would otherwise reply to itself.
       expect(two).to.match(/^web2 10\.0\.1\.1[67] hello$/);
     }
   });
 
-  it('let containers find each other, their services, and what else has the addresses of other networks', async () => {
+  it('let containers reach each other, their services, and hosts that share addresses with other networks', async () => {
     expect(await ask('web1', database)).to.equal('web2 10.0.0.5 hello');
     expect(await both('web1', '10.0.0.20', 80)).to.deep.equal([
       `web1 ${addresses.a} hello`,
@@ -205,8 +205,8 @@ describe('subnets of containers that overlap those of the machines', function ()
     expect(await askAsGateway('b', '10.0.2.5')).to.equal(`app ${addresses.b} hello`);
   });
 
-  it('have packets that every node takes, or as large as the user wants them', () => {
-    // VXLAN takes 50 bytes of what the narrowest node has.
+  it('have an MTU that fits every node, or the one that the user set', () => {
+    // VXLAN takes 50 bytes of the smallest MTU among the nodes.
     expect([...mtus]).to.deep.equal([
       ['web1', 1350],
       ['web2', 1350],
@@ -214,7 +214,7 @@ describe('subnets of containers that overlap those of the machines', function ()
     ]);
   });
 
-  it('are found by the machine where nobody else can have them', async () => {
+  it('are reachable from the machine if nothing else can have their addresses', async () => {
     await ip(world.name('a'), 'route', 'del', 'default');
     await ip(world.name('a'), 'route', 'add', '10.0.0.0/24', 'via', router.near);
     await nodes.get('a')!.send({ verb: 'apply', program: programFor('a', 3) });

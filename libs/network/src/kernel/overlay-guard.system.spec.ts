@@ -1,4 +1,4 @@
-/** Who reaches the overlay's UDP port of a node, on a real kernel. */
+/** Tests who can reach the overlay's UDP port on a node, on a real kernel. */
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import type { ContainerInterface, NetworkId, NodeId } from '#libs/model';
@@ -52,7 +52,10 @@ describe("the overlay's port", function () {
   const inside = (namespace: string, args: string[], input?: string): Promise<string> =>
     mustRun('ip', ['netns', 'exec', namespace, ...args], input);
 
-  /** Number of datagrams to the overlay's port that pass the filters of `to`. One to an open port marks the end. */
+  /**
+   * Returns how many datagrams to the overlay's port pass the filters of `to`. A datagram to an open port marks the
+   * end.
+   */
   async function arriving(from: string, to: string, address: string): Promise<number> {
     const table = `table ip seen {
       chain input {

@@ -1,4 +1,4 @@
-/** Networks that only one node has, on a real kernel: IPv6, options, and networks beyond a device. */
+/** Tests node-local networks on a real kernel: IPv6, options, and networks on a parent device. */
 import { expect } from 'chai';
 import type { ContainerInterface, NodeId } from '#libs/model';
 import type { LocalEndpoint, LocalNetworkItem, LocalPort } from '../contract.js';
@@ -26,7 +26,7 @@ const closed = network('closed', 3, { isClosed: true, keepsSource: true });
 const named = network('named', 7, { bridge: { device: 'br-own', isMade: true } });
 const beyond = network('beyond', 4, { parent: { device: 'dm-beyond', kind: 'macvlan bridge', made: {} } });
 
-describe('networks of one node on the kernel', function () {
+describe('node-local networks on the kernel', function () {
   this.timeout(30_000);
   const world = new TestWorld();
   const settings = {
@@ -93,7 +93,7 @@ describe('networks of one node on the kernel', function () {
 
   before(async () => {
     const machine = await world.machine('a', options.address);
-    // As many machines have it.
+    // Strict reverse path filtering, as on many machines.
     const strict = ['all', 'default'].map((where) => `net.ipv4.conf.${where}.rp_filter=1`);
     await on(machine, 'sysctl', '-qw', ...strict);
     node = await world.restart('a', settings);
@@ -135,7 +135,7 @@ describe('networks of one node on the kernel', function () {
   const ask = (from: string, address: string, port = 80): Promise<string | undefined> =>
     world.ask(links.get(from)?.namespace ?? from, address, port);
 
-  it('have IPv6 within, to the node and out, as the node or as themselves', async () => {
+  it('have IPv6 between containers, to the node and to the outside, with or without masquerading', async () => {
     expect(await ask('front2', ipv6Of('web'))).to.equal(`web ${ipv6Of('front2')} hello`);
     expect(await ask(node.namespace, ipv6Of('web'))).to.match(/^web .* hello$/);
     await on(place('web').namespace, '/bin/busybox', 'ping', '-c', '1', '-W', '5', 'fd01::1').then((text) =>
@@ -146,7 +146,7 @@ describe('networks of one node on the kernel', function () {
     expect(await ask('shy1', clientIpv6)).to.equal(`outside ${ipv6Of('shy1')} hello`);
   });
 
-  it('keep others out, and some their own containers apart', async () => {
+  it('block other networks and outside hosts, and isolate their containers if icc is off', async () => {
     await runCommand('ip', ['-n', client, 'route', 'add', 'fd01::/64', 'via', nodeIpv6]);
     const refused: [from: string, address: string, why: string][] = [
       ['front2', ipv6Of('db'), 'another network'],
@@ -175,7 +175,7 @@ describe('networks of one node on the kernel', function () {
     expect(await ask(client, nodeIpv6, 8083), 'of ::1 alone').to.equal(undefined);
   });
 
-  it('publish ports at their gateways, also for a node that has no IPv6 address besides', async () => {
+  it('publish ports at their gateways, even on a node with no other IPv6 address', async () => {
     const own = (verb: string): Promise<string> =>
       on(node.namespace, 'ip', 'addr', verb, `${nodeIpv6}/64`, 'dev', 'eth0', 'nodad');
     const gateways = [front.gateway, front.ipv6!.gateway];
@@ -185,7 +185,7 @@ describe('networks of one node on the kernel', function () {
     await own('add');
   });
 
-  it('may have no IPv4, and publish ports for clients of both families all the same', async () => {
+  it('can be IPv6-only, and still publish ports for clients of both families', async () => {
     const six = network('six', 8, { subnet: '240.0.0.0/16', gateway: '240.0.0.1', isIpv6Only: true });
     await applyLocal([front, back, closed, beyond, six], webPorts());
     await run('only', six);
@@ -212,7 +212,7 @@ describe('networks of one node on the kernel', function () {
     await applyLocal([front, back, closed, beyond], webPorts());
   });
 
-  it('have a bridge with a name, whose containers the node keeps apart as all others', async () => {
+  it('can use a named bridge, whose containers are isolated like all others', async () => {
     await applyLocal([front, back, closed, beyond, named], webPorts());
     for (const name of ['shop1', 'shop2']) {
       await run(name, named);
@@ -240,7 +240,7 @@ describe('networks of one node on the kernel', function () {
     expect(await on(node.namespace, 'ip', '-br', 'link')).to.not.include('br-own');
   });
 
-  it('answer names with the addresses of both, and addresses with names', async () => {
+  it('resolve names to addresses of both families, and addresses to names', async () => {
     const lookup = (name: string): Promise<string> =>
       on(place('front2').namespace, '/bin/busybox', 'nslookup', name, options.linkLocalGateway);
     expect(await lookup('web'))
@@ -249,7 +249,7 @@ describe('networks of one node on the kernel', function () {
     expect(await lookup(ipv6Of('web'))).to.match(/name = web/);
   });
 
-  it('lie beyond a device of the node, with its names and without itself', async () => {
+  it("can be on a parent device, with the node's DNS but no access to the node", async () => {
     expect(await ask('far1', place('far2').link.address)).to.match(/^far2 .* hello$/);
     expect(await ask('far1', ipv6Of('far2'))).to.equal(`far2 ${ipv6Of('far1')} hello`);
     const names = await on(
@@ -263,7 +263,7 @@ describe('networks of one node on the kernel', function () {
     expect(await ask('far1', options.address), 'no way to the node').to.equal(undefined);
   });
 
-  it('are joined anew by a container that an agent was about to bring there when it was killed', async () => {
+  it('can be joined again after an agent was killed while attaching a container', async () => {
     for (const name of ['web', 'far1']) {
       const { pid, link } = place(name);
       await node.send({ verb: 'plug', pid, link, others: [] });
@@ -271,7 +271,7 @@ describe('networks of one node on the kernel', function () {
     expect(await ask('front2', place('web').link.address)).to.match(/^web /);
   });
 
-  it('are given up by a container, which goes out another way', async () => {
+  it('can be left by a container, whose default route then moves', async () => {
     const { pid, namespace, link } = place('far2');
     const next = (await node.send({
       verb: 'localInterface',
@@ -288,7 +288,7 @@ describe('networks of one node on the kernel', function () {
     expect(await ask(namespace, '192.0.2.9')).to.match(/^outside /);
   });
 
-  it('cost others nothing when the device that theirs is a part of is gone', async () => {
+  it("do not affect other networks when their parent's underlying device is gone", async () => {
     const vlan = { of: 'gone', id: 5 };
     const lost = network('lost', 5, { parent: { device: 'gone.5', kind: 'macvlan bridge', made: { vlan } } });
     const late = network('late', 6);

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { PacedWork } from './paced-work.js';
 
 describe('paced work', () => {
-  it('forgets nobody who asks just when a run ends', async () => {
+  it('loses no request that arrives just as a run ends', async () => {
     let runs = 0;
     const work = new PacedWork(async () => void runs++);
     for (let turns = 0; turns < 10; turns++) {
@@ -12,7 +12,7 @@ describe('paced work', () => {
     expect(runs).to.equal(10);
   });
 
-  it('is one run for all that ask during another, and each hears of a run that began after it', async () => {
+  it('coalesces requests made during a run, and settles each with a run that started after it', async () => {
     const runs: { end: (error?: Error) => void }[] = [];
     const work = new PacedWork(
       () =>

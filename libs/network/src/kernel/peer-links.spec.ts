@@ -4,7 +4,7 @@ import type { PeerLink } from '../contract.js';
 import { heardIn } from './peer-links.js';
 
 describe('links to peers', () => {
-  it('knows whose tries came through the overlay, and since when', () => {
+  it('identifies the peers whose probes recently arrived through the overlay', () => {
     const listing = `
 icmp     1 16 src=10.0.1.12 dst=10.0.1.11 type=8 code=0 id=822 zone-orig=2 src=10.0.1.11 dst=10.0.1.12 type=0 code=0 id=822 mark=102 use=1
 icmp     1 28 src=10.0.1.13 dst=10.0.1.11 type=8 code=0 id=9 src=10.0.1.11 dst=10.0.1.13 type=0 code=0 id=9 mark=0 use=1

@@ -66,7 +66,7 @@ describe('watching peers', () => {
     expect(verdicts).to.deep.equal([]);
   });
 
-  it('believes nothing when its own tasks are silent too', async () => {
+  it('ignores the results when its own tasks are silent too', async () => {
     results = (address) => (address.startsWith('n0') ? 'answered' : 'silent');
     start(programOf(3));
     await until('n1,n2');

@@ -60,7 +60,7 @@ describe('published ports on the kernel', function () {
   afterEach(() => publishLocal());
   after(() => world.close());
 
-  it('brings the datagrams of a steady sender to whoever has the port now', async () => {
+  it("delivers a steady sender's datagrams to the port's current owner", async () => {
     const heard = [1, 2].map((number) => cluster.script(cluster.task(number), receiver));
     const senders = {
       ingress: [cluster.client, node, '5001'],
@@ -97,7 +97,7 @@ describe('published ports on the kernel', function () {
     await publishLocal();
     await cluster.apply({ endpoints: [2], ports });
     await arrive(2, ['ingress', 'local', 'relayed', 'vip6']);
-    // Without rules, as after a firewall's restart, the kernel learns to deliver them to the node itself.
+    // Without rules, as after a firewall restart, conntrack records these flows as going to the node itself.
     await cluster.run(
       machine,
       'nft',
@@ -110,7 +110,7 @@ describe('published ports on the kernel', function () {
     await arrive(2, ['ingress', 'local']);
   });
 
-  it("serves them at the containers' gateway, whose DNS stays", async () => {
+  it("serves them at the containers' gateway without breaking its DNS", async () => {
     const ports = [port(8080), port(53, { Protocol: 'udp' }), port(8081, { PublishMode: 'host' })];
     await cluster.apply({ ports });
     await publishLocal({ protocol: 'tcp', hostPort: 8082, port: 80 });
@@ -130,7 +130,7 @@ describe('published ports on the kernel', function () {
     await cluster.run(machine, 'nft', 'flush set ip enxame_web internal_subnets');
   });
 
-  it('leaves a port to the program that had it, also when that restarts after the agent', async () => {
+  it('leaves a port to the program that had it first, even if that restarts after the agent', async () => {
     const serve = `require('node:net').createServer((socket) => socket.on('error', () => {}).end('sshd\\n')).listen(22, '::')`;
     const sshd = world.background(machine, [process.execPath, '-e', serve]);
     await until('sshd', cluster.client, node, 22);
@@ -147,7 +147,7 @@ describe('published ports on the kernel', function () {
     await until('sshd', cluster.client, node, 22);
   });
 
-  it('leaves a program its loopback address, and leads nobody from outside there', async () => {
+  it('leaves a loopback port to its program, and forwards no outside client to it', async () => {
     await world.serve(machine, 5432, 'database', '127.0.0.1');
     await cluster.apply({ endpoints: [2], ports: [port(5432)] });
     expect(await who(machine, '127.0.0.1', 5432)).to.equal('database');

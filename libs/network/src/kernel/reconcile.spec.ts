@@ -49,7 +49,7 @@ describe('kernel objects', () => {
   const one = desiredKernelState(programOf([1]), options);
   const two = desiredKernelState(programOf([1, 2]), options);
 
-  it('come in an order in which each finds what it needs', () => {
+  it('are created in dependency order', () => {
     const { addIp, addBridge, newDevices, removeIp } = diffKernelStates(emptyKernelState(), two, true);
     expect({ addIp, addBridge, newDevices, removeIp }).to.deep.equal({
       addIp: [
@@ -82,7 +82,7 @@ describe('kernel objects', () => {
     expect(changes).to.deep.equal({ addIp: [], addBridge: [], newDevices: [], removeIp: [] });
   });
 
-  it('of a network with IPv6 lead to the same nodes in the main table', () => {
+  it('of a network with IPv6 route to the same nodes in the main table', () => {
     const both = programOf([1, 2], [{ ...front, ipv6Subnet: 'fd00:1::/64' }]);
     const singleRoutes = new Map([['front', new Map([['10.0.9.9', 'n2']])]]);
     const wanted = desiredKernelState(both, { ...options, singleRoutes });
@@ -97,7 +97,7 @@ describe('kernel objects', () => {
     expect(removeIp).to.deep.equal([]);
   });
 
-  it('of a further subnet are on the same device', () => {
+  it('of an additional subnet use the same device', () => {
     const wide = {
       ...front,
       moreSubnets: [{ subnet: '10.9.0.0/16' }],
@@ -111,7 +111,7 @@ describe('kernel objects', () => {
     ]);
   });
 
-  it('of a node that left go, and only they', () => {
+  it('of a node that left are removed, and no others', () => {
     const changes = diffKernelStates(two, one, false);
     expect(changes.addIp).to.deep.equal([]);
     expect(changes.removeIp).to.deep.equal([
@@ -123,7 +123,7 @@ describe('kernel objects', () => {
     expect(forwardingRemovals(two, one)).to.deep.equal(['fdb del 02:65:6e:78:00:02 dev xdev1-35s self']);
   });
 
-  it('of a network go with its device', () => {
+  it('of a network are removed with its device', () => {
     const none = desiredKernelState(programOf([1, 2], []), options);
     expect(diffKernelStates(two, none, false).removeIp).to.deep.equal([
       'rule del pref 25689 to 10.0.0.0/16 iif lo lookup 234881024',
@@ -133,7 +133,7 @@ describe('kernel objects', () => {
     ]);
   });
 
-  it('are made again with a device whose settings changed', () => {
+  it("are recreated when their device's settings change", () => {
     const moved = desiredKernelState(programOf([1, 2], [{ ...front, vni: 4096 }]), {
       ...options,
       address: '192.0.2.1',
@@ -150,14 +150,14 @@ describe('kernel objects', () => {
   });
 });
 
-describe('kernel objects of networks that only one node has', () => {
+describe('kernel objects of node-local networks', () => {
   const common = { internal: false, gateway: '10.8.0.1', subnet: '10.8.0.0/24' };
   const ipv6 = { subnet: 'fd08::/64', gateway: 'fd08::1' };
   const stateOf = (...local: LocalNetworkItem[]): KernelState =>
     desiredKernelState(programOf([1], []), { ...options, local });
   const none = stateOf();
 
-  it('are routes to nowhere and to the node, for both address families', () => {
+  it('are unreachable and local routes, for both address families', () => {
     const both = stateOf({ id: 'n', ...common, ipv6 });
     expect(diffKernelStates(none, both, false).addIp).to.deep.equal([
       'route replace unreachable 10.8.0.0/24 table 234881024 metric 234881025 protocol kernel',
@@ -169,7 +169,7 @@ describe('kernel objects of networks that only one node has', () => {
     ]);
   });
 
-  it('are in the table of containers alone where the machine has something else at their addresses', () => {
+  it('are only in the container table if the machine uses their addresses for something else', () => {
     const overlapping = new Set([common.subnet]);
     const over = desiredKernelState(programOf([1], []), {
       ...options,
@@ -181,7 +181,7 @@ describe('kernel objects of networks that only one node has', () => {
     ]);
   });
 
-  it('are the device that a network lies beyond, when it was made for it', () => {
+  it('include a parent device that is created for the network', () => {
     const beyond = (parent: NetworkParent): KernelState => stateOf({ id: 'n', ...common, ipv6, parent });
     const kind = 'macvlan bridge';
     const vlan = beyond({ device: 'eth0.10', kind, made: { vlan: { of: 'eth0', id: 10 } } });
@@ -206,7 +206,7 @@ describe('kernel objects of networks that only one node has', () => {
 });
 
 describe('routes that an earlier version left in the main table', () => {
-  it('are set where they are looked for now, and only then taken away', () => {
+  it('are added to the container table before they are removed', () => {
     const old = emptyKernelState();
     old.routes.set('main 10.0.1.5', 'dev e1234-abc');
     old.routes.set('main 10.0.2.0/24', 'via 192.0.2.2 dev xdev1-35s');
@@ -220,7 +220,7 @@ describe('routes that an earlier version left in the main table', () => {
 });
 
 describe('names of kernel objects', () => {
-  it('fit the kernel and never share a prefix with another cluster', () => {
+  it("fit the kernel's limit and never share a prefix with another cluster", () => {
     expect(overlayDevice('abcdefgh', 2 ** 24 - 1)).to.have.length(15);
     expect(containerDevice('abcdefgh', 'f'.repeat(64), 3)).to.have.length(15);
     expect(containerDevice('abcdefgh', 'f'.repeat(64), 3).startsWith(containerPrefix('abcdefgh'))).to.equal(
@@ -230,7 +230,7 @@ describe('names of kernel objects', () => {
     expect(nodeMacAddress(4094)).to.equal('02:65:6e:78:0f:fe');
   });
 
-  it('give 20,000 containers 20,000 devices', () => {
+  it('are unique for 20,000 containers', () => {
     const names = new Set(
       Array.from({ length: 20_000 }, (_, index) => containerDevice('dev', `container${index}`, 0)),
     );
@@ -256,7 +256,7 @@ describe('SingleRouteTable', () => {
     ...(table.update(programOf([1, 2], [front, small], balance), nowMs).get('small') ?? []),
   ];
 
-  it('keeps the way to an endpoint that left for a while, and follows the address to another node', () => {
+  it("keeps a removed endpoint's route for a while, and follows the address to another node", () => {
     const table = new SingleRouteTable();
     expect(routes(table, [item('n2')], 0)).to.deep.equal([['10.9.0.3', 'n2']]);
     expect(routes(table, [], 1000), 'just gone').to.deep.equal([['10.9.0.3', 'n2']]);

@@ -51,7 +51,7 @@ describe('overlay devices that the kernel refuses', function () {
   });
   afterEach(() => world.close());
 
-  /** The address of a container there, or why there is none. */
+  /** Returns a container's address on the network, or the error message. */
   const place = (id: string, wanted: string): Promise<string> =>
     node
       .send({
@@ -68,7 +68,7 @@ describe('overlay devices that the kernel refuses', function () {
     return (link as ContainerInterface).address;
   };
 
-  it("leave the node's own network and the others alone, and come when their place is free", async () => {
+  it('do not affect other networks, and are created once the conflict is gone', async () => {
     const another = `another type vxlan id 4096 dstport ${port} local ${address} nolearning`;
     await mustRun('ip', ['-n', node.namespace, 'link', 'add', ...another.split(' ')]);
     await mustRun('ip', ['-n', node.namespace, 'link', 'set', 'another', 'up']);
@@ -88,7 +88,7 @@ describe('overlay devices that the kernel refuses', function () {
     expect(devices.trim().split('\n')).to.have.length(2);
   });
 
-  it('leave their addresses to a network of the node alone, until it is gone', async () => {
+  it('yield their addresses to a node-local network until it is removed', async () => {
     const own = { id: 'own', subnet: '10.78.0.0/25', gateway: '10.78.0.1', internal: false };
     await node.send({ verb: 'applyLocal', program: { networks: [own], endpoints: [] } });
     await node.send({ verb: 'apply', program });
@@ -100,7 +100,7 @@ describe('overlay devices that the kernel refuses', function () {
     expect(await place('net-free', '10.78.0.5')).to.equal('10.78.0.5');
   });
 
-  it('are all of them where another program has the port', async () => {
+  it('include all networks if another program has the port', async () => {
     const listener = `require('node:dgram').createSocket('udp4').bind(${port}, () => console.log('there'))`;
     const program4789 = world.background(node.namespace, [process.execPath, '-e', listener]);
     await new Promise((resolve) => program4789.stdout?.once('data', resolve));

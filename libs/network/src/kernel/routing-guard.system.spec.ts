@@ -81,20 +81,20 @@ describe('a node with two networks', function () {
     expect(dropped, 'one in each family').to.equal('2\n');
   });
 
-  it('goes on routing where the machine did before', async () => {
+  it('keeps routing if the machine routed before', async () => {
     await sh(machine, 'sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1');
     await addIpv6Network(await world.restart('a', options));
     expect(await Promise.all(['198.51.100.9', 'fd51::9'].map(reachesSoon))).to.deep.equal([true, true]);
   });
 
-  it('routes after a reboot with which the machine became a router', async () => {
+  it('routes after a reboot that turned the machine into a router', async () => {
     await (await world.restart('a', options)).end();
     await sh(machine, `ip addr del ${options.linkLocalGateway}/32 dev lo`);
     await world.restart('a', options);
     expect(await reaches('198.51.100.9')).to.equal(true);
   });
 
-  it('leaves the bridge of a Docker or libvirt that starts later to them', async () => {
+  it('does not filter the bridge of a Docker or libvirt that starts later', async () => {
     await world.restart('a', options);
     await sh(
       machine,
@@ -104,7 +104,7 @@ describe('a node with two networks', function () {
     expect(await reaches('198.51.100.9')).to.equal(true);
   });
 
-  it('keeps listening to both of two IPv6 routers when it turns forwarding on', async () => {
+  it('keeps accepting advertisements from both IPv6 routers when it turns forwarding on', async () => {
     await sh(
       machine,
       'ip -6 route add default proto ra nexthop via fe80::1 dev eth0 nexthop via fe80::2 dev eth1',
@@ -115,7 +115,7 @@ describe('a node with two networks', function () {
 });
 
 describe('sysctl files', () => {
-  it('turn forwarding on by their last word', () => {
+  it('turn forwarding on or off by their last setting', () => {
     const cases: [files: string[], isOn: boolean][] = [
       [[], false],
       [['#net.ipv4.ip_forward=1'], false],

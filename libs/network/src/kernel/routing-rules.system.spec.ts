@@ -11,7 +11,7 @@ import { TestWorld } from './testing/test-world.js';
 const markBase = 0x0e000000;
 const address = '192.0.2.1';
 
-/** Of the block for benchmarks (RFC 2544). */
+/** An address in the block reserved for benchmarks (RFC 2544). */
 const addressOf = (index: number): string => (index === 1 ? address : formatIpv4(0xc6120000 + index));
 
 function programOf(
@@ -53,14 +53,14 @@ describe('a node among thousands', function () {
   this.timeout(60_000);
   const options = { tag: 'test1', markBase, address, mtu: 1450, local: [], singleRoutes: new Map() };
 
-  it('has few rules in the way of any packet', () => {
+  it('evaluates only a few rules for any packet', () => {
     const { rules } = desiredKernelState(programOf(indexesTo(10_000)), options);
     const atPriority = new Map<number, number>();
     for (const rule of rules) atPriority.set(parseInt(rule), (atPriority.get(parseInt(rule)) ?? 0) + 1);
     expect(Math.max(...atPriority.values())).to.equal(64);
   });
 
-  it('knows all nodes on one network, and on the others those with addresses there', () => {
+  it('has neighbour entries for all nodes on one network, and on the others only for nodes with addresses there', () => {
     const program = programOf(indexesTo(1_000), [{}, { ['n7' as NodeId]: ['10.1.7.0/24'] }, {}]);
     const singleRoutes = new Map([['network2', new Map([['10.2.0.9', 'n9']])]]);
     const { neighbours, forwarding } = desiredKernelState(program, { ...options, singleRoutes });
@@ -71,7 +71,7 @@ describe('a node among thousands', function () {
     expect(forwarding.size).to.equal(1_001);
   });
 
-  it('answers through the node that a mark names, also after others have left and it began again', async () => {
+  it('replies through the node that a mark identifies, even after other nodes leave and it restarts', async () => {
     const world = new TestWorld();
     try {
       const stateDir = `${world.stateDir}/a`;

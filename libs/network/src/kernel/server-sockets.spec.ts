@@ -11,7 +11,7 @@ TIME-WAIT 0 0 127.0.0.1:8080 127.0.0.1:56950
 `;
 
 describe('connections that a container serves', () => {
-  it('are read from ss; those that it opened itself are not among them', () => {
+  it('are read from ss, excluding those that it opened itself', () => {
     expect(parseServerSockets(text)).to.deep.equal([
       {
         name: '10.0.2.107:8080 10.98.0.77:51728',
@@ -62,7 +62,7 @@ describe('connections that a container serves', () => {
     });
   }
 
-  it('are none without output', () => {
+  it('are empty if ss prints nothing', () => {
     expect(parseServerSockets('')).to.deep.equal([]);
   });
 });

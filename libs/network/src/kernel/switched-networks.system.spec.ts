@@ -166,7 +166,7 @@ for (const filter of hasBridgeFilter ? [0, 1] : [0]) {
       }
     });
 
-    it('give an address to the next container while the namespace of the last one still exists', async () => {
+    it("reassign an address while the previous container's namespace still exists", async () => {
       await run('next', named, 10);
       await world.serve(spaces.get('next')!, 80, 'next', '::');
       expect(await on('shop', 'ip -br link')).to.not.include('eth0');

@@ -37,7 +37,7 @@ describe('unreachable nodes on the kernel', function () {
   });
   after(() => cluster.world.close());
 
-  it('gives the only survivor all connections and names', async () => {
+  it('sends all connections and DNS answers to the only surviving node', async () => {
     for (const number of [2, 3]) await cluster.connect(number, false);
     await cluster.untilBackends(1, [1]);
     // The node changes its rules for IPv4 first, then those for IPv6, and its names last.
@@ -80,14 +80,14 @@ describe('unreachable nodes on the kernel', function () {
     await cluster.untilBackends(1, [2, 3]);
   });
 
-  /** Node 3 is cut off afterwards: once node 1 has noticed that, it has judged node 2 as well. */
+  /** Cuts off node 3. Once node 1 has noticed that, it has probed node 2 as well. */
   async function expectNode2InUse(): Promise<void> {
     await cluster.connect(3, false);
     await cluster.untilBackends(1, [1, 2]);
     expect(await cluster.answers(cluster.client, cluster.address(1), 8080)).to.deep.equal(['web1', 'web2']);
   }
 
-  it('keeps using a node whose agent is gone, and whose firewall and container drop what they do not expect', async () => {
+  it('keeps using a node whose agent is gone, and whose firewall and container drop unexpected packets', async () => {
     await cluster.node(2).end();
     await nft(
       cluster.node(2).namespace,

@@ -50,7 +50,7 @@ describe('an overlay with addresses that are also behind the router', function (
   });
   after(() => world.close());
 
-  it('leaves the node its name server and the other nodes', async () => {
+  it('does not cut the node off from its name server or the other nodes', async () => {
     for (const address of [far.nameServer, far.peer])
       expect(await world.ask(node.namespace, address, 53), address).to.equal(`site ${own} hello`);
   });

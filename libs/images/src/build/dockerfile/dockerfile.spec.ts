@@ -88,7 +88,7 @@ describe('Dockerfile', () => {
     });
   }
 
-  it('joins lines, leaving out comments and empty ones between them', () => {
+  it('joins continued lines, skipping comments and empty lines between them', () => {
     const { stages } = parseDockerfile(
       'FROM a\nRUN one \\\n  # no\n\n  two \\  \n three\nRUN four\\\\\nUSER x',
     );
@@ -99,14 +99,14 @@ describe('Dockerfile', () => {
     ]);
   });
 
-  it('takes another escape from a directive at the top, and from nowhere else', () => {
+  it('reads the escape character only from a directive at the top', () => {
     const top = parseDockerfile('# syntax=docker/dockerfile:1\n# escape=`\nFROM a\nRUN one `\n two \\\n');
     expect(top.escape).to.equal('`');
     expect(top.stages[0]?.instructions.map(({ text }) => text)).to.deep.equal(['RUN one  two \\']);
     expect(parseDockerfile('# a comment\n# escape=`\nFROM a').escape).to.equal('\\');
   });
 
-  it('takes here-documents from the lines below', () => {
+  it('reads here-documents from the following lines', () => {
     const [copy, run, spaced, list] = instructions(
       'COPY <<EOF <<-"B" /to/',
       'one $x',
@@ -132,7 +132,7 @@ describe('Dockerfile', () => {
     expect(list).to.deep.include({ heredocs: [] });
   });
 
-  it('knows stages by name and number', () => {
+  it('finds stages by name and number', () => {
     const { stages, globalArgs } = parseDockerfile(
       'ARG V=1\nFROM a:$V AS One\nRUN x\nFROM --platform=linux/amd64 b\nFROM one',
     );

@@ -71,16 +71,16 @@ describe('substitution in a Dockerfile', () => {
     });
   }
 
-  it('splits what is not quoted, a variable too', () => {
+  it('splits at unquoted white space, including that in a variable', () => {
     expect(substituteWords('80 $TWO "$TWO" ', variables, '\\')).to.deep.equal(['80', 'x', 'y', 'x y']);
   });
 
-  it('leaves quotes of a here-document, and takes its escapes', () => {
+  it('keeps the quotes in a here-document, and processes its escapes', () => {
     const text = `it's "$NAME" \\$NAME \\\\ \\\n\${NOTHING:-"x"}`;
     expect(substituteText(text, variables)).to.equal(`it's "value" $NAME \\ \n"x"`);
   });
 
-  it('takes a back-tick as escape where the file says so', () => {
+  it('uses a backtick as the escape character if the file says so', () => {
     expect(substitute('c:\\dir`$NAME', variables, '`')).to.equal('c:\\dir$NAME');
   });
 });

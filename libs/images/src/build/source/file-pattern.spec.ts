@@ -26,7 +26,7 @@ describe('reference patterns', () => {
     });
   }
 
-  it('answers at once whatever the pattern', () => {
+  it('matches pathological patterns quickly', () => {
     expect(matchesPattern(`${'*a'.repeat(200)}b`, 'a'.repeat(400))).to.equal(false);
   });
 });
