@@ -1,4 +1,4 @@
-/** Routes of the private socket for the agent beside this manager. Only root of this machine can reach it. */
+/** Routes on the private socket for this node's agent. Only root on this machine can reach the socket. */
 import type { Route } from '#libs/docker-api';
 import { EnxameError, localCertificate, localUnlockKey } from '#libs/model';
 import type { Leaders } from './group/index.js';
@@ -11,7 +11,7 @@ export interface AgentRoutesOptions {
   keys: Pick<RaftSettingsReconciler, 'unlockKeys'>;
   /** True once the Raft group has removed this manager. */
   isRemoved(): boolean;
-  /** Why the others do not take this manager in, as one of them said last. */
+  /** The most recent reason that another manager gave for rejecting this one. */
   refusal(): EnxameError | undefined;
 }
 
@@ -32,7 +32,7 @@ function certificateRoute({ membership, leaders, isRemoved, refusal }: AgentRout
         );
       }
       if (isRemoved()) throw new EnxameError('forbidden', 'this manager was removed from the Raft group');
-      // An old picture may hold a root that nobody trusts any more.
+      // Wait for the store to catch up: a stale view may hold a root CA that is no longer trusted.
       await leaders.current().catch((error: unknown) => {
         throw refusal() ?? error;
       });

@@ -63,7 +63,7 @@ export class AlertLoop extends LeaderLoop {
     if (changes.length > 0) await leaderStore.propose(changes);
   }
 
-  /** Asks the nodes for the last words of the tasks that unsent incidents blame. Each is asked once. */
+  /** Fetches the last log lines of the failed task in each unsent incident. Each incident is looked up only once. */
   async #addEvidence(): Promise<void> {
     const { leaderStore, history } = this.deps;
     const told = [...destinations.rows(leaderStore.view()).all()].filter(({ kind }) => kind !== 'heartbeat');
@@ -81,7 +81,10 @@ export class AlertLoop extends LeaderLoop {
   }
 }
 
-/** Rollbacks and scheduled runs are sent from the history, which misses none between two checks. Jobs without a schedule are not in it. */
+/**
+ * Rollbacks and scheduled runs are sent from the event history, which also has those that happen between two checks.
+ * Jobs without a schedule are not in the history.
+ */
 function isIncident({ isEvent, service: name = '' }: Problem, view: ClusterView): boolean {
   if (!isEvent) return false;
   const service = view.serviceByName(name);

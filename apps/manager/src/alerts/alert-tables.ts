@@ -24,13 +24,15 @@ export interface Destination extends ObjectMeta {
   /** Signs a webhook's requests. */
   secret?: string;
   mail?: { from: string; to: string };
-  /** Absent: the whole cluster. */
+  /** If absent, the destination covers the whole cluster. */
   stacks?: string[];
   /** How long a problem must last before it is sent. */
   afterMs: number;
-  /** Writer: the alert loop. Rollbacks and failed runs up to this log index are dealt with. */
+  /** Rollbacks and failed runs up to this log index have been handled. Written by the alert loop. */
   handledIndex: number;
-  /** Writer: whoever tried the last delivery. Why it failed, in words that viewers may see. */
+  /**
+   * Why the last delivery failed, in words that viewers may see. Written by the manager that attempted the delivery.
+   */
   failure?: string | undefined;
 }
 
@@ -42,7 +44,7 @@ export const destinations = new FeatureTable<Destination, 'name'>({
 /** Has a row for each of `chatKinds` that was ever added. Writing it keeps out older managers, which would send the wrong format. */
 export const usedChatKinds = new FeatureTable<ObjectMeta & { id: string }>({ name: 'chat-alerts/kind' });
 
-/** A problem that was sent, or soon will be. Writer: the alert loop. */
+/** A problem whose alert was sent, or soon will be. Written by the alert loop. */
 export interface OpenAlert extends ObjectMeta {
   /** The problem's key. */
   id: string;
@@ -50,7 +52,7 @@ export interface OpenAlert extends ObjectMeta {
   sinceMs: number;
   /** When the last message was queued, by destination ID. */
   sentAtMs: Record<string, number>;
-  /** The rank of the severity that each destination knows of. Absent before 0.7.0. */
+  /** The severity rank that each destination was last notified of. Absent before 0.7.0. */
   sentRanks?: Record<string, number>;
 }
 
@@ -81,7 +83,7 @@ export interface Mute extends ObjectMeta {
 
 export const mutes = new FeatureTable<Mute>({ name: 'alerts/mute' });
 
-/** 0 if no mute applies. */
+/** Returns when the subject's last mute ends, or 0 if no mute applies. */
 export function mutedUntilMs(
   view: ClusterView,
   { key, service, stack, node }: Subject,

@@ -1,4 +1,4 @@
-/** Alerts as a caller may see them. Pure. */
+/** Presents alerts, limited to those that the caller may see. Pure. */
 import type { ClusterView, Draft } from '#libs/model';
 import { hasRole, type Access } from '../api/routing/index.js';
 import { isInStacks } from '../events/event-record.js';

@@ -1,4 +1,4 @@
-/** Delivers notices in this manager's name, and keeps each destination's `failure` current. */
+/** Delivers notices from this manager, and keeps each destination's `failure` up to date. */
 import type { Change } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
@@ -21,7 +21,7 @@ export class Courier {
   outcomeChanges(id: string, failure: DeliveryFailure | undefined): Change[] {
     const destination = destinations.rows(this.deps.store.view()).get(id);
     if (destination === undefined || destination.failure === failure?.reason) return [];
-    // Whatever the row's version: a test and the leader may both write, and the later outcome counts.
+    // Skip the version check: a test message and the leader may both write the row, and the later outcome wins.
     return [
       { ...destinations.patch(destination, { failure: failure?.reason }), ifVersion: undefined } as Change,
     ];

@@ -1,4 +1,4 @@
-/** One attempt to reach a destination. */
+/** Makes one attempt to deliver a notice to a destination. */
 import {
   machineCas,
   readBytes,
@@ -18,12 +18,12 @@ import { postOf, textOf, titleOf, type Origin } from './formats.js';
 import type { Notice } from './notice.js';
 
 export interface DeliveryFailure {
-  /** Has nothing of the destination's address, so viewers may see it. */
+  /** Contains no part of the destination's address, so viewers may see it. */
   reason: string;
-  /** The server's or the system's own words, for admins. */
+  /** The original error text from the server or the operating system. Only for admins. */
   detail: string;
   retryAfterMs?: number;
-  /** The server objects to this message, and may accept others. */
+  /** The server rejected this particular message, and may accept others. */
   isRejected?: boolean;
 }
 
@@ -78,7 +78,7 @@ async function call(
     ? sendOutside(url, request)
     : send({ ...urlToHttpOptions(url), ...request }));
   const { statusCode: status = 0, headers } = response;
-  // The status decides, even if the body never ends.
+  // The status code determines the outcome, even if the body never ends.
   const body = await readBytes(response, 16_384).catch(() => undefined);
   const answer = body?.toString().trim() ?? '';
   const detail = shortened(answer, 300);
@@ -132,7 +132,8 @@ async function sendMail({ url: address, mail }: Address, notice: Notice, origin:
     ...server,
     name: greetingName(hostname(), mail!.from),
     secure,
-    // A password goes only to a verified server. Without one, any encryption is better than the plain text that is allowed too.
+    // A password is sent only to a verified server. Without a password, plain text is allowed, so unverified TLS is
+    // accepted too.
     requireTLS: hasLogin,
     tls: secure || hasLogin ? { ca: machineCas() } : { rejectUnauthorized: false },
     ...(hasLogin && {

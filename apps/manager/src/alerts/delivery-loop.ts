@@ -1,4 +1,7 @@
-/** Sends the queued messages in order, and the heartbeats. Each destination has a lane of its own, so a slow one delays no other. */
+/**
+ * Sends heartbeats, and the queued messages in order. Each destination has its own lane, so a slow destination does not
+ * delay the others.
+ */
 import { Inject, Injectable } from '@nestjs/common';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
 import { LeaderLoop } from '../leader-loop.js';
@@ -72,7 +75,7 @@ export class DeliveryLoop extends LeaderLoop {
   /** Returns the pause before the lane's next delivery. */
   async #sendNext(destination: Readonly<Destination>, lane: Lane): Promise<number> {
     const { store, leadership } = this.deps;
-    // A leader that is cut off must neither send what its successor sends, nor tell a monitor that all is well.
+    // A partitioned leader must not duplicate its successor's messages, or send a heartbeat that says that all is well.
     await leadership.current();
     const [message] = queueOf(store.view(), destination.id);
     if (!this.reconciler.isOn || (!message && destination.kind !== 'heartbeat')) return 0;
@@ -87,7 +90,7 @@ export class DeliveryLoop extends LeaderLoop {
       lane.rejections = 0;
       changes.push(queuedMessages.delete(message.id));
     }
-    // Not the leader's store: the outcome holds even if the term has ended meanwhile.
+    // Bypass `leaderStore`: the outcome must be stored even if this manager's term has ended meanwhile.
     if (changes.length > 0) await store.propose(changes);
     if (!failure) return message ? 0 : heartbeatIntervalMs;
     return Math.max(

@@ -41,7 +41,9 @@ export function parseAddress({
   return { url: url.href, mail };
 }
 
-/** A Teams workflow accepts any format, and then fails without telling the sender. */
+/**
+ * Warns about a Teams URL that was added as another kind. A Teams workflow accepts any format, and then fails silently.
+ */
 export function formatWarnings({ kind, url }: Pick<Destination, 'kind' | 'url'>): string[] {
   const isWorkflow = /\.(logic\.azure|api\.powerplatform|webhook\.office)\.com$/.test(new URL(url).hostname);
   return isWorkflow && kind !== 'teams'

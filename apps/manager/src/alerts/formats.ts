@@ -1,4 +1,7 @@
-/** A notice in each destination's format. Names and log lines come from users, so no format may read them as markup. Pure. */
+/**
+ * Formats a notice for each kind of destination. Names and log lines come from users, so they must never be interpreted
+ * as markup. Pure.
+ */
 import { formatSpan } from '#libs/model';
 import { createHmac } from 'node:crypto';
 import { stripVTControlCharacters } from 'node:util';
@@ -114,7 +117,7 @@ export function postOf(
   }
   if (kind === 'ntfy') {
     const isBad = notice.type !== 'resolved' && notice.type !== 'test';
-    // Parameters carry any text, which headers do not. Those in the user's URL win.
+    // Use query parameters, because headers cannot carry arbitrary text. Parameters in the user's URL take precedence.
     const parameters = {
       title: titleOf(notice),
       priority: isBad ? 'high' : 'default',
@@ -137,7 +140,7 @@ function forSlack(notice: Notice, origin: Origin): object {
     textOf(notice, origin, (each) => slackEscaped(each).length <= slackSectionLengthMax),
   );
   return {
-    // Shown in notifications. Servers that imitate Slack's webhooks also take a bare @name for a mention.
+    // Shown in notifications. Servers that imitate Slack's webhooks also treat a bare @name as a mention.
     text: slackEscaped(titleOf(notice)).replaceAll('@', '@\u200b'),
     mrkdwn: false,
     unfurl_links: false,

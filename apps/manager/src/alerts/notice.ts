@@ -1,4 +1,4 @@
-/** What an alert says, whatever its destination. Pure. */
+/** The content of an alert, independent of its destination. Pure. */
 import type { Problem, Severity } from '#libs/status';
 import { shortened } from '../events/event-record.js';
 
@@ -11,12 +11,12 @@ export interface Subject {
   stack?: string;
   node?: string;
   severity?: Severity;
-  /** It happened once, so it gets no reminder and no recovery message. */
+  /** The problem is a one-time event, so it gets no reminder and no recovery message. */
   isEvent?: boolean;
 }
 
 export interface Notice extends Subject {
-  /** The same in every attempt to deliver it. */
+  /** Stays the same across delivery attempts. */
   id: string;
   type: 'problem' | 'reminder' | 'resolved' | 'event' | 'test';
   /** The problem was sent before, and has become more severe. */

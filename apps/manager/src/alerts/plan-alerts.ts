@@ -21,15 +21,15 @@ export interface AlertInput {
   nowMs: number;
   problems: readonly Problem[];
   incidents: readonly Incident[];
-  /** True while the absence of a problem proves nothing. */
+  /** Returns true if the problem may still exist although the checks do not report it now. */
   mayBeHidden(key: string): boolean;
 }
 
-/** While a destination's queue is full, its further messages stay due. */
+/** While a destination's queue is full, further messages wait until there is room. */
 export const queueLengthMax = 100;
 /** Keeps one log entry small. The rest follows in the next pass. */
 const changesMax = 200;
-/** From this age on a problem is stored, so that leaders that keep changing cannot put its alert off for ever. */
+/** A problem is stored once it is this old, so that repeated leader changes cannot postpone its alert forever. */
 const storedAfterMs = 30_000;
 const recoveryWaitMs = ({ afterMs }: Readonly<Destination>): number => Math.min(2 * afterMs, 120_000);
 
@@ -37,7 +37,7 @@ const recoveryWaitMs = ({ afterMs }: Readonly<Destination>): number => Math.min(
 export class AlertPlanner {
   #seenAtMs = new Map<string, number>();
   #goneAtMs = new Map<string, number>();
-  /** By the problem's key, then by destination, because each hears only of its own stacks. */
+  /** Keyed by problem key, then by destination, because each destination is notified only about its own stacks. */
   #trends = new Map<string, Map<string, SeverityTrend>>();
 
   plan(input: AlertInput): Change[] {
@@ -54,7 +54,8 @@ export class AlertPlanner {
     pass.sendIncidents();
     for (const [key, group] of causes) pass.raise(group, this.#seenAtMs.get(key)!, this.#trends.get(key)!);
     for (const alert of gone) pass.resolve(alert, this.#goneAtMs.get(alert.id)!);
-    // A problem that something else explains now has to last its full time again afterwards.
+    // Drop the unsent alert of a problem that another problem now explains. Its delay starts again when that cause is
+    // gone.
     for (const { id, sentAtMs } of others)
       if (present.has(id) && Object.keys(sentAtMs).length === 0) pass.changes.push(openAlerts.delete(id));
     for (const { id, untilMs, version } of mutes.rows(view).all())
@@ -68,7 +69,7 @@ interface Group {
   effects: Problem[];
 }
 
-/** The problems that nothing else explains and nobody planned, each with the problems that follow from it. */
+/** Groups problems by root cause. Skips planned problems and their effects. */
 function groupByCause(problems: readonly Problem[]): Map<string, Group> {
   const byKey = new Map(problems.map((problem) => [problem.key, problem]));
   const groups = new Map<string, Group>();
@@ -112,7 +113,7 @@ class Pass {
         resolvesSinceMs,
       } of incidents) {
         if (index <= destination.handledIndex) continue;
-        // The incidents of one log entry go together, because the index cannot tell them apart.
+        // Queue all incidents of one log entry together, because `handledIndex` cannot tell them apart.
         if (index > handledIndex && !this.#hasRoom(destination)) break;
         handledIndex = index;
         const subject = { key, message, details, commands, service, stack };
@@ -149,7 +150,8 @@ class Pass {
       if (lastMs !== undefined) {
         // A manager before 0.7.0 stored no rank.
         const sent = sentRanks[id] ?? (stored?.subject.message === subject.message ? rankOf(worst) : 0);
-        // The last message also counts for a rank that was new then and has lasted. After a recovery, a relapse is news again.
+        // The last message also covers a rank that had just been reached when it was sent, and has held since. After a
+        // recovery the rank is lowered, so that a relapse is reported again.
         const known = Math.max(sent, Math.min(rank, trend.lowestSince(lastMs)));
         sentRanks[id] = Math.min(known, trend.highestSince(nowMs - recoveryWaitMs(destination)));
       }
@@ -182,7 +184,7 @@ class Pass {
       this.changes.push(openAlerts.put({ id: cause.key, subject, sinceMs, sentAtMs, sentRanks }));
   }
 
-  /** A mute does not hold this back: whoever heard of a problem hears of its end. */
+  /** Ignores mutes: every destination that was notified of a problem is also notified of its end. */
   resolve(alert: Readonly<OpenAlert>, goneAtMs: number): void {
     const { subject, sinceMs } = alert;
     const sentAtMs: Record<string, number> = {};
@@ -215,7 +217,10 @@ class Pass {
   }
 }
 
-/** An admin chose the destination, so it also hears of a service outside any stack whose name starts with the stack's. */
+/**
+ * Returns true if the subject is in one of the destination's stacks. A service without a stack also matches by its
+ * name's prefix, which is safe because an admin chose the destination.
+ */
 function concerns(
   { service, stack }: Pick<Subject, 'service' | 'stack'>,
   stacks: readonly string[] | undefined,

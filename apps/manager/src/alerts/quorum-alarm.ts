@@ -1,9 +1,10 @@
 /**
- * Reports a lost quorum, which no leader can. It runs on every manager, with the destinations that the manager last knew. Raft takes
- * no writes then, so a file remembers what was sent: the repair often restarts this manager.
+ * Reports a lost quorum, when there is no leader to send alerts. Runs on every manager, with the destinations in its
+ * local store. Raft accepts no writes without a quorum, and the repair often restarts this manager, so a file records
+ * what was sent.
  *
- * Managers that reach each other take turns, and learn from each other what was sent. So the next one steps in if the first cannot
- * reach a destination, or is gone when the quorum is back.
+ * Managers that can reach each other take turns, and exchange what they have sent. The next manager takes over if the
+ * first cannot reach a destination, or is gone when the quorum returns.
  */
 import { Turns } from '#libs/concurrency';
 import { makeFolderSync, replaceDurably } from '#libs/files';
@@ -23,14 +24,14 @@ import { reminderMs, subjectOf, type Notice } from './notice.js';
 import { QuorumPeers } from './quorum-peers.js';
 
 const checkIntervalMs = 10_000;
-/** Enough for the manager ahead to notice the change and deliver its message. */
+/** Long enough for the preceding manager to notice the change and deliver its message. */
 const turnMs = 60_000;
 
 interface Outage {
   problem: Problem;
   sinceMs: number;
   endedAtMs?: number;
-  /** When each destination was last told, by its ID. */
+  /** When each destination was last notified, by destination ID. */
   sentAtMs: Record<string, number>;
 }
 
@@ -46,7 +47,9 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
   /** By destination ID. Infinite while a delivery is under way. */
   readonly #notBeforeMs = new Map<string, number>();
   #outage: Outage | undefined;
-  /** When each destination was last told of a recovery. It outlasts the outage, for managers that come back later. */
+  /**
+   * When each destination was last notified of a recovery. Kept after the outage, for managers that come back later.
+   */
   #resolvedAtMs: Record<string, number> = {};
   #timer: NodeJS.Timeout | undefined;
 
@@ -113,7 +116,10 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     await this.#save();
   }
 
-  /** Returns how long this manager leaves a message to those ahead of it. */
+  /**
+   * Records what the other managers have sent. Returns how long this manager must wait for those whose turn comes
+   * first.
+   */
   async #askPeers(outage: Outage): Promise<number> {
     const peers = await this.peers.ask();
     for (const message of peers.flatMap(({ sent }) => sent)) {

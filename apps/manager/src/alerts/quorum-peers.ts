@@ -11,7 +11,7 @@ export const quorumAlertsPath = '/enxame/v1/alerts/quorum';
 const answerWaitMs = 3_000;
 
 export interface QuorumPeer extends QuorumAlertsDto {
-  /** Its turn to send comes before this manager's. */
+  /** True if the peer's turn to send comes before this manager's. */
   isAhead: boolean;
 }
 
@@ -23,7 +23,7 @@ export class QuorumPeers {
     @Inject(SelfNode) private readonly self: SelfNode,
   ) {}
 
-  /** Leaves out the managers that do not answer, or are too old to. */
+  /** Omits managers that do not respond, or whose version lacks the route. */
   async ask(): Promise<QuorumPeer[]> {
     const view = this.deps.store.view();
     const ownId = this.self.idIn(view) ?? '';

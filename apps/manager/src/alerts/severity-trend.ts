@@ -1,4 +1,4 @@
-/** Remembers how severe a problem has been, so that a short peak or dip sends nothing. Pure. */
+/** Tracks a problem's severity over time, so that a short peak or dip triggers no alert. Pure. */
 import { severities, type Problem } from '#libs/status';
 
 /** 0 for a problem without a severity. */

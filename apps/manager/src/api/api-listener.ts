@@ -23,12 +23,11 @@ const pathParameterLengthMax = 1_024;
 const socketMode = 0o600;
 
 export interface ApiListener {
-  /** Opens the socket. */
   listen(socketPath: string): Promise<void>;
   close(): Promise<void>;
 }
 
-/** `routes` are further private ones, such as the agent's certificate. */
+/** `routes` are additional private routes, such as the one that issues the agent's certificate. */
 export async function createApiListener(deps: ApiDependencies, routes: Route[] = []): Promise<ApiListener> {
   const router = new ApiRouter(routesOf(AppModule));
   const app = await createApplication(deps, router);

@@ -40,7 +40,7 @@ export class ScalingLoop extends LeaderLoop {
   protected override begin(): (() => void)[] {
     const { leaderStore, traffic, reports, clock, log } = this.deps;
     this.#autoscaler = new Autoscaler();
-    // A write that fails is made again with the node's next report.
+    // A failed write is retried with the node's next report.
     const wake = (changes: readonly Change[]): void =>
       void this.#write(changes).catch((error: unknown) =>
         log('warn', 'cannot start a service that was scaled to zero', { error }),
@@ -78,7 +78,7 @@ export class ScalingLoop extends LeaderLoop {
     }
   }
 
-  /** A service that has changed meanwhile is decided again. */
+  /** Ignores conflicts: a service that has changed meanwhile gets a new decision later. */
   async #write(changes: readonly Change[]): Promise<void> {
     await Promise.all(
       changes.map((change) =>
@@ -90,7 +90,7 @@ export class ScalingLoop extends LeaderLoop {
   }
 }
 
-/** Anything malformed is a missing sample. */
+/** Treats a malformed value as a missing sample. */
 function decodeLoad(sent: unknown): TaskLoad {
   const { cpuMillicores, memoryBytes, value, problem } = (sent ?? {}) as Record<keyof TaskLoad, unknown>;
   const amount = (each: unknown) =>

@@ -1,6 +1,7 @@
 /**
- * The first start of a manager that came from a backup. Where the cluster that the backup was made of lives, it stays apart:
- * it opens no port, starts no task and calls no node, since to it the living managers are workers.
+ * Handles the first start of a manager that was restored from a backup. If the original cluster is still running, the
+ * restored manager stays isolated: it opens no port, starts no task and calls no node, because it would treat the live
+ * managers as workers.
  */
 import { replaceDurablySync } from '#libs/files';
 import type { Log } from '#libs/log';
@@ -15,7 +16,7 @@ import { findLivingManager } from '#libs/pki';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** False when the cluster that the backup was made of still runs; the reason is then in a file for the agent. */
+/** Returns false if the original cluster is still running, and writes the reason to a file for the agent. */
 export async function mayBegin(
   config: Pick<NodeConfig, 'stateDir' | 'managerSocket'>,
   log: Log,
@@ -31,7 +32,7 @@ export async function mayBegin(
     rmSync(file);
     return true;
   }
-  // Written down: the living cluster may be out of reach at the next start.
+  // Persist the result, because the original cluster may be unreachable at the next start.
   replaceDurablySync(file, JSON.stringify({ ...restored, answered }));
   const failure: ManagerFailure = { code: 'failed-precondition', message: apartWords(answered) };
   log('warn', failure.message, { manager: answered });

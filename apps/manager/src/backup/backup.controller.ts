@@ -1,4 +1,7 @@
-/** Backups of the cluster's state that `enxame backup` stores itself. The routes on the private socket are for `--manager-socket`. */
+/**
+ * Routes for state backups that the `enxame backup` command stores itself. The routes on the private socket are for
+ * `--manager-socket`.
+ */
 import type { ApiRequest, ApiResponse } from '#libs/docker-api';
 import {
   backupMade,

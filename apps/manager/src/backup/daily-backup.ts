@@ -1,6 +1,6 @@
 /**
- * Backups that the cluster repeats every day. The plan is in the store, so that the next leader goes on with it; the leader
- * has `enxame backup` make them, whose target may hang for as long as it likes.
+ * Repeats a backup every day. The plan is in the store, so that the next leader continues it. The leader runs `enxame
+ * backup` as a child process, because the backup's target may hang indefinitely.
  */
 import type { Log } from '#libs/log';
 import { describeError, EnxameError, type BackupPlan, type ClusterStore, type NodeConfig } from '#libs/model';
@@ -14,7 +14,7 @@ export interface DailyBackupOptions {
   config: Pick<NodeConfig, 'managerSocket'>;
   clock: Clock;
   log: Log;
-  /** Makes one; rejects with the reason. Absent: by the program beside this one. */
+  /** Makes one backup, and rejects if that fails. By default, runs `enxame backup`. */
   make?(plan: BackupPlan): Promise<unknown>;
 }
 
@@ -72,7 +72,7 @@ export async function keepPlan(store: DailyBackupOptions['store'], backup: Backu
   await store.propose([{ op: 'patch', table: 'clusters', id: cluster.id, fields: { backup } }]);
 }
 
-/** stderr of a program that failed, rather than Node's message about it. */
+/** Returns the failed program's stderr if there is any, rather than Node's generic message. */
 function wordsOf(error: unknown): string {
   const said = (error as { stderr?: unknown }).stderr;
   return typeof said === 'string' && said.trim() !== '' ? said.trim() : describeError(error);

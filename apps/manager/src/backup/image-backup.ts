@@ -16,7 +16,7 @@ export interface ImageBackup {
   view: ClusterView;
   clusterId: string;
   writer: string;
-  /** The images in the repository that can be used again. */
+  /** The images that are already in the repository and can be reused. */
   stored: readonly ImageSnapshot[];
   repository: Repository;
   engines: Pick<EngineClient, 'call' | 'open'>;
@@ -28,7 +28,10 @@ type Copy = HeldImage & { node: Readonly<Node> };
 const nodesAtOnce = 16;
 const silenceMsMax = 600_000;
 
-/** Returns the IDs of the images' snapshots. A missing image is returned as a failure, so that the state is stored all the same. */
+/**
+ * Returns the IDs of the images' snapshots. A missing image is returned as a failure instead of thrown, so that the
+ * state is still backed up.
+ */
 export async function backUpImages(backup: ImageBackup): Promise<{ images: string[]; failures: string[] }> {
   const { view, clusterId } = backup;
   const [images, failures]: [string[], string[]] = [[], []];
@@ -56,7 +59,7 @@ export async function backUpImages(backup: ImageBackup): Promise<{ images: strin
   return { images, failures };
 }
 
-/** With the images that a rollback would need. */
+/** Includes the images that a rollback would need. */
 function imagesOfServices(view: ClusterView): Map<string, { isCurrent: boolean; isBuilt: boolean }> {
   const images = new Map<string, { isCurrent: boolean; isBuilt: boolean }>();
   for (const isCurrent of [false, true])

@@ -1,4 +1,7 @@
-/** The lines in one repository, for the states and for a volume alike, and what a request to remove backups means. Pure. */
+/**
+ * Lists the backup lines in one repository, for either the cluster's state or a volume, and selects backups for
+ * removal. Pure.
+ */
 import { currentLine, EnxameError, lineOf, type Writer } from '#libs/model';
 import { backupsIn, clusterSnapshotsOf, type Snapshot } from '#libs/restic';
 
@@ -12,9 +15,9 @@ export interface Entry {
 }
 
 export interface Listing {
-  /** In written order. */
+  /** In the order in which they were written. */
   entries: Entry[];
-  /** Only their IDs select them, because the states of several lines share them. */
+  /** Images can be selected only by ID, because the states of several lines share them. */
   images: Entry[];
   current: string | undefined;
 }

@@ -19,7 +19,7 @@ import {
   RepositoryDto,
 } from './target.dto.js';
 
-/** JSON clients send null for what they leave out. */
+/** JSON clients may send null for an omitted field. */
 const nameOf = ({ volume }: RepositoryDto): string =>
   repositoryNameOf(typeof volume === 'string' ? checkName(volume) : undefined);
 
@@ -91,7 +91,7 @@ export class RepositoriesController {
     const repository = new Repository(repositoryAccess(view, name));
     await repository.removeStaleLocks();
     await repository.forget(ids);
-    // A writer removes its own unused images. That of a removed line no longer can.
+    // Each writer removes its own unused images. The writer of a removed line no longer can, so remove them here.
     const { states, images } = clusterSnapshotsOf(await repository.snapshots());
     const isNeeded = ({ id, writer }: (typeof images)[number]): boolean =>
       writer === writerOf(requireCluster(view)).id ||

@@ -25,11 +25,14 @@ import { dayMs } from './daily-backup.js';
 import { repositoryNameOf, repositoryRecordOf, updateRepository } from './repository-records.js';
 import { repositoryAccess } from './target-table.js';
 
-/** For each repository and day, besides its index and directory listings. */
+/** The download budget per repository and day, not counting the index and directory listings. */
 const readBytesMax = 100_000_000;
 const retryMs = 3_600_000;
 
-/** Returns the damage. A failure is stored too, because an unchecked repository must not count as sound. */
+/**
+ * Returns a description of the damage, if any. A failed check is recorded too, because an unchecked repository must not
+ * count as healthy.
+ */
 export async function checkRepository(
   store: ClusterStore,
   name: string,
@@ -40,7 +43,7 @@ export async function checkRepository(
   const repository = new Repository(repositoryAccess(view, name), { signal });
   const { damage: known, lostBackups } = repositoryRecordOf(view, name) ?? {};
   try {
-    // A sample could miss the damage that an earlier one has found.
+    // If damage is known, read everything: a new sample could miss it.
     const found = await sharingConnections(() =>
       findDamage(repository, known === undefined ? readBytesMax : Infinity),
     );
@@ -62,7 +65,7 @@ export async function checkRepository(
   }
 }
 
-/** The first repository whose check is due. Pure. */
+/** Returns the first repository whose check is due. Pure. */
 export function dueRepository(view: ClusterView, nowMs: number): string | undefined {
   const state = stateBackupOf(view);
   if (state === undefined || state.isRestoring || whyReadOnly(view) !== undefined) return undefined;
@@ -78,7 +81,8 @@ export function dueRepository(view: ClusterView, nowMs: number): string | undefi
     ...volumes.map(({ id, createdAtMs }) => ({ name: repositoryNameOf(id), sinceMs: createdAtMs })),
   ].find(({ name, sinceMs }) => {
     const { checkedAtMs = sinceMs, checkError, damage } = repositoryRecordOf(view, name) ?? {};
-    // Known damage waits for the next backup. A time in the future comes from a wrong clock.
+    // A damaged repository is not checked again until the next backup. A check time in the future comes from a wrong
+    // clock, hence `Math.abs`.
     return (
       damage === undefined && Math.abs(nowMs - checkedAtMs) >= (checkError === undefined ? dayMs : retryMs)
     );

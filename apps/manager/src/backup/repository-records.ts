@@ -1,4 +1,4 @@
-/** Reads and writes what the cluster knows about the repositories at its target, and says what is wrong with them. */
+/** Reads and writes the cluster's records of the repositories at its backup target, and reports their problems. */
 import {
   backupLinesFeature,
   managersWithout,
@@ -23,7 +23,7 @@ export function repositoryRecordOf(view: ClusterView, name: string): Readonly<Re
   return record?.target === targetOf(view)?.address ? record : undefined;
 }
 
-/** Empty if nothing would change, and while a manager is too old for the table. */
+/** Returns no changes if the record is already up to date, or if a manager is too old for the table. */
 export function changeRepository(view: ClusterView, id: string, fields: Fields): Change[] {
   const target = targetOf(view)?.address;
   if (target === undefined || managersWithout(view, backupLinesFeature).length > 0) return [];
@@ -43,7 +43,7 @@ export function changeRepository(view: ClusterView, id: string, fields: Fields):
   return [repositoryRecords.patch(stored, { ...(record === undefined && blank), target, ...fields })];
 }
 
-/** `began` is the view in which the work began. What it found out about an earlier target is dropped. */
+/** `began` is the view from when the work started. The update is dropped if the backup target has changed since. */
 export async function updateRepository(
   store: ClusterStore,
   began: ClusterView,

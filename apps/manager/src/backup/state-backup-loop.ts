@@ -99,7 +99,8 @@ export class StateBackupLoop extends LeaderLoop {
     const outcome: Outcome = { failure: undefined };
     try {
       const lines = captureState(this.deps);
-      // Another cluster may share the target, so only stale locks go. This also finds a dead target quickly.
+      // Another cluster may share the target, so remove only stale locks. This also detects an unreachable target
+      // quickly.
       await repository.removeStaleLocks();
       const { failures, lostBackups } = await this.#store(view, repository, lines, signal);
       outcome.lostBackups = lostBackups;
@@ -122,7 +123,7 @@ export class StateBackupLoop extends LeaderLoop {
     return outcome;
   }
 
-  /** Uploads the images and the state, and also what a damaged repository has lost of them. */
+  /** Uploads the images and the state. If the repository is damaged, this uploads their lost data again. */
   async #store(
     view: ClusterView,
     repository: Repository,

@@ -1,6 +1,6 @@
 /**
- * The whole state of the cluster at one moment, CA and keys included. Lines of JSON: a head, the store's snapshot, and an end with the
- * SHA-256 of all before it, without which a backup is not whole.
+ * A snapshot of the cluster's whole state, including the CA and keys. The format is JSON lines: a header, the store's
+ * snapshot, and a trailer with the SHA-256 of everything before it. A backup without the trailer is incomplete.
  */
 import { backupFormat, type BackupHead } from '#libs/model';
 import { signingCa } from '#libs/pki';
@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto';
 import type { ApiDependencies } from '../api/edge/providers.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 
-/** The lines are produced as they are read, but show the moment of this call. */
+/** The lines are generated lazily, but show the state at the time of this call. */
 export function captureState({ store, engines, clock, snapshot }: ApiDependencies): Iterable<Uint8Array> {
   const cluster = requireCluster(store.view());
   const { keyPem, certificatePem } = engines.tls();

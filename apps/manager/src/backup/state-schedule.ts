@@ -1,4 +1,7 @@
-/** When the cluster's state is backed up to the target: daily, on request, and soon after a change that a restore must know of. Pure. */
+/**
+ * Decides when the cluster's state is backed up to the target: daily, on request, and soon after a change that a
+ * restore would need. Pure.
+ */
 import {
   featureOfTable,
   isStatusTable,
@@ -11,12 +14,12 @@ import type { StateBackup } from '#libs/restic';
 import { createHash } from 'node:crypto';
 import { dayMs } from './daily-backup.js';
 
-/** A deployment is many changes. */
+/** Wait this long after a change, because a deployment consists of many changes. */
 const settleMs = 10_000;
 const pauseMs = 60_000;
 const retryMs = 300_000;
 
-/** Only changes of the spec count in these tables, not what the leader's loops write. */
+/** In these tables, only spec changes trigger a backup. Writes by the leader's loops do not. */
 const specTables = ['services', 'networks', 'secrets', 'configs', 'nodes'] as const;
 
 const holdsSettings = (table: string): boolean =>
@@ -24,7 +27,7 @@ const holdsSettings = (table: string): boolean =>
 
 const specVersionOf = ({ specVersion, version }: Readonly<ObjectMeta>): number => specVersion ?? version;
 
-/** A restore would repeat a migration that its backup shows as running. */
+/** A finished job triggers a backup, because a restore would repeat a migration that the backup shows as running. */
 const isFinishedJob = ({ desiredState, status, run }: Readonly<Task>): boolean =>
   desiredState === 'complete' && status.state === 'complete' && run === undefined;
 
@@ -36,7 +39,7 @@ export function mayChangeFingerprint(change: AppliedChange): boolean {
   return table === 'clusters' || holdsSettings(table);
 }
 
-/** Stored with each backup, so that a new leader can tell whether it is outdated. */
+/** The fingerprint is stored with each backup, so that a new leader can tell whether the backup is outdated. */
 export function fingerprintOf(view: ClusterView): string {
   const { spec, joinTokens, unlockKey } = view.cluster ?? {};
   const parts = [JSON.stringify([spec, joinTokens, unlockKey])];
@@ -57,7 +60,7 @@ export function dueAtMs(
   const { requested, answered, last, failure, isRestoring } = state;
   if (isRestoring) return Infinity;
   if (answered < requested) return 0;
-  // A clock that was ahead must not postpone backups until its time comes.
+  // A time in the future comes from a clock that was ahead, and must not postpone backups.
   if (((failure ?? last)?.atMs ?? 0) > nowMs + pauseMs) return 0;
   if (failure !== undefined) return failure.atMs + retryMs;
   if (last === undefined) return 0;

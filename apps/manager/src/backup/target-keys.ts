@@ -1,4 +1,4 @@
-/** Which recovery key a target gets. A key is never dropped while backups may need it. Pure. */
+/** Chooses the recovery key for a backup target. A key is never dropped while backups may need it. Pure. */
 import { createRecoveryKey, type StoredTarget } from '#libs/restic';
 
 type Keys = Pick<StoredTarget, 'recoveryKey' | 'formerKeys'>;

@@ -31,7 +31,10 @@ export function requireWritable(view: ClusterView): void {
   if (reason !== undefined) throw new EnxameError('failed-precondition', reason);
 }
 
-/** What a node needs for one repository, such as `volumes/NAME`. It decrypts no other repository. */
+/**
+ * Returns the credentials that a node needs for one repository, such as `volumes/NAME`. The password decrypts no other
+ * repository.
+ */
 export function repositoryAccess(view: ClusterView, name: string): RepositoryAccess {
   const { address, variables, ssh, recoveryKey } = requireTarget(view);
   return {

@@ -1,4 +1,7 @@
-/** One attempt to get a name's certificate. Each step is stored before the CA hears of it, so a new leader continues the order. */
+/**
+ * One attempt to get a name's certificate. Each step is stored before it is sent to the CA, so that a new leader can
+ * continue the order.
+ */
 import {
   AcmeError,
   orderWithLego,
@@ -42,7 +45,7 @@ export interface OrderContext {
   newId: IdSource;
   settings: Readonly<AcmeSettings>;
   client: AcmeClient;
-  /** For lego's files. */
+  /** The directory for lego's files. */
   folder: string;
   signal: AbortSignal;
 }
@@ -52,7 +55,7 @@ type Pending = NonNullable<Order['pending']>;
 const errorLengthMax = 1_000;
 const failedAddressesMax = 8;
 
-/** One kind of challenge did not work, and another may. */
+/** One challenge type failed, but another may succeed. */
 class ValidationFailure extends Error {}
 
 export class NameOrder {
@@ -72,7 +75,10 @@ export class NameOrder {
     return certificateTable.find(this.#context.store.view(), 'acmeName', this.#name);
   }
 
-  /** False while there are no DNS credentials and no gateway listens: they are starting, or report their own problem. */
+  /**
+   * False while there are no DNS credentials and no gateway is listening. The gateways are then still starting, or
+   * report their own problem.
+   */
   get isPossible(): boolean {
     return this.#challengeTypes().length > 0;
   }
@@ -109,7 +115,8 @@ export class NameOrder {
     const { clock, store } = this.#context;
     const last = errors.at(-1);
     const refusal = last instanceof AcmeError ? last : undefined;
-    // After any other error the order and its challenge stay: the CA may be validating, or may have issued the certificate.
+    // After any other error, keep the order and its challenge: the CA may be validating, or may have issued the
+    // certificate.
     const isOver = last instanceof ValidationFailure || refusal?.isTemporary === false;
     const failures = (this.row?.failures ?? 0) + 1;
     const retryAtMs =
@@ -126,7 +133,7 @@ export class NameOrder {
     const failedAddresses = mayMove
       ? [...new Set(this.row?.failedAddresses).add(addresses)].slice(-failedAddressesMax)
       : undefined;
-    // The text comes from the CA or from lego, and goes to terminals.
+    // Strip control characters: the text comes from the CA or from lego, and is printed on terminals.
     const reasons = errors.map((error) =>
       describeError(error)
         .replace(/[\s\p{Cc}]+/gu, ' ')
@@ -191,7 +198,7 @@ export class NameOrder {
     return (await client.download(order.certificate)) + keyPem;
   }
 
-  /** The order that an earlier attempt left, unless the CA has given it up. */
+  /** Returns the pending order of an earlier attempt, unless the CA has invalidated it. */
   async #resumable(type: Challenge['type']): Promise<Pending | undefined> {
     const pending = this.row?.pending;
     if (pending?.challengeType !== type) return undefined;

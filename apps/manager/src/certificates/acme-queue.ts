@@ -1,4 +1,7 @@
-/** Works through the names that need something from the ACME CA, a few at a time. One exists per leader and settings. */
+/**
+ * Processes the names that need an ACME order or a renewal check, a few at a time. A new queue is created when the
+ * leader or the ACME settings change.
+ */
 import { AcmeClient } from '#libs/acme';
 import type { Log } from '#libs/log';
 import { renewalIdOf } from '#libs/pki';
@@ -17,10 +20,13 @@ export class AcmeQueue {
   readonly #log: Log;
   readonly #stopped = new AbortController();
   #names: ReadonlySet<string> = new Set();
-  /** The next name is the last. */
+  /** A stack: the last name is processed next. */
   #waiting: string[] = [];
   readonly #running = new Map<string, Promise<void>>();
-  /** Names that could not be ordered. Kept in memory, or thousands without DNS records would keep writing to the store. */
+  /**
+   * Names that could not be ordered. Kept in memory, because thousands of names without DNS records would otherwise
+   * cause constant writes to the store.
+   */
   readonly #postponed = new Map<
     string,
     { count: number; untilMs: number; orderVersion: number | undefined }
@@ -37,7 +43,7 @@ export class AcmeQueue {
     return this.#context.settings.version;
   }
 
-  /** `names` are all that should have an ACME certificate. */
+  /** `names` is the full set of names that should have an ACME certificate. */
   update(names: ReadonlySet<string>): void {
     this.#names = names;
     for (const name of this.#postponed.keys()) if (!names.has(name)) this.#postponed.delete(name);
@@ -105,7 +111,7 @@ export class AcmeQueue {
     if (onlyIfMoved && failedAddresses !== undefined) {
       if (!lookup?.addresses || failedAddresses.includes(lookup.addresses))
         return this.#postpone(name, moveCheckDelayMs(failedAddresses));
-      // The CA may still have the old address in its cache, so the pauses start again from the shortest.
+      // The CA may still have the old address cached, so restart the backoff from the shortest delay.
       await order.save({ retryAtMs: 0, ...(!keepsMoving(failedAddresses) && { failures: 0 }) });
     }
     if (lookup?.problem !== undefined && dns === undefined) {
@@ -119,7 +125,7 @@ export class AcmeQueue {
     if (order.row?.failedAddresses) this.#postpone(name, moveCheckDelayMs(order.row.failedAddresses));
   }
 
-  /** Without `delayMs`, each postponement in a row is longer. */
+  /** Without `delayMs`, the delay grows with each consecutive postponement. */
   #postpone(name: string, delayMs?: number): void {
     const count = delayMs === undefined ? (this.#postponed.get(name)?.count ?? 0) + 1 : 0;
     const untilMs = this.#context.clock.nowMs() + (delayMs ?? lookupDelayMs(count));
@@ -144,7 +150,7 @@ export class AcmeQueue {
     try {
       const id = await renewalIdOf(certificate.pem);
       const window = id === undefined ? undefined : await client.renewalWindow(id);
-      // The same for every answer: drawing again and again would favour the start of the window.
+      // Derive a fixed fraction from the ID: a new random one at every check would favour the start of the window.
       const fraction = createHash('sha256').update(certificate.id).digest().readUInt32BE() / 2 ** 32;
       if (window !== undefined) times = renewalIn(window, certificate, { nowMs: clock.nowMs(), fraction });
     } catch (error) {

@@ -1,4 +1,4 @@
-/** When a name is ordered, tried again and renewed, and with which challenge. Pure. */
+/** Decides when a name's certificate is ordered, retried and renewed, and with which challenge. Pure. */
 import type { RenewalWindow } from '#libs/acme';
 import type { ClusterView } from '#libs/model';
 import {
@@ -37,13 +37,16 @@ const sustainableDelayMs = 30 * minuteMs;
 interface Failure {
   /** The CA was busy or unreachable, so the attempt counted against no limit. */
   isOutage?: boolean;
-  /** What the CA asked for. */
+  /** The delay that the CA asked for. */
   retryAfterMs?: number | undefined;
-  /** Until the name's certificate expires. */
+  /** The time until the name's certificate expires. */
   remainingMs?: number | undefined;
 }
 
-/** 5, 20 and 80 minutes, then 6 hours, but less as the certificate nears its end. During an outage, 15 seconds up to 15 minutes. */
+/**
+ * Returns 5, 20 and 80 minutes for the first failures, and at most 6 hours, or less as the certificate nears expiry.
+ * During an outage, the delay grows from 15 seconds to 15 minutes.
+ */
 export function retryDelayMs(
   failures: number,
   { isOutage, retryAfterMs = 0, remainingMs = Infinity }: Failure = {},
@@ -55,12 +58,17 @@ export function retryDelayMs(
   return Math.max(delayMs, Math.min(retryAfterMs, 7 * dayMs));
 }
 
-/** False during the first retries at a busy CA, which the names below a wildcard wait for instead of sending it more orders. */
+/**
+ * False during the first quick retries at a busy CA. The names covered by a wildcard wait for those retries, instead of
+ * sending the CA more orders.
+ */
 export function isStalled({ retryAtMs = 0, updatedAtMs }: Pick<Order, 'retryAtMs' | 'updatedAtMs'>): boolean {
   return retryAtMs - updatedAtMs > 2 * minuteMs;
 }
 
-/** A CDN may give other addresses at every lookup. An order for each of them would use up the CA's limits. */
+/**
+ * A CDN may return different addresses at every lookup. An order for each of them would use up the CA's rate limits.
+ */
 export const keepsMoving = (failedAddresses: readonly string[] = []): boolean => failedAddresses.length >= 3;
 
 /** How often a name that failed validation is looked up, to notice that its DNS record has changed. */
@@ -68,12 +76,18 @@ export function moveCheckDelayMs(failedAddresses: readonly string[]): number {
   return keepsMoving(failedAddresses) ? sustainableDelayMs : 10_000;
 }
 
-/** For a name that does not resolve. Looking costs the CA nothing, and the user may be waiting. */
+/**
+ * The delay before another lookup of a name that does not resolve. It is short, because a lookup does not involve the
+ * CA and the user may be waiting.
+ */
 export function lookupDelayMs(failures: number): number {
   return Math.min(5_000 * 2 ** (failures - 1), 30_000);
 }
 
-/** Keeps a wrong clock or a CA that always says "now" from causing one order after another, and renews before expiry. */
+/**
+ * Clamps a renewal time, so that the renewal happens before expiry, and so that a wrong clock or a CA that always says
+ * "now" cannot cause a loop of orders.
+ */
 export function boundedRenewal(
   atMs: number,
   { notBeforeMs, notAfterMs }: Pick<Certificate, 'notBeforeMs' | 'notAfterMs'>,
@@ -95,7 +109,10 @@ export function renewalIn(
   };
 }
 
-/** In the order to try them. `gatewayPorts` has the ports of each running gateway: the CA may reach any of them. */
+/**
+ * Returns the challenge types in the order to try them. `gatewayPorts` lists the ports of each running gateway, because
+ * the CA may reach any of them.
+ */
 export function challengeTypesFor(options: {
   name: string;
   hasDns: boolean;

@@ -1,4 +1,4 @@
-/** Checks what a user gives to `enxame gateway acme`. */
+/** Validates the arguments of `enxame gateway acme`. */
 import type { ExternalAccount } from '#libs/acme';
 import { invalidArgument, type Draft, type NodeConfig } from '#libs/model';
 import { certificatesIn } from '#libs/pki';
@@ -25,7 +25,7 @@ export function acmeSettingsFrom(given: SetAcmeDto): Omit<Draft<AcmeSettings>, '
   };
 }
 
-/** Beside the manager's socket, which is on a file system in memory. */
+/** Lego's directory is next to the manager's socket, which is on an in-memory file system. */
 export const legoFolderOf = ({ managerSocket }: NodeConfig): string => join(dirname(managerSocket), 'lego');
 
 export function externalAccountFrom({ eabKeyId, eabHmacKey }: SetAcmeDto): ExternalAccount | undefined {

@@ -1,4 +1,6 @@
-/** The assignment kinds that bring certificates and challenges to gateways. Other nodes never get a key. */
+/**
+ * The assignment kinds that deliver certificates and challenges to gateways. Other nodes never receive a private key.
+ */
 import { defaultCertificateId, type CertificateItem, type ChallengeItem } from '#libs/model';
 import { createHash } from 'node:crypto';
 import { gatewayAudience } from '../gateway/gateway-nodes.js';
@@ -8,7 +10,7 @@ import { certificateTable, orderTable, type Certificate } from './certificate-ta
 /** An item's names go to HAProxy in one command, and a wildcard can serve any number of names. */
 const itemNamesMax = 100;
 
-/** `ROW-HASH`: an item never changes, so a row with other names is another item. */
+/** Item IDs have the form `ROW-HASH`. Items are immutable, so a change of the row's names produces a new item. */
 function itemsOf({ id, names: all, issuer, pem }: Readonly<Certificate>): CertificateItem[] {
   const item = { kind: 'certificates/certificate', id, names: all, issuer, pem } as const;
   if (id === defaultCertificateId) return [item];

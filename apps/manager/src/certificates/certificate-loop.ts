@@ -33,7 +33,7 @@ import {
 } from './certificate-tables.js';
 import { sitesIn } from './sites.js';
 
-/** Certificates expire, and orders fall due, without any change of the store. */
+/** Plan periodically, because certificates expire and orders become due without any change in the store. */
 const planEveryMs = 60_000;
 const ordersEveryMs = 2_000;
 const watchedTables = new Set<string>([
@@ -46,7 +46,7 @@ const watchedTables = new Set<string>([
 
 function affectsPlan({ table, before, after }: AppliedChange): boolean {
   if (table === 'services') return !isDeepStrictEqual(before?.spec.Labels ?? {}, after?.spec.Labels ?? {});
-  // An upgraded manager may be the last one that lacked the feature.
+  // The upgraded manager may have been the last one without the feature.
   if (table === 'nodes')
     return (
       !isDeepStrictEqual(before?.description.features, after?.description.features) &&
@@ -134,7 +134,9 @@ export class CertificateLoop extends LeaderLoop {
     return restMs;
   }
 
-  /** A name whose route is gone keeps its back-off, or deploying again and again would reach the CA's rate limits. */
+  /**
+   * A name whose route was removed keeps its backoff. Otherwise repeated deployments would hit the CA's rate limits.
+   */
   #staleOrders(view: ClusterView, { acmeNames, coveredNames }: CertificatePlan): Change[] {
     const settingsVersion = acmeSettingsOf(view)?.version;
     const isStale = ({ id, settingsVersion: version, retryAtMs = 0 }: Order): boolean =>
@@ -182,7 +184,7 @@ export class CertificateLoop extends LeaderLoop {
   }
 }
 
-/** Planning looks at every service and name, so it rests in proportion. */
+/** Planning scans every service and name, so the loop pauses in proportion to the time that it took. */
 function restAfter(startedAtMs: number): number {
   return 4 * (performance.now() - startedAtMs);
 }

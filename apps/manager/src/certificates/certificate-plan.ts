@@ -7,23 +7,23 @@ import { kindOfCa } from './known-cas.js';
 import type { OwnCertificate } from './own-certificate.js';
 import { wildcardCover, type AcmeState } from './wildcard-cover.js';
 
-/** Names that one service decides the certificate of. */
+/** The host names whose certificate is determined by one service. */
 export interface Site {
   names: readonly string[];
   own?: OwnCertificate | undefined;
 }
 
 export interface PlanInput {
-  /** No name is in two of them. */
+  /** No name appears in more than one site. */
   sites: readonly Site[];
   certificates: readonly Readonly<Certificate>[];
-  /** Absent: ACME is off. */
+  /** Undefined if ACME is off. */
   acme: AcmeState | undefined;
   nowMs: number;
 }
 
 export interface CertificatePlan {
-  /** Stored certificates that stay, with the names that they serve now. All others are deleted. */
+  /** The stored certificates to keep, with the names that they serve now. All others are deleted. */
   kept: Map<string, string[]>;
   /** Users' certificates that are not stored yet. */
   added: { certificate: SiteCertificate; names: string[] }[];
@@ -106,7 +106,7 @@ export function planCertificates({ sites, certificates, acme, nowMs }: PlanInput
       if (problem !== undefined && (isCovered || certificate === undefined)) plan.problems.set(name, problem);
       if (isCovered) serveOwn(name, certificate);
       else if (site.own !== undefined && certificate === undefined) {
-        // A bad replacement must not take down a site: what it was served with stays.
+        // A bad replacement must not take down a site, so keep serving its previous certificate.
         serve(name, stored.ownByName.get(name) ?? automatic);
       } else {
         serve(name, automatic);
@@ -134,7 +134,7 @@ export function planCertificates({ sites, certificates, acme, nowMs }: PlanInput
 const wildcardProblem =
   'a wildcard certificate needs the DNS-01 challenge: run "enxame gateway acme" with --dns and --dns-credentials, or set the label enxame.http.certificate';
 
-/** The ids of the stored certificates that may still be served. */
+/** Indexes the stored certificates that may still be served. */
 function sortStored(certificates: readonly Readonly<Certificate>[], nowMs: number) {
   const table = (): Map<string, string> => new Map();
   const stored = {
@@ -161,7 +161,7 @@ function sortStored(certificates: readonly Readonly<Certificate>[], nowMs: numbe
   return { ...stored, clusterIds, hasDefault };
 }
 
-/** The site's own certificate if it can be served, and what the user must know about it. */
+/** Returns the site's own certificate if it can be served, and any problem to report to the user. */
 function judgeOwn({ names, own }: Site, nowMs: number): { certificate?: SiteCertificate; problem?: string } {
   if (own === undefined) return {};
   if ('error' in own) return { problem: own.error };
@@ -180,7 +180,10 @@ function judgeOwn({ names, own }: Site, nowMs: number): { certificate?: SiteCert
   };
 }
 
-/** Groups names into new certificates. When sharing, it takes one certificate with room out of `kept` and issues it again. */
+/**
+ * Groups names into new certificates. When certificates are shared, removes the fullest one that still has room from
+ * `kept`, and reissues it with more names.
+ */
 function groupsOf(
   missing: readonly string[],
   kept: Map<string, string[]>,

@@ -1,11 +1,11 @@
-/** What `enxame routes` and `enxame status` show of a name's certificate. Pure. */
+/** The status of a name's certificate, as shown by `enxame routes` and `enxame status`. Pure. */
 import { remembered, type CertificateIssuer, type ClusterView, type TableView } from '#libs/model';
 import { certificateTable, orderTable, problemTable, type Certificate } from './certificate-tables.js';
 
 export interface CertificateStatus {
   issuer: CertificateIssuer;
   expiresAtMs: number;
-  /** Why the name does not have the certificate that it should, or why that is not renewed. */
+  /** Why the name lacks the right certificate, or why its certificate is not being renewed. */
   error?: string;
 }
 

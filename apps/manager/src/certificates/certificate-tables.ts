@@ -14,57 +14,69 @@ import type { SiteCertificate } from '#libs/pki';
 
 export type ChallengeType = Challenge['type'] | 'dns-01';
 
-/** Writer: the certificate loop. Separate from the nodes' CA, so that trusting it in a browser says nothing about nodes. */
+/**
+ * The gateway's CA. It is separate from the nodes' CA, so that a browser that trusts it does not trust nodes. Written
+ * by the certificate loop.
+ */
 export interface GatewayCa extends ObjectMeta {
   id: 'ca';
   certificatePem: string;
   keyPem: string;
 }
 
-/** Writer: user. The row exists while ACME is on. */
+/** Set by the user. The row exists while ACME is on. */
 export interface AcmeSettings extends ObjectMeta, AcmeAccount {
   id: 'acme';
-  /** The DNS server for checking that names resolve. Absent: the machine's. */
+  /** The DNS server for checking that names resolve. Defaults to the machine's resolver. */
   resolver?: string;
   dns?: { provider: string; credentials: Record<string, string> };
   /** Absent in settings from before 0.5.0: clients of names such as `db.internal` may trust only the gateway CA. */
   ordersPrivateNames?: true;
 }
 
-/** Writer: the certificate loop, its orders, and imports. */
+/** Written by the certificate loop, by its ACME orders, and by imports. */
 export interface Certificate extends ObjectMeta, SiteCertificate {
   id: string;
   issuer: CertificateIssuer;
-  /** The names that gateways serve it for. An ACME certificate is kept without any, in case its route comes back. */
+  /**
+   * The names that gateways serve this certificate for. An ACME certificate is kept even without names, in case its
+   * route comes back.
+   */
   names: string[];
   acme?: {
     name: string;
     directory: string;
-    /** What worked, to be tried first next time. */
+    /** The challenge type that succeeded. It is tried first next time. */
     challengeType: ChallengeType;
     renewAtMs: number;
-    /** When to ask for renewal information. Absent: the CA offers none. */
+    /** When to ask for renewal information. Absent if the CA offers none. */
     checkAtMs?: number;
   };
 }
 
-/** Writer: orders. Exists while a name's order is under way or after it failed, so that a new leader can continue. */
+/**
+ * Exists while a name's order is in progress or after it failed, so that a new leader can continue. Written by the ACME
+ * orders.
+ */
 export interface Order extends ObjectMeta {
   /** The host name. */
   id: string;
-  /** The version of the settings. Other settings deserve a fresh attempt. */
+  /** The version of the ACME settings. A change of settings triggers a fresh attempt. */
   settingsVersion: number;
   pending?: { url: string; keyPem: string; challengeType: Challenge['type'] } | undefined;
   challenge?: Challenge | undefined;
   error?: string | undefined;
-  /** The name's addresses at its recent failed validations, each set as one text. Absent: other addresses would not help. */
+  /**
+   * The name's addresses at its recent failed validations, with each set joined into one string. Absent if a change of
+   * address would not help.
+   */
   failedAddresses?: string[] | undefined;
   /** Failed attempts in a row. A name that does not resolve is not attempted. */
   failures?: number;
   retryAtMs?: number;
 }
 
-/** Writer: the certificate loop. Why a name lacks the certificate that it should have, where no order could help. */
+/** Why a name lacks the right certificate, in cases that no order could fix. Written by the certificate loop. */
 export interface NameProblem extends ObjectMeta {
   /** The host name. */
   id: string;

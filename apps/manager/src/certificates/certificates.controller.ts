@@ -90,7 +90,7 @@ export class CertificatesController {
     if (given.directory !== before?.directory && !body.replaceCertificates)
       this.#protectCertificates(given.directory);
     if (given.dns !== undefined) await this.#checkDns(given.dns);
-    // The same key is the same account, with the names that it has proved and the rate limits that it was granted.
+    // Reusing the key keeps the account, with its validated names and the rate limits that it was granted.
     const { keyPem } = await createCertificateRequest(before?.keyPem);
     const isUpgraded = managersWithout(this.store.view(), 'certificate-moves').length === 0;
     const settings: Draft<AcmeSettings> = {
@@ -99,7 +99,7 @@ export class CertificatesController {
       keyPem,
       ...(isUpgraded && { ordersPrivateNames: true }),
     };
-    // The leader would register too, but only this tells the user at once that a setting is wrong.
+    // The leader would register too, but registering here tells the user at once if a setting is wrong.
     const outcome = await new AcmeClient(settings, AbortSignal.timeout(registrationMsMax))
       .register(external)
       .then(

@@ -1,19 +1,19 @@
-/** What the address of an ACME directory says about its CA. Pure. */
+/** Classifies a CA by the URL of its ACME directory. Pure. */
 import type { Certificate } from './certificate-tables.js';
 
-/** Takes the place of the directory in a certificate that another ACME client ordered. */
+/** The placeholder directory of a certificate that another ACME client ordered. */
 export const importedDirectory = 'imported';
 
 const publicDomains = /\.(letsencrypt\.org|zerossl\.com|pki\.goog|ssl\.com|actalis\.com)$/;
 
-/** Browsers trust a `public` CA, and nobody trusts its `staging` twin. Any other CA counts as `private`. */
+/** Browsers trust a `public` CA, but not its `staging` environment. Any other CA counts as `private`. */
 export function kindOfCa(directory: string): 'public' | 'staging' | 'private' {
   const host = URL.canParse(directory) ? new URL(directory).hostname : '';
   if (!publicDomains.test(host)) return 'private';
   return /\b(staging|test|try)\b/.test(host) ? 'staging' : 'public';
 }
 
-/** Certificates from any other directory are replaced at once. */
+/** Returns true if the certificate came from `directory` or was imported. Other certificates are replaced at once. */
 export function suitsDirectory({ acme }: Pick<Certificate, 'acme'>, directory: string): boolean {
   return acme?.directory === directory || acme?.directory === importedDirectory;
 }

@@ -16,15 +16,15 @@ import { readSiteCertificate, type SiteCertificate } from '#libs/pki';
 /** `source` names the secrets, for messages. */
 export type OwnCertificate = { source: string } & ({ certificate: SiteCertificate } | { error: string });
 
-/** Empty without the label. */
+/** Empty if the service lacks the label. */
 export function certificateSecretsOf(spec: ServiceSpec): readonly string[] {
   return settingsOf(spec).certificate.secrets ?? [];
 }
 
-/** Parsing takes milliseconds, and the certificate loop asks after every change of a service. */
+/** A cache, because parsing takes milliseconds and the certificate loop calls this after every change of a service. */
 const readBefore = remembered((_first: Readonly<Secret>) => new Map<string, OwnCertificate>());
 
-/** Undefined without the label. */
+/** Undefined if the service lacks the label. */
 export function ownCertificateOf(view: ClusterView, spec: ServiceSpec): OwnCertificate | undefined {
   const names = certificateSecretsOf(spec);
   if (names.length === 0) return undefined;

@@ -1,4 +1,4 @@
-/** Checks before the CA is asked, because failed validations count against its rate limits. */
+/** Checks that run before an order, because failed validations count against the CA's rate limits. */
 import { readText, send } from '#libs/http';
 import { httpChallengePath, tlsChallengeProtocol, type Challenge, type ClusterView } from '#libs/model';
 import { X509Certificate } from 'node:crypto';
@@ -16,7 +16,7 @@ const probedGatewaysMax = 10;
 export interface Lookup {
   /** Sorted and joined, for comparing. */
   addresses: string;
-  /** Why there are none. */
+  /** Why no address was found. */
   problem?: string;
 }
 

@@ -1,4 +1,4 @@
-/** The names that need a certificate, grouped by the service that decides where it comes from. */
+/** The names that need a certificate, grouped by the service that determines the certificate's source. */
 import { claimedAtMs, hostsOf, ruleClaims, type ServiceRoutes } from '#libs/gateway';
 import type { ClusterView } from '#libs/model';
 import { routesIn } from '../gateway/cluster-routes.js';
@@ -30,7 +30,10 @@ export function sitesIn(view: ClusterView): Site[] | undefined {
   return Array.from(grouped(deciders), ([routed, names]) => ({ names, own: ownOf(routed) }));
 }
 
-/** Since when the service has a rule for the name. Traefik's `tls.domains` names hosts without one, and those come last. */
+/**
+ * Returns the time since which the service has had a rule for the name. Hosts that appear only in Traefik's
+ * `tls.domains` have no rule, and sort last.
+ */
 function sinceMs({ service, routes }: Routed, name: string): number {
   const claims = routes.flatMap(({ rules, schemes }) =>
     rules.filter(({ match }) => hostsOf(match).includes(name)).flatMap((rule) => ruleClaims(rule, schemes)),

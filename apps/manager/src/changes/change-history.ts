@@ -9,7 +9,7 @@ export const changesKeptMin = 10_000;
 
 export interface KeptChange {
   change: ChangeDto;
-  /** Decides who may see it. Absent: everybody. */
+  /** Determines who may see the change. If absent, everybody may. */
   service?: Named;
 }
 
@@ -42,7 +42,7 @@ export class ChangeHistory implements OnModuleInit, OnModuleDestroy {
     this.#unwatch?.();
   }
 
-  /** `batches` is absent if some changes after `since` are not known here. */
+  /** Returns the changes after `since`. `batches` is absent if this history lacks some of them. */
   after(since: number): { position: number; batches?: KeptBatch[] } {
     const view = this.store.view();
     if (view.cluster !== this.#view.cluster) this.#restart(view);
@@ -69,7 +69,8 @@ export class ChangeHistory implements OnModuleInit, OnModuleDestroy {
   #add({ index, changes: applied }: StoreEvent): void {
     const [before, view] = [this.#view, this.store.view()];
     this.#view = view;
-    // A snapshot from the leader replaces the store without events. It shows in the cluster being another object.
+    // A snapshot from the leader replaces the store without events. Detect that by the cluster object's changed
+    // identity.
     const own = applied.find(({ table }) => table === 'clusters');
     if ((own === undefined ? view.cluster : own.before) !== before.cluster) return this.#restart(view);
     const changes = applied.flatMap((change) => describe(change, change.after === undefined ? before : view));

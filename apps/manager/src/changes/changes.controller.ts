@@ -7,7 +7,7 @@ import { inScope, Operation, parseQuery, Permission, Raw, type Access } from '..
 import { ChangeHistory, type KeptChange } from './change-history.js';
 import { ChangeBatchDto, ChangesQueryDto } from './changes.dto.js';
 
-/** Also keeps a filtered stream's position recent enough to resume from. */
+/** Keep-alives also keep a filtered stream's position recent enough to resume from. */
 const keepAliveMs = 15_000;
 
 @Controller('enxame/v1/changes')
@@ -46,7 +46,7 @@ export class ChangesController {
         if (changes.length > 0) send({ position: batch.position, changes });
       }
       if (performance.now() - sentAtMs >= keepAliveMs) send({ position, changes: [] });
-      // Nothing is queued for a slow client: it reads on from the history, or gets a reset.
+      // Nothing is queued for a slow client: it continues from the history, or gets a reset.
       if (output.writableNeedDrain) await once(output, 'drain', { signal }).catch(() => undefined);
       else await this.history.changed(sentAtMs + keepAliveMs - performance.now(), signal);
     }

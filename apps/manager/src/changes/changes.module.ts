@@ -1,4 +1,4 @@
-/** One resumable stream of what changes in the cluster. */
+/** A resumable stream of the cluster's changes. */
 import { Module } from '@nestjs/common';
 import { ChangeHistory } from './change-history.js';
 import { ChangesController } from './changes.controller.js';

@@ -1,4 +1,7 @@
-/** Each route turns its connection into a `Channel`. Refusals are HTTP errors, and later failures are messages in the channel. */
+/**
+ * Each route upgrades its connection to a `Channel`. Errors before the upgrade are HTTP errors, and later ones are
+ * messages in the channel.
+ */
 import { exchangeOf, findService, validateBody, type ApiRequest, type ApiResponse } from '#libs/docker-api';
 import { invalidArgument, type Service } from '#libs/model';
 import { Controller, HttpCode, Inject, Post } from '@nestjs/common';
@@ -11,7 +14,10 @@ import { runSpecOf, versionToRun } from './run-spec.js';
 import { TaskChannels } from './task-channels.js';
 import { WaitingClient } from './waiting-client.js';
 
-/** A browser opens many connections, which must not push the cluster's changes out of the audit log. */
+/**
+ * Repeated forwards are audited once per interval. A browser opens many connections, which would push the cluster's
+ * changes out of the audit log.
+ */
 const forwardAuditMs = 10 * 60_000;
 
 @Controller('enxame/v1/services')
@@ -36,7 +42,7 @@ export class CommandsController {
     const service = this.#permittedService(request, access);
     const { command, env, user, terminal } = validateBody(ExecCommandDto, (await request.json()) ?? {});
     if (command.length === 0) throw invalidArgument('command must not be empty');
-    // Arguments may contain passwords.
+    // Log only the program, because arguments may contain passwords.
     access.audit.object += `: ${command[0]}`;
     await WaitingClient.serve(response, access, (client) =>
       this.channels.toService(client, access, service.id, { kind: 'exec', command, env, user, terminal }),

@@ -1,4 +1,7 @@
-/** The temporary job of an `enxame run`: the service's task without its names, ports, routes, health check and restarts. Pure. */
+/**
+ * Builds the temporary job for `enxame run`: a copy of the service's task without its names, ports, routes, health
+ * check and restarts. Pure.
+ */
 import {
   EnxameError,
   features,
@@ -27,13 +30,16 @@ import { chooseTask } from './task-choice.js';
 /** Leaves room for the suffix within the 63 characters of a service's name. */
 const namePrefixLengthMax = 52;
 
-/** A console or a migration must not run code against the live data that has failed, or that nobody has released yet. */
+/**
+ * Chooses the last stable version, unless `latest` is set. A console or a migration must not run failed or unreleased
+ * code against live data.
+ */
 export function versionToRun(
   view: ClusterView,
   service: Readonly<Service>,
   { latest }: Pick<RunCommandDto, 'latest'>,
 ): { service: Readonly<Service>; notice?: string } {
-  // Where nothing was proven yet, an unfinished update still has a version that it comes from.
+  // If no version is proven yet, fall back to the version that the unfinished update started from.
   const held = heldSpecOf(service);
   const stable =
     stableVersion(view, service) ?? (held && { spec: held, revisionId: service.previousRevisionId! });
@@ -66,7 +72,7 @@ export function runSpecOf(
   const marks = { [runLabel]: name, ...Object.fromEntries(owners) };
   const replica = chooseTask(view, service.id) ?? firstReplicaOf(service);
   const dataNode = hasData(container) ? dataNodeOf(view, replica) : undefined;
-  // An older agent would start the command without its client.
+  // Avoid older agents, which would start the command before its client is attached.
   const older = [...view.nodes.all()].filter(
     ({ description }) => !description.features?.includes('commands'),
   );
@@ -82,7 +88,7 @@ export function runSpecOf(
       // The output is often a dump or a console session, which must not end up in logs.
       LogDriver: { Name: 'none' },
       Networks: template.Networks?.map(({ Aliases: _aliases, ...network }) => network),
-      // A database's node rarely has room for its reservation twice.
+      // Drop the CPU and memory reservations: a database's node rarely has room for them twice.
       Resources: {
         ...resources,
         Reservations: { GenericResources: resources?.Reservations?.GenericResources },
@@ -99,7 +105,10 @@ export function runSpecOf(
   };
 }
 
-/** A database's lock file holds a process ID, which means nothing in another container. A second server would start, and corrupt the data. */
+/**
+ * Throws if the run would start a second server on the same data. A database's lock file holds a process ID, which
+ * means nothing in another container, so the second server would start and corrupt the data.
+ */
 function requireOneServer(
   view: ClusterView,
   { id, spec }: Readonly<Service>,
@@ -137,7 +146,7 @@ function containerOf(
       ...env.map((each) => each.replaceAll('{{', '{{"{{"}}')),
     ],
     User: user ?? container.User,
-    // Without the service's other labels, by which a proxy could find the container.
+    // Omit the service's other labels, which could make a proxy route traffic to this container.
     Labels: {
       ...marks,
       ...(hostConfig && { [hostConfigLabel]: write ? hostConfig : readOnlyHostConfig(hostConfig) }),
@@ -197,7 +206,10 @@ function expandedMount(original: Mount, expand: (text: string) => string): Mount
   return mount;
 }
 
-/** `data-{{.Task.Slot}}` and `{{.Service.Name}}` must mean the service's replica, not the job. The node fills in the rest. */
+/**
+ * Expands `{{.Task.Slot}}` and `{{.Service.Name}}` for the service's replica instead of the job. The node expands the
+ * other placeholders.
+ */
 function asReplica(text: string, { id, spec }: Readonly<Service>, slot: number): string {
   if (!text.includes('{{') || !/\.(Service|Task\.Slot)/.test(text)) return text;
   return expandTemplate(text, {
@@ -229,7 +241,10 @@ function firstReplicaOf({ id: serviceId, revisionId, spec }: Readonly<Service>):
   };
 }
 
-/** On any other node, the run would find an empty directory in place of data that is not pinned. */
+/**
+ * Returns the node that has the replica's data. If the data is not pinned, a run on any other node would find an empty
+ * directory.
+ */
 function dataNodeOf(view: ClusterView, replica: Readonly<Task>): NodeId | undefined {
   if (replica.nodeId !== undefined) return replica.nodeId;
   const placement = dataPlacementOf(view, replica);

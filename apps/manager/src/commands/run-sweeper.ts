@@ -1,4 +1,4 @@
-/** Removes the jobs of runs whose manager died before it could. */
+/** Removes the temporary job of an `enxame run` whose manager died before cleaning up. */
 import { isCommandRun } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';

@@ -1,4 +1,4 @@
-/** Waits for a command's task, and joins the client with that task's node. */
+/** Waits for a command's task, and connects the client to that task's node. */
 import { messageOf } from '#libs/api-client';
 import { connectTo, findService } from '#libs/docker-api';
 import { send, upgrade } from '#libs/http';

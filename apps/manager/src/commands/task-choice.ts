@@ -1,4 +1,4 @@
-/** Which task a command goes to, and when a run has lost its client. Pure. */
+/** Chooses the task for a command, and detects runs that have lost their client. Pure. */
 import { isTerminal, isWanted, type ClusterView, type ServiceId, type Task } from '#libs/model';
 
 /** How long a client waits for a task that is not downloading its image. */
@@ -6,8 +6,8 @@ export const taskWaitMs = 60_000;
 const abandonedAfterMs = taskWaitMs + 30_000;
 
 /**
- * The first healthy replica, so that one command after another meets the same task. Failing that, one that has not passed its health
- * check yet: that is when people need a shell most.
+ * Returns the first healthy replica, so that consecutive commands reach the same task. With `mayBeStarting`, falls back
+ * to a replica that has not passed its health check yet, which is when users need a shell most.
  */
 export function chooseTask(
   view: ClusterView,
@@ -32,7 +32,10 @@ export function isOver(task: Readonly<Task>): boolean {
   return !isWanted(task) || isTerminal(task.status.state);
 }
 
-/** A node stops a run whose client is gone, so a running task has one. A task's replacement never gets one. */
+/**
+ * Returns true if a run has no client. A running task has one, because the node stops a run when its client
+ * disconnects. A replacement task never gets one.
+ */
 export function isAbandoned(tasks: readonly Pick<Task, 'status' | 'updatedAtMs'>[], nowMs: number): boolean {
   const [task, replacement] = tasks;
   if (task === undefined) return false;

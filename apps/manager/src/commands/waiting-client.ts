@@ -1,4 +1,7 @@
-/** A client's channel while the manager looks for its task. Once the two are joined, the manager only passes bytes on. */
+/**
+ * A client's channel while the manager looks for its task. Once the client is connected to the task's node, the manager
+ * only relays bytes.
+ */
 import { untilAborted } from '#libs/concurrency';
 import {
   channelPingMs,
@@ -12,7 +15,7 @@ import { describeError } from '#libs/model';
 import type { Duplex } from 'node:stream';
 import type { Access } from '../api/routing/index.js';
 
-/** How long a side has to read what is left and close, after the other side has gone. */
+/** How long one side has to read the remaining data and close, after the other side has disconnected. */
 const lingerMs = 60_000;
 
 export class WaitingClient {
@@ -21,7 +24,7 @@ export class WaitingClient {
   readonly #pings = setInterval(() => this.#send({ type: 'ping' }), channelPingMs);
   #lastNotice = '';
 
-  /** Takes over the connection. What `work` throws goes to the client. */
+  /** Takes over the connection. Errors thrown by `work` are sent to the client. */
   static async serve(
     response: ApiResponse,
     access: Access,
@@ -53,7 +56,7 @@ export class WaitingClient {
     closeSoon(this.#connection.end());
   }
 
-  /** Resolves when either side has gone. */
+  /** Resolves when either side disconnects. */
   async join(node: Duplex): Promise<void> {
     clearInterval(this.#pings);
     if (this.gone.aborted) node.destroy();
@@ -64,7 +67,7 @@ export class WaitingClient {
     closeSoon(this.#connection);
   }
 
-  /** A channel is never half closed, so the end of a side's data means that it has gone. */
+  /** A channel is never half-closed, so the end of a side's data means that it has disconnected. */
   #watch(side: Duplex): void {
     for (const event of ['end', 'close', 'error']) side.on(event, () => this.#gone.abort());
     if (!side.readable) this.#gone.abort();

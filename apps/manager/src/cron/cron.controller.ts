@@ -168,7 +168,8 @@ export class CronController {
         service,
         history: new RunHistory({ view, nowMs }, service, job),
       });
-      // The empty patch refuses the transaction if the service is gone: nothing would delete the new rows.
+      // The empty patch fails the transaction if the service was removed. Otherwise nothing would ever delete the new
+      // rows.
       const guard = { op: 'patch', table: 'services', id: service.id, fields: {} } as const;
       try {
         if (changes.length > 0) await this.store.propose([guard, ...changes]);

@@ -1,4 +1,4 @@
-/** What `enxame status` and `enxame why` say about a service's schedule. Pure. */
+/** Describes a service's schedule for `enxame status` and `enxame why`. Pure. */
 import { formatSpan, type ClusterView, type ScheduleNote, type Service } from '#libs/model';
 import { cronPauses, hasLostSchedule, readCron, runsOf, whyStuck, type CronRun } from '#libs/orchestrator';
 
@@ -29,13 +29,13 @@ export function scheduleNotes(view: ClusterView, service: Readonly<Service>, now
         cron('Stop the run', 'cancel'),
       ],
     });
-  // A job that always times out may always have a run in progress, so the last one that ended counts.
+  // Use the last finished run, because a job that always times out may always have a run in progress.
   const last = runs.findLast(({ state }) => state === 'failed' || state === 'succeeded');
   const { length: failures } = failuresInRow(runs);
   const pause = cronPauses.rows(view).get(service.id);
   if (last?.state === 'failed')
     notes.push({
-      // Whoever paused the job knows about it, and needs no reminders.
+      // A paused job needs no reminders: the user who paused it already knows.
       kind: failures > 1 && pause === undefined ? 'failing' : 'failed',
       text: `Run ${last.number} failed: ${last.reason}${failures > 1 ? describeStreak(runs, failures, nowMs) : ''}`,
       fixes: [cron('See the earlier runs', 'history'), cron('Run the service again now', 'run --wait')],
@@ -49,7 +49,7 @@ export function scheduleNotes(view: ClusterView, service: Readonly<Service>, now
   return notes;
 }
 
-/** The failed runs since the last success, oldest first. A run that somebody cancelled says nothing about the job. */
+/** Returns the failed runs since the last success, oldest first. Cancelled runs do not count as failures. */
 export function failuresInRow(runs: readonly Readonly<CronRun>[]): Readonly<CronRun>[] {
   return runs
     .slice(runs.findLastIndex(({ state }) => state === 'succeeded') + 1)

@@ -1,4 +1,7 @@
-/** Sees each request on the HTTPS port before the token gate: serves the dashboard, and turns a session into its token. */
+/**
+ * Intercepts each request on the HTTPS port before the token gate. Serves the dashboard, and converts a browser session
+ * to its token.
+ */
 import { livePath, sessionKeyHeader, sessionPath } from '#libs/api-client';
 import { readJson, responseOf, validateBody, type Exchange } from '#libs/docker-api';
 import { EnxameError, invalidArgument } from '#libs/model';
@@ -13,7 +16,7 @@ import { LiveConnections } from './live-connections.js';
 import { secretOfSession, sessionCookie } from './session-cookie.js';
 import { Sessions } from './sessions.js';
 
-/** Anybody can send a login. */
+/** Login requests are unauthenticated, so their size is limited. */
 const loginBytesMax = 1_024;
 
 class LoginDto {
@@ -38,7 +41,7 @@ export class BrowserGate implements OnModuleInit {
     this.gate.intercept((exchange) => this.#answer(exchange));
   }
 
-  /** False if the request is one for the API. */
+  /** Returns false if the API should handle the request. */
   async #answer(exchange: Exchange): Promise<boolean> {
     if (await this.#files.answer(exchange)) return true;
     this.#useSession(exchange);
@@ -56,7 +59,7 @@ export class BrowserGate implements OnModuleInit {
   #useSession(exchange: Exchange): void {
     const { headers, method } = exchange.request;
     const secret = secretOfSession(headers);
-    // The request may be passed on to other nodes.
+    // Strip the session's credentials, because the request may be forwarded to other nodes.
     delete headers.cookie;
     delete headers[sessionKeyHeader];
     if (secret === undefined) return;

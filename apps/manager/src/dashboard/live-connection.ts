@@ -19,9 +19,12 @@ import { Field } from '../api/routing/index.js';
 import type { Clock } from '../clock.js';
 
 export const channelsMax = 200;
-/** Between two reads of a watch. It rests three times as long as a read took, so a busy cluster is not slowed further. */
+/**
+ * Bounds for the pause between two reads of a watch. The pause is three times as long as the last read, so that a busy
+ * cluster is not slowed further.
+ */
 const restMs = { min: 100, max: 2_000 };
-/** Input that a container has not read yet. */
+/** The limit on buffered input that a container has not read yet. */
 const unreadInputBytesMax = 4 * 1024 * 1024;
 const policyViolation = 1008;
 
@@ -72,7 +75,7 @@ export class LiveConnection {
         if (isBinary) this.#input(data);
         else this.#receive(validateBody(LiveRequestDto, JSON.parse(data.toString())));
       } catch (error) {
-        // A reason may have 123 bytes.
+        // A WebSocket close reason is limited to 123 bytes.
         this.#socket.close(
           policyViolation,
           describeError(error)
@@ -129,7 +132,8 @@ export class LiveConnection {
       if (onChange) channel.changed = () => due.abort('changed');
       const startedAtMs = performance.now();
       const { status, output } = await this.#request({ method: 'GET', path }, signal);
-      // A stream never ends, and would fill the memory. Documents have a length, unless they are very long.
+      // Refuse a response without a length: a stream never ends, and would exhaust memory. Only very long documents
+      // also lack a length.
       if (status === 200 && (output as IncomingMessage).headers['content-length'] === undefined) {
         const body = JSON.stringify({
           message: `cannot watch ${path}: its response is either a stream or too large`,
@@ -140,7 +144,7 @@ export class LiveConnection {
       const tookMs = performance.now() - startedAtMs;
       if (body !== sent) await this.#send({ type: 'response', id, status, body });
       sent = body;
-      // These do not go away. Each 403 also writes to the audit log, which would cause the next read.
+      // These errors are permanent. Each 403 also writes to the audit log, which would trigger another read.
       if (status === 400 || status === 401 || status === 403) return;
       await sleep(Math.min(Math.max(restMs.min, 3 * tookMs), restMs.max), undefined, { signal });
       const wake = (): void => due.abort('closed');
@@ -180,7 +184,10 @@ export class LiveConnection {
     });
   }
 
-  /** Resolves once the message has left, so that a slow client holds back its channels instead of filling a queue. */
+  /**
+   * Resolves once the message is written, so that a slow client applies backpressure to its channels instead of filling
+   * a queue.
+   */
   #send(message: LiveMessage | Uint8Array): Promise<void> {
     const data = message instanceof Uint8Array ? message : JSON.stringify(message);
     return new Promise((resolve) => this.#socket.send(data, () => resolve()));

@@ -48,7 +48,8 @@ export class LiveConnections {
 
   #connect(remoteAddress: string | undefined): Duplex {
     const [client, server] = connectedPair();
-    // The halves of a pair do not close each other. What was written before must still be read.
+    // The halves of a pair do not close each other. The client must still be able to read data that was written before
+    // the close.
     client.once('close', () => server.destroy());
     server.once('close', () => client.push(null));
     this.#inner.emit('connection', Object.assign(server, { remoteAddress }));
@@ -56,7 +57,10 @@ export class LiveConnections {
   }
 }
 
-/** Node's own `duplexPair` stalls for good when one half reads during the other's write, as an upgrade's body is read. */
+/**
+ * Replaces Node's `duplexPair`, which deadlocks when one half reads during the other's write. That happens when an
+ * upgrade request's body is read.
+ */
 function connectedPair(): [Duplex, Duplex] {
   const resumes: ((() => void) | undefined)[] = [];
   const half = (own: 0 | 1, other: 0 | 1): Duplex =>

@@ -14,7 +14,7 @@ export const linkLifeMs = 10 * 60_000;
 export const sessionLifeMs = 12 * 3_600_000;
 const codeBytes = 16;
 
-/** No token's hash has this prefix, so not even a manager of an earlier version accepts a link as a token. */
+/** No token's hash has this prefix, so even an older manager does not accept a link as a token. */
 const hashOfLink = (code: string): string => `link:${hashApiToken(code)}`;
 
 @Injectable()
@@ -50,7 +50,7 @@ export class Sessions {
     return secret;
   }
 
-  /** A token that the user pasted stays valid. */
+  /** Deletes a session's token. A token that the user pasted into the login form stays valid. */
   async end(token: Readonly<Token>): Promise<void> {
     if (token.isSession) await this.deps.store.propose([tokenTable.delete(token.id)]);
   }

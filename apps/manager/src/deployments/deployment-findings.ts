@@ -1,4 +1,4 @@
-/** What `enxame status` and the alerts say about deployments. Pure. */
+/** Reports failed deployments for `enxame status` and the alerts. Pure. */
 import type { ClusterView } from '#libs/model';
 import { about, problem, type Identified } from '#libs/status';
 import { historyOf, latestDeployments } from './deployment-table.js';

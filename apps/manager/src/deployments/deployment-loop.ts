@@ -1,4 +1,4 @@
-/** Carries out the open deployments, and deletes the history of stacks that were removed. */
+/** Advances the open deployments, and deletes the history of removed stacks. */
 import type { Log } from '#libs/log';
 import { errorCodeOf, type ClusterStore, type IdSource } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
@@ -10,12 +10,15 @@ import { planDeployment, type Watches } from './plan-deployment.js';
 import { isRemoved } from './stack-content.js';
 
 const restMs = 20;
-/** Also the least time for which a client can read the outcome of a removed stack's last deployment. */
+/** Also the minimum time that a client has to read the outcome of a removed stack's last deployment. */
 const sweepMs = 60_000;
 
 @Injectable()
 export class DeploymentLoop extends LeaderLoop {
-  /** By the ID of each open deployment. A new leader starts its timers again, so it never reads another machine's clock. */
+  /**
+   * Keyed by the ID of each open deployment. A new leader restarts the timers, so it never depends on another machine's
+   * clock.
+   */
   #watches = new Map<string, Watches>();
   #sweptAtMs = 0;
 
@@ -49,7 +52,7 @@ export class DeploymentLoop extends LeaderLoop {
   protected async run(): Promise<number> {
     const open = [...deployments.rows(this.store.view()).all()].filter(isOpen);
     this.#watches = new Map(open.map(({ id }) => [id, this.#watches.get(id) ?? new Map()]));
-    // One stack's trouble must not hold up the others.
+    // An error in one stack must not block the others.
     const errors: unknown[] = [];
     for (const { id } of open) await this.#advance(id).catch((error: unknown) => errors.push(error));
     await this.#sweep();
@@ -67,7 +70,7 @@ export class DeploymentLoop extends LeaderLoop {
       if (changes.length > 0) await this.store.propose(changes);
       this.#watches.set(id, watches);
     } catch (error) {
-      // Somebody changed the service first, and that change starts the next run.
+      // Another write changed the service first. That change triggers the loop's next run.
       if (errorCodeOf(error) !== 'version-mismatch') throw error;
     }
   }

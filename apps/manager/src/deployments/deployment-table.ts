@@ -1,4 +1,4 @@
-/** The record of a stack's deployment. The leader carries it out, and clients only watch it. */
+/** The record of a stack's deployment. The leader executes the deployment, and clients only watch it. */
 import type { Difference } from '#libs/compose/changes';
 import {
   FeatureTable,
@@ -11,7 +11,7 @@ import {
 } from '#libs/model';
 import type { Access } from '../api/routing/index.js';
 
-/** `waiting`: only a promotion is missing. The last four are final, and never change. */
+/** `waiting` means that only a promotion is missing. The last four states are final. */
 export const deploymentStates = [
   'running',
   'waiting',
@@ -30,8 +30,9 @@ export const objectKinds = ['service', 'secret', 'config', 'network'] as const;
 export const stepActions = ['create', 'update', 'recreate', 'keep', 'remove'] as const;
 
 /**
- * `ready`: good enough for its dependents, but still watched. `waiting`: for a promotion. `failing`: it may recover when another
- * service comes up, so it fails only once nothing else is on its way. `refused`: the cluster did not accept the change.
+ * `ready`: the service's dependents may start, but it is still monitored. `waiting`: it needs a promotion. `failing`:
+ * it may recover when another service comes up, so it fails only once no other step is in progress. `refused`: the
+ * cluster rejected the change.
  */
 export const stepStates = [
   'queued',
@@ -53,7 +54,7 @@ export const stages = ['make-way', 'services', 'prune'] as const;
 
 export interface Dependency {
   name: string;
-  /** If a required dependency fails, the dependent is left alone. */
+  /** If a required dependency fails, the dependent service is not changed. */
   isRequired: boolean;
 }
 
@@ -65,17 +66,23 @@ export interface Step {
   state: StepState;
   text: string;
   after?: Dependency[];
-  /** It runs once to completion, as a migration does. */
+  /** The service runs once to completion, as a migration does. */
   isJob?: true;
   objectId?: string;
   /** The fingerprint of the service's spec when the step was planned. */
   fingerprint?: string;
   rolloutId?: string;
-  /** The step has changed its object. A kept service is written only for another try. */
+  /** The step has changed its object. A `keep` step writes its service only to retry it. */
   hasWritten?: true;
-  /** How many other services had come up when this try began. If more have by its failure, it gets another try. */
+  /**
+   * How many other services had come up when this attempt began. If more have come up by the time it fails, the step is
+   * retried.
+   */
   arrivedBefore?: number;
-  /** Somebody changed or removed the service by other means. An automatic undo would overwrite that, so none follows. */
+  /**
+   * The service was changed or removed outside this deployment. No automatic undo follows, because it would overwrite
+   * that change.
+   */
   isOverridden?: true;
   warnings?: string[];
 }
@@ -83,22 +90,22 @@ export interface Step {
 export interface DeployedService {
   spec: ServiceSpec;
   after: Dependency[];
-  /** The API never shows it. */
+  /** The registry login. The API never returns it. */
   auth?: RegistryAuth;
 }
 
-/** The whole stack as a deployment leaves it, including the parts that it does not touch. */
+/** The whole stack after a deployment, including the parts that the deployment does not change. */
 export interface StackContent {
   services: DeployedService[];
   networks: { id: string; spec: NetworkSpec }[];
-  /** Their content stays in the store, as old versions, for as long as a record lists them. */
+  /** The store keeps the contents of these secrets and configs, as old versions, for as long as a record lists them. */
   payloads: { kind: 'secret' | 'config'; id: string; name: string }[];
 }
 
 export interface ServiceChanges {
   name: string;
   differences: Difference[];
-  /** In an undo: the fields whose present value no deployment has set. */
+  /** In an undo: the fields whose current value was set outside any deployment. */
   overwrites?: string[];
 }
 
@@ -109,10 +116,10 @@ export interface Deployment extends ObjectMeta {
   number: number;
   kind: (typeof deploymentKinds)[number];
   state: DeploymentState;
-  /** Why it did not succeed. */
+  /** Why the deployment did not succeed. */
   reason?: string;
   author: string;
-  /** Every step is admitted with the rights that the author had when the deployment was accepted. */
+  /** Every step is authorized with the rights that the author had when the deployment was accepted. */
   caller: Pick<Access, 'token' | 'role' | 'stacks'>;
   message?: string;
   commit?: string;

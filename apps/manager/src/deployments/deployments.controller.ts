@@ -170,7 +170,7 @@ export class DeploymentsController {
         number = record.number;
         return changes;
       }).catch((error: unknown) => {
-        // If two requests raced, the loser should learn whose deployment runs.
+        // If two requests raced, tell the loser whose deployment is running.
         if (number !== undefined) requireTurn(this.store.view(), stack, request);
         throw error;
       });

@@ -1,4 +1,4 @@
-/** Deployments of whole stacks: their records, their API and the leader's loop that carries them out. */
+/** Deployments of whole stacks: their records, their API and the leader's loop that executes them. */
 import { Inject, Module } from '@nestjs/common';
 import { HealthModule } from '../health/health.module.js';
 import { ProblemWatch } from '../health/problem-watch.js';

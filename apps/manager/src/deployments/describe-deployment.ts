@@ -1,4 +1,4 @@
-/** What the cluster's history says about deployments. Pure. */
+/** Describes deployments for the cluster's event history. Pure. */
 import type { RowChange } from '#libs/model';
 import type { EventRecord } from '../events/event-record.js';
 import type { Deployment } from './deployment-table.js';
@@ -29,7 +29,8 @@ export function describeDeployment({ before, after: row }: RowChange<Deployment>
     replaced: `was replaced${because(reason)}`,
   };
   const isBad = state === 'failed';
-  // A failure that stays is a problem, which has its own alert.
+  // Alert here only if the failure is being undone. A failure that remains is reported as a problem, which has its own
+  // alert.
   const alert = { key: `failed-deployment/stack/${stack}`, commands: [`enxame stack history ${stack}`] };
   return [
     {

@@ -1,4 +1,4 @@
-/** Adds a deployment to a stack's history, and decides where an undo goes. Pure. */
+/** Adds a deployment to a stack's history, and chooses the target of an undo. Pure. */
 import { EnxameError, features, managersWithout, type ClusterView } from '#libs/model';
 import { authorOf } from '../api/routing/index.js';
 import {
@@ -17,7 +17,7 @@ const recordsMax = 10;
 type History = readonly Readonly<Deployment>[];
 
 export interface Origin {
-  /** Who the client says that it is, such as `anna@laptop`. */
+  /** The client's self-reported identity, such as `anna@laptop`. */
   client?: string;
   requestId?: string;
   /** The number of the latest deployment when the client made its plan. */
@@ -67,7 +67,8 @@ export function addRecord(
     requestId,
     ...fields,
   };
-  // A stack that was removed and is deployed again must not be undone to its earlier life.
+  // A stack that is deployed again after its removal starts a new history, so that an undo cannot return to the removed
+  // stack.
   const isAfresh = fields.kind === 'deploy' && isRemoved(before, stack);
   const kept = new Set(isAfresh ? [] : worthKeeping(view, history, record));
   transaction.add([
@@ -83,12 +84,15 @@ export function addRecord(
   return record;
 }
 
-/** The step as an ended deployment shows it. */
+/** Marks a queued step as skipped, for a deployment that has ended. */
 export function closed(step: Step): Step {
   return step.state === 'queued' ? { ...step, state: 'skipped' } : step;
 }
 
-/** The versions that an undo needs stay, however many failed or unchanged deployments follow them. */
+/**
+ * Returns the records to keep: the newest ones, and those that an undo needs, however many failed or unchanged
+ * deployments follow them.
+ */
 function worthKeeping(view: ClusterView, history: History, next: NewDeployment): Readonly<Deployment>[] {
   const needed = [
     history.findLast(({ state }) => state === 'succeeded'),
@@ -106,7 +110,10 @@ function lastOtherSuccess(
   return history.findLast((row) => row.state === 'succeeded' && !isSameContent(view, row.content, content));
 }
 
-/** After an undo, the default stays that undo's target. So repeating the command never goes further back. */
+/**
+ * Returns the deployment that an undo restores. After an undo, the default is that undo's target, so repeating the
+ * command never goes further back.
+ */
 export function undoTarget(view: ClusterView, stack: string, to?: number): Readonly<Deployment> {
   const history = historyOf(view, stack);
   const latest = history.at(-1);

@@ -1,4 +1,7 @@
-/** Judges a service's step. Its rollout decides the outcome, and the tasks only supply the progress text. Pure. */
+/**
+ * Determines the state of a service's step. The rollout decides the outcome, and the tasks only supply the progress
+ * text. Pure.
+ */
 import {
   isTerminal,
   isWanted,
@@ -21,7 +24,10 @@ import type { Step } from './deployment-table.js';
 import { runsOnce } from './stack-content.js';
 
 export interface Verdict extends Pick<Step, 'state' | 'text' | 'isOverridden'> {
-  /** A task waits for a node, a volume or a dependency. A rollout would wait for ever, so the deployment sets a limit. */
+  /**
+   * A task is waiting for a node, a volume or a dependency. A rollout would wait forever, so the deployment sets a time
+   * limit.
+   */
   isBlocked?: boolean;
 }
 
@@ -31,7 +37,7 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
   const rollout = findRollout(view, step.rolloutId ?? '');
   switch (rollout?.state) {
     case 'running': {
-      // There is no progress to show, and the leader has yet to look at the rollout.
+      // There is no progress to show, and the leader has not evaluated the rollout yet.
       const isAtRest =
         isScheduled(view, service) || (!step.hasWritten && liveTasks(view, service).length === 0);
       return isAtRest ? { state: 'running', text: 'checking' } : progressOf(view, service, rollout);
@@ -85,7 +91,7 @@ function progressOf(view: ClusterView, service: Readonly<Service>, rollout: Roll
   if (blockage !== undefined) return { state: 'running', text: blockage, isBlocked: true };
   const { running, wanted, isComplete, text } = countOf(view, service);
   if (runsOnce(view, spec)) return { state: 'running', text: running > 0 ? 'running' : 'starting' };
-  // The dependents of an update wait for its proof, because it may still be rolled back.
+  // An updated service's dependents wait until its rollout succeeds, because it may still be rolled back.
   if (rollout.kind === 'update' || (rollout.kind === 'retry' && stableVersion(view, service) !== undefined))
     return { state: 'running', text: `updating: ${running}/${wanted} tasks` };
   return { state: isComplete && running > 0 ? 'ready' : 'running', text };
@@ -108,7 +114,10 @@ function countOf(view: ClusterView, service: Readonly<Service>) {
   };
 }
 
-/** A global service's task is not replaced on a node that takes no new tasks, such as a paused one. */
+/**
+ * Names the nodes that still run a global service's old version. A task is not replaced on a node that accepts no new
+ * tasks, such as a paused one.
+ */
 function leftBehind(view: ClusterView, service: Readonly<Service>): string {
   const templates = new TemplateComparison(view);
   const nodes = (service.spec.Mode?.Global ? liveTasks(view, service) : [])
@@ -148,7 +157,7 @@ export function isRunningJob(view: ClusterView, service: Readonly<Service> | und
   );
 }
 
-/** True if no task of the present spec has got as far as a container. */
+/** True if no task of the current spec has started a container. */
 export function hasNeverStarted(view: ClusterView, { id, revisionId }: Readonly<Service>): boolean {
   return view
     .tasksOfService(id)
@@ -159,7 +168,7 @@ export function hasNeverStarted(view: ClusterView, { id, revisionId }: Readonly<
     );
 }
 
-/** A paused update and a failed job go on only if their spec is written again. */
+/** A paused update or a failed job is retried only if its spec is written again. */
 export function needsAnotherTry(view: ClusterView, service: Readonly<Service>): boolean {
   if (!runsOnce(view, service.spec)) return isPaused(service);
   const run = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
@@ -171,7 +180,7 @@ export function needsAnotherTry(view: ClusterView, service: Readonly<Service>): 
   );
 }
 
-/** Its present version is proven and all its tasks run, or it has nothing to run. */
+/** True if the service's latest rollout succeeded and all its tasks are running, or if it has nothing to run. */
 export function isUp(view: ClusterView, service: Readonly<Service>): boolean {
   const { state } = latestRollout(view, service);
   if (state !== 'succeeded') return state === 'untried';

@@ -1,6 +1,6 @@
 /**
- * The leader's next move in a deployment. Each write goes into one transaction with the record of its step, so a new leader neither
- * repeats nor skips one. Pure.
+ * Plans the leader's next action in a deployment. Each write shares a transaction with the record of its step, so a new
+ * leader neither repeats nor skips a write. Pure.
  */
 import { isEnxameError, isJob, type Change, type ClusterView, type IdSource } from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
@@ -15,7 +15,7 @@ import { plainly } from './service-steps.js';
 import { checkAgain, startStep, withdraw } from './step-writes.js';
 import { Transaction } from './transaction.js';
 
-/** Since when each blocked step has been blocked. Only the present leader knows it. */
+/** The time since which each blocked step has been blocked. Kept only in the current leader's memory. */
 export type Watches = ReadonlyMap<string, number>;
 
 export interface DeploymentInput {
@@ -25,7 +25,7 @@ export interface DeploymentInput {
 }
 
 const blockedMsMax = 60_000;
-/** Progress alone is stored at most this often. */
+/** The minimum interval between writes that change only the progress text. */
 const progressMs = 200;
 const jobWait = 'its running task to end';
 
@@ -43,7 +43,7 @@ export function planDeployment(
   const judged = deployment.steps.map((step) => {
     if (!isWatched(step)) return step;
     const { isBlocked, ...verdict } = judgeService(input.view, step);
-    // Whatever came up meanwhile may be what the tasks wait for, so the time starts again.
+    // Restart the timer whenever another service comes up, because the tasks may have been waiting for it.
     const key = `${step.name} ${countArrived(deployment.steps)}`;
     if (isBlocked) watches.set(key, earlier.get(key) ?? input.nowMs);
     const isOverdue = input.nowMs - (watches.get(key) ?? input.nowMs) >= blockedMsMax;
@@ -79,7 +79,7 @@ function countArrived(steps: readonly Step[]): number {
   return steps.filter((step) => step.hasWritten && step.action !== 'remove' && isUsable(step)).length;
 }
 
-/** Changes at most one object, so that the next one is planned on what the cluster has made of it. */
+/** Changes at most one object per call, so that the next change is planned against the resulting state. */
 function advance(
   transaction: Transaction,
   deployment: Readonly<Deployment>,
@@ -115,12 +115,12 @@ function cancel(transaction: Transaction, deployment: Readonly<Deployment>, step
   });
 }
 
-/** What a queued step waits for. */
+/** Returns what a queued step is waiting for. */
 function awaitedBy(step: Step, steps: readonly Step[], view: ClusterView): string[] {
   const stage = stages.indexOf(step.stage);
   if (steps.some((other) => stages.indexOf(other.stage) < stage && other.state !== 'done'))
     return [step.stage === 'prune' ? 'the services' : 'the services that are removed first'];
-  // Networks, secrets and configs are free only once the services are gone.
+  // Remove objects in order: networks, secrets and configs can be removed only after the services that use them.
   const before = steps.slice(0, steps.indexOf(step));
   if (step.action === 'remove' && before.some(({ state }) => state === 'queued')) return ['its turn'];
   if (step.kind === 'service' && step.action !== 'keep' && isRunningJob(view, view.serviceByName(step.name)))
@@ -192,7 +192,10 @@ function withUndo({ context }: Transaction, deployment: Readonly<Deployment>, fi
   }
 }
 
-/** Compose would leave such a service stopped, and its file does not show that the program ends. */
+/**
+ * Warns about a service that exits with code 0 and is restarted. Compose would leave it stopped, and the Compose file
+ * does not show that the program exits.
+ */
 function withRerunWarning(view: ClusterView, step: Step): Step {
   const service = view.services.get(step.objectId ?? '');
   const warning =

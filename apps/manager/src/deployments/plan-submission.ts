@@ -1,4 +1,7 @@
-/** Turns a request into a deployment's record. Its networks, secrets and configs are stored with it, because no task notices them. Pure. */
+/**
+ * Turns a request into a deployment's record. The request's networks, secrets and configs are stored in the same
+ * transaction, because they affect no running task. Pure.
+ */
 import { parseRegistryAuth } from '#libs/docker-api';
 import {
   EnxameError,

@@ -47,7 +47,8 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   requireTurn(before, stack, request);
   const target = undoTarget(before, stack, request.to);
   const since = historyOf(before, stack).filter(({ number }) => number > target.number);
-  // An undo adjusts some labels. Repeating it must arrive at the same specs.
+  // An undo adjusts some labels. A repeated undo reuses the previous undo's content, so that it produces the same
+  // specs.
   const { content } = since.at(-1)?.restores === target.number ? since.at(-1)! : target;
   const transaction = new Transaction(context);
   const notes = migrationNotes(since);
@@ -56,7 +57,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   const hasPrepared = transaction.changes.length > 0;
   const { view } = transaction;
 
-  // Nobody sees the plan of an automatic undo, so it leaves alone what no deployment has touched.
+  // Nobody reviews the plan of an automatic undo, so it skips services that no deployment has changed.
   const isCovered = (kind: Step['kind'], name: string): boolean =>
     request.cause === undefined ||
     kind !== 'service' ||
@@ -124,7 +125,7 @@ function migrationNotes(since: readonly Readonly<Deployment>[]): string[] {
   );
 }
 
-/** Returns the present ID of each network by its recorded one. */
+/** Recreates missing networks. Returns a map from each network's recorded ID to its current ID. */
 function restoreNetworks(
   transaction: Transaction,
   stack: string,
@@ -146,7 +147,7 @@ function restoreNetworks(
   return ids;
 }
 
-/** Gives old versions their names back. */
+/** Restores the old versions of secrets and configs under their original names. */
 function restorePayloads(
   transaction: Transaction,
   stack: string,
@@ -188,13 +189,15 @@ function restoredSpec(
   for (const network of spec.TaskTemplate.Networks ?? [])
     network.Target = networkIds.get(network.Target ?? '') ?? network.Target;
   if (live === undefined) return spec;
-  // Going back over a forced restart would only restart the tasks once more.
+  // Keep the current `ForceUpdate`: reverting it would only restart the tasks again.
   if (spec.TaskTemplate.ForceUpdate !== live.TaskTemplate.ForceUpdate)
     spec.TaskTemplate.ForceUpdate = live.TaskTemplate.ForceUpdate;
   return withKeptLabelsOf(live, spec);
 }
 
-/** An undo runs no job. So a service must not wait for one that has failed or was removed, or it would never start. */
+/**
+ * Drops dependencies on jobs that have failed or were removed. An undo runs no jobs, so the service would never start.
+ */
 function withoutUnmetJobs(
   view: ClusterView,
   spec: ServiceSpec,
@@ -214,7 +217,7 @@ function withoutUnmetJobs(
   return { ...spec, Labels };
 }
 
-/** Steps that remove what the stack did not have then. */
+/** Returns the steps that remove objects that the stack did not have in the target deployment. */
 function surplus(
   view: ClusterView,
   stack: string,

@@ -1,11 +1,14 @@
-/** From the bytes of a request to a checked document in Docker's own field names. */
+/** Parses and validates request bodies that use Docker's field names. */
 import { readJson, refuseOtherTypes, validateBody } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import { Injectable, type PipeTransform } from '@nestjs/common';
 import { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 
-/** `@Body(bodyOf(ServiceSpecDto)) spec: ServiceSpec`: reads, checks, and drops what the class does not declare. */
+/**
+ * Returns a pipe that reads and validates the body, and drops fields that the class does not declare. Usage:
+ * `@Body(bodyOf(ServiceSpecDto)) spec: ServiceSpec`.
+ */
 export function bodyOf<T extends object>(Dto: new () => T): new () => PipeTransform {
   @Injectable()
   class BodyPipe implements PipeTransform {
@@ -20,12 +23,15 @@ export function bodyOf<T extends object>(Dto: new () => T): new () => PipeTransf
   return BodyPipe;
 }
 
-/** The same for a document inside a body. */
+/** Like `bodyOf`, for a document nested inside a body. */
 export function documentOf<T extends object>(Dto: new () => T, value: unknown): unknown {
   return plainOf(validateBody(Dto, value));
 }
 
-/** Plain data. Nulls that are left stand in maps of texts, such as labels, and are no text to Go. */
+/**
+ * Converts a DTO to plain data. Any remaining null is in a string map, such as labels, where Go decodes it as an empty
+ * string.
+ */
 function plainOf(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plainOf);
   if (typeof value !== 'object' || value === null) return value;

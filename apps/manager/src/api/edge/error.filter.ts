@@ -1,4 +1,4 @@
-/** Every error of a controller becomes Docker's `{"message"}` with the status of its code. */
+/** Converts a controller's error to Docker's `{"message"}` response, with the HTTP status for its error code. */
 import type { Log } from '#libs/log';
 import { errorCodeHeader, isEnxameError, type ErrorCode } from '#libs/model';
 import { Catch, HttpException, type ArgumentsHost, type ExceptionFilter } from '@nestjs/common';

@@ -1,17 +1,20 @@
 /**
- * Docker's `version` of an update: it counts when what its sender read of the user's settings still holds. What the
- * cluster itself has written there meanwhile (ports, addresses, states) is no reason to refuse it.
+ * Checks the `version` parameter of Docker's update requests. An update is accepted if the spec has not changed since
+ * that version. The cluster's own writes in the meantime (ports, addresses, states) do not cause a conflict.
  */
 import { EnxameError, isEnxameError, type Change, type ClusterStore, type ObjectMeta } from '#libs/model';
 
 const attemptsMax = 10;
 
-/** Throws when the spec was changed after this version, or the object has not reached it yet. */
+/** Throws if the spec has changed since this version, or if the version is newer than the object. */
 export function requireSpecOf(object: Readonly<ObjectMeta>, version: number): void {
   if (version < (object.specVersion ?? object.version) || version > object.version) throw outOfSequence();
 }
 
-/** `plan` reads the store anew for every attempt, and guards its changes with the versions that it has read. */
+/**
+ * Retries on a version conflict. `plan` must reread the store on every attempt, and guard its changes with the versions
+ * that it read.
+ */
 export async function proposeInSequence(
   store: ClusterStore,
   plan: () => Change[] | Promise<Change[]>,

@@ -2,7 +2,7 @@ import { StreamableFile } from '@nestjs/common';
 import { Readable } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 
-/** How long a list may keep everybody else on this event loop waiting at a time. */
+/** The longest that a list may block the event loop at a time. */
 const partMsMax = 5;
 
 interface Part {
@@ -11,9 +11,9 @@ interface Part {
 }
 
 /**
- * A list that takes longer goes out in parts: other requests are answered in between, and the text is never in memory as a whole. The
- * length alone does not tell: a service's status counts its tasks.
- * Nor does the answer's: a filter may look at millions of tasks and leave none.
+ * Returns a list, or streams it in parts if it takes longer than `partMsMax` to build. Other requests are then served
+ * between the parts, and the whole text is never in memory. The limit is a time because sizes do not predict the cost:
+ * a service's status counts its tasks, and a filter may scan millions of tasks and match none.
  */
 export function listAnswer<T>(
   objects: Iterable<T>,

@@ -1,4 +1,4 @@
-/** The parts that every object of Docker's cluster API begins with. */
+/** Returns the fields that all objects of Docker's cluster API have in common. */
 import { rfc3339Nano } from '#libs/docker-api';
 import type { ObjectMeta } from '#libs/model';
 

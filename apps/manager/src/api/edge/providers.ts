@@ -1,4 +1,4 @@
-/** Dependencies of the controllers. Interfaces have no name at run time, so each has a token. */
+/** Injection tokens for the controllers' dependencies. Interfaces do not exist at run time, so each needs a token. */
 import type { ReconcilerReport } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import type {
@@ -36,12 +36,15 @@ export const dependenciesToken = Symbol('ApiDependencies');
 export type RandomBytes = (length: number) => Uint8Array;
 
 export interface Leadership {
-  /** Raft id of the present leader, as this manager knows it. */
+  /** The Raft ID of the current leader, as far as this manager knows. */
   leaderId(): string | undefined;
   leaderNode(): Readonly<Node> | undefined;
   /** True once this manager leads and its loops run. */
   readonly leading: boolean;
-  /** Resolves once the store shows every write acknowledged before; `not-manager` without a leader. */
+  /**
+   * Resolves once the store contains every write acknowledged before the call. Rejects with `not-manager` if there is
+   * no leader.
+   */
   current(waitMs?: number): Promise<void>;
 }
 
@@ -76,6 +79,6 @@ export interface ApiDependencies {
   addDuties(duties: readonly Duty[]): void;
   /** The whole store at this moment, for a backup. */
   snapshot(): { nodeId: NodeId; index: number; term: number; chunks: Iterable<Uint8Array> };
-  /** Every request gets a domain. Default: a fault ends the process. */
+  /** Runs each request in its own fault domain. By default, a fault exits the process. */
   faults?: FaultDomains;
 }

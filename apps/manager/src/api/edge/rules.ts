@@ -40,7 +40,7 @@ export const OptionalStrings = (): PropertyDecorator =>
 
 export const OptionalMap = (): PropertyDecorator => applyDecorators(IsOptional(), IsStringMap());
 
-/** One of some words, in any case of its letters; an empty one is not given. */
+/** Accepts one of the given words, ignoring case. An empty string counts as absent. */
 export const OptionalWord = (words: readonly string[]): PropertyDecorator =>
   applyDecorators(
     Transform(({ value }: { value: unknown }) =>
@@ -50,6 +50,6 @@ export const OptionalWord = (words: readonly string[]): PropertyDecorator =>
     IsIn(words),
   );
 
-/** A whole number from `min` to `max`; the largest is the largest that JavaScript keeps exact. */
+/** Accepts an integer from `min` to `max`. */
 export const OptionalInteger = (min = 0, max = Number.MAX_SAFE_INTEGER): PropertyDecorator =>
   applyDecorators(IsOptional(), IsInt(), Min(min), Max(max));

@@ -7,7 +7,7 @@ import { configToken } from './providers.js';
 export class SelfNode {
   constructor(@Inject(configToken) private readonly config: NodeConfig) {}
 
-  /** By the address of its cluster port, which no other manager has. */
+  /** Finds this node by the address of its cluster port, which is unique among managers. */
   idIn(view: ClusterView): NodeId | undefined {
     const address = joinHostPort(this.config.address, this.config.clusterPort);
     return view.managers().find(({ manager }) => manager?.address === address)?.id;

@@ -1,7 +1,10 @@
 /** Encrypted traffic between nodes needs WireGuard on each of them. */
 import { EnxameError, type ClusterView } from '#libs/model';
 
-/** A node without it could not reach what is encrypted, and lead no client there. `what`: "encrypted networks need". */
+/**
+ * Throws if a node that is not down lacks WireGuard. That node could neither reach encrypted destinations nor forward
+ * clients to them. `what` begins the error message, as in "encrypted networks need".
+ */
 export function requireWireGuard(view: Pick<ClusterView, 'nodes'>, what: string): void {
   const without = [...view.nodes.all()].filter(
     ({ status }) => status.state !== 'down' && status.linkKey === undefined,

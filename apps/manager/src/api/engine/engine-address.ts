@@ -1,4 +1,4 @@
-/** Where the store says a node's engine port is; the node's session need not be with this manager. */
+/** Looks up a node's engine port in the store, so the node's session need not be with this manager. */
 import type { ClusterStore, NodeId } from '#libs/model';
 
 export interface EngineAddress {
@@ -12,7 +12,7 @@ export function engineAddress(store: Pick<ClusterStore, 'view'>, nodeId: NodeId)
   return isDown ? undefined : lastEngineAddress(store, nodeId);
 }
 
-/** The address last known, also while the node is down. */
+/** Returns the last known address, even if the node is down. */
 export function lastEngineAddress(
   store: Pick<ClusterStore, 'view'>,
   nodeId: NodeId,

@@ -1,4 +1,4 @@
-/** Calls of another node's engine port, with this manager's certificate. */
+/** Calls another node's engine port, authenticating with this manager's certificate. */
 import { readText, send } from '#libs/http';
 import { connectTo, type ProxyTarget } from '#libs/docker-api';
 import { EnxameError, type NodeId } from '#libs/model';
@@ -16,7 +16,7 @@ export class EngineClient {
     this.#directory = directory;
   }
 
-  /** How to reach a node's engine port; the TLS name check makes sure that it is that node. */
+  /** Returns the connection options for a node's engine port. The TLS name check verifies the node's identity. */
   target(nodeId: NodeId): ProxyTarget {
     const address = this.#directory.engineAddress(nodeId);
     if (address === undefined) throw new EnxameError('unavailable', `node ${nodeId} is not connected`);
@@ -27,12 +27,12 @@ export class EngineClient {
     };
   }
 
-  /** Sends a GET and gives the answer's stream once its head is there. */
+  /** Sends a GET request, and returns the response stream as soon as the headers arrive. */
   async open(nodeId: NodeId, path: string, signal: AbortSignal): Promise<IncomingMessage> {
     return this.#send(nodeId, 'GET', path, undefined, signal);
   }
 
-  /** A call whose answer is one small JSON document. */
+  /** Sends a request whose response is one small JSON document. */
   async call(
     nodeId: NodeId,
     method: string,

@@ -1,6 +1,6 @@
 /**
- * Engine routes of a container that runs on another node: passed to that node's engine port as they are, taken-over
- * connections included. So `docker exec` and `docker logs` work on any container of the cluster from any manager.
+ * Proxies engine requests for a container to the engine port of its node, including hijacked connections. This makes
+ * `docker exec` and `docker logs` work from any manager on any container in the cluster.
  */
 import { unhurried } from '#libs/concurrency';
 import { proxyTo, readJson, taskName, type Exchange } from '#libs/docker-api';
@@ -15,7 +15,10 @@ const idPrefixLengthMin = 4;
 export class EngineProxy {
   readonly #store: ClusterStore;
   readonly #client: EngineClient;
-  /** Nodes of execs. Those made before this process started are looked for. */
+  /**
+   * The node of each exec. For an exec that is not in this map, such as one created before this process started, the
+   * nodes are queried.
+   */
   readonly #execNodes = new Map<string, NodeId>();
 
   constructor(store: ClusterStore, client: EngineClient) {
@@ -23,7 +26,7 @@ export class EngineProxy {
     this.#client = client;
   }
 
-  /** Answers what belongs to a node's engine; false for all else. */
+  /** Proxies a container or exec request. Returns false for any other path. */
   async answer(exchange: Exchange): Promise<boolean> {
     const exec = execPath.exec(exchange.path)?.[1];
     if (exec !== undefined) {
@@ -47,7 +50,7 @@ export class EngineProxy {
     await proxyTo(target, exchange, { path });
   }
 
-  /** The answer is read on its way, since the exec's id is all that its later requests carry. */
+  /** Reads the response to remember the exec's node, because later requests carry only the exec ID. */
   async #createExec(exchange: Exchange, nodeId: NodeId, path: string): Promise<void> {
     const body = await readJson(exchange.body, exchange.request.headers['content-length']);
     const answer = await this.#client.call(nodeId, 'POST', path, body, exchange.signal);
@@ -81,7 +84,7 @@ export class EngineProxy {
         const answer = await this.#client.call(node.id, 'GET', path, undefined, signal);
         return answer.status === 200 ? node.id : undefined;
       } catch (error) {
-        // A node that cannot be asked does not have it, as far as can be known now.
+        // Treat an unreachable node as not having the exec.
         if (error instanceof EnxameError) return undefined;
         throw error;
       }
@@ -91,8 +94,8 @@ export class EngineProxy {
 }
 
 /**
- * By container id or its beginning, or by the name that task and container share. A task's id is none of a container:
- * `docker inspect` asks for a container first and would never come to the task.
+ * Finds a container by ID, ID prefix, or the name that it shares with its task. A task ID must not match: `docker
+ * inspect` tries containers first, and would then never show the task.
  */
 export async function findContainer(
   view: ClusterView,
@@ -113,7 +116,7 @@ export async function findContainer(
   return { task: first, nodeId: first.nodeId, containerId: first.status.container.id };
 }
 
-/** Looks at every task: an index of containers would cost each start more than these rare questions do. */
+/** Scans all tasks. Maintaining an index of containers on every start would cost more than these rare lookups. */
 function* tasksOfContainer(view: ClusterView, idPrefix: string): Generator<void, Readonly<Task>[]> {
   const found: Readonly<Task>[] = [];
   if (idPrefix.length < idPrefixLengthMin) return found;

@@ -29,17 +29,20 @@ export interface Access {
   /** The caller's token. Absent for the node's own sockets, where every caller is root. */
   readonly token?: { id: string; name: string };
   readonly role: Role;
-  /** Absent: the whole cluster. */
+  /** If absent, the caller has access to the whole cluster. */
   readonly stacks?: readonly string[];
-  /** Absent: any valid spec is accepted. */
+  /** If absent, any valid spec is accepted. */
   readonly policy?: WritePolicy;
-  /** Filled in while the request is handled: what it was about ("service web"), and why it was refused. */
+  /** Filled in while the request is handled: its object ("service web"), and the reason if it was refused. */
   readonly audit: {
     object?: string;
     refusal?: string;
-    /** The log has a recent entry that says the same, so this request gets none. */
+    /** The audit log already has a recent identical entry, so this request is not logged. */
     isRepeat?: boolean;
-    /** Writes the entry before the request ends. For a session, which may last for days or die with the manager. */
+    /**
+     * Writes the entry before the request ends. Used for interactive sessions, which may last for days or end when the
+     * manager crashes.
+     */
     recordNow?(): void;
   };
 }
@@ -52,14 +55,17 @@ export interface WritePolicy {
   admitUpdate(view: ClusterView, spec: ServiceSpec, before: ServiceSpec): ServiceSpec;
   /** Returns the spec that a rollback from `current` stores. */
   admitRestore(view: ClusterView, spec: ServiceSpec, current: ServiceSpec): ServiceSpec;
-  /** Why the caller could not create a stored service, which it may still scale, restart and send unchanged. */
+  /**
+   * Returns the reasons why the caller could not create this stored service. The caller may still scale it, restart it
+   * and resubmit it unchanged.
+   */
   storedWarnings(view: ClusterView, stored: ServiceSpec): string[];
   checkNetwork(view: ClusterView, spec: NetworkSpec): void;
-  /** The name and stack of a new object. */
+  /** Checks the name and stack of a new object. */
   checkNew(view: ClusterView, noun: string, spec: Named): void;
 }
 
-/** For one request on a node's own socket. */
+/** Returns the access for one request on a node's local socket. */
 export function rootAccess(): Access {
   return { role: 'admin', audit: {} };
 }
@@ -74,8 +80,9 @@ export function hasRole(access: Access, role: Role): boolean {
 }
 
 /**
- * An object belongs to the stack in its label. Without one, a secret, config, network or volume belongs to the stack that its name
- * starts with. A service does not, because its name may begin the same by chance, and a shell in it gives away all its data.
+ * An object belongs to the stack in its label. Without the label, a secret, config, network or volume belongs to the
+ * stack that its name starts with. A service does not, because the prefix may match by chance, and a shell in the
+ * service exposes all its data.
  */
 export function inScope({ stacks }: Access, { Name, Labels, TaskTemplate }: Named): boolean {
   if (stacks === undefined) return true;
@@ -84,7 +91,7 @@ export function inScope({ stacks }: Access, { Name, Labels, TaskTemplate }: Name
   return !TaskTemplate && stacks.some((each) => Name.startsWith(`${each}_`));
 }
 
-/** The first object that a request checks is the one that the audit log names. */
+/** Throws if the object is outside the caller's stacks. The audit log names the first object that a request checks. */
 export function requireInScope(access: Access, noun: string, spec: Named): void {
   access.audit.object ??= `${noun} ${spec.Name}`;
   if (inScope(access, spec)) return;
@@ -133,7 +140,10 @@ export function accessOf(request: IncomingMessage): Access {
   return access;
 }
 
-/** The stacks that a query covers: those it asks for, else the caller's. Undefined: all. For queries that the leader answers without the token. */
+/**
+ * Returns the stacks that a query covers: the requested ones, or else the caller's. Undefined means all stacks. Used
+ * for queries that are forwarded to the leader without the token.
+ */
 export function stacksWithin(access: Access, asked: string[] | undefined): string[] | undefined {
   const foreign = asked?.find((stack) => access.stacks?.includes(stack) === false);
   if (foreign !== undefined)

@@ -33,7 +33,7 @@ export interface DeclaredRoute extends Pick<Route, 'method' | 'path'> {
   query: Type | undefined;
 }
 
-/** Throws if a route lacks a permission, or a public one its description. */
+/** Throws if a route lacks a permission, or if a public route lacks a description. */
 export function routesOf(module: Type): DeclaredRoute[] {
   return membersOf(module, 'controllers').flatMap((controller) =>
     Object.getOwnPropertyNames(controller.prototype).flatMap((name) => routeOf(controller, name) ?? []),

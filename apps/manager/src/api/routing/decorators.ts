@@ -1,4 +1,4 @@
-/** What a controller method declares besides NestJS's own `@Get()`, `@Post()`, `@Body()` and `@Query()`. */
+/** Route decorators that complement NestJS's `@Get()`, `@Post()`, `@Body()` and `@Query()`. */
 import { SetMetadata, type Type } from '@nestjs/common';
 import { forbidden, describeStacks, hasRole, type Access, type Role } from './access.js';
 
@@ -39,7 +39,7 @@ export interface RouteOperation {
   stream?: boolean;
   /** Only for `@Raw()` routes; for others it is the type of the `@Query()` parameter. */
   query?: Type;
-  /** The same for the `@Body()` parameter. */
+  /** Only for `@Raw()` routes; for others it is the type of the `@Body()` parameter. */
   body?: Type;
 }
 

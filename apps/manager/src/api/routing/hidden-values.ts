@@ -1,6 +1,6 @@
 /**
- * What the roles that may not deploy see of services, tasks, containers, networks and volumes. This is an allowlist: the text in
- * a field that is not listed is hidden, so a field that is added later cannot give a password away. Pure.
+ * Hides values in services, tasks, containers, networks and volumes from roles below deployer. This is an allowlist:
+ * text in an unlisted field is hidden, so a field that is added later cannot leak a password. Pure.
  */
 import { hostConfigLabel } from '#libs/model';
 import { hasRole, type Access } from './access.js';
@@ -9,7 +9,7 @@ export const hidden = '<hidden>';
 
 const words = (...lines: string[]): ReadonlySet<string> => new Set(lines.join(' ').split(' '));
 
-/** Shown with all that they contain. Numbers and booleans are always shown. */
+/** These fields are shown with their entire contents. Numbers and booleans are always shown. */
 const shownFields = words(
   'ID Id Name Names Type Created CreatedAt UpdatedAt Driver Scope Warnings message',
   // Services and tasks
@@ -30,7 +30,7 @@ const shownFields = words(
   'IPv6Gateway DNSNames Subnet IPRange AuxiliaryAddresses ConfigFrom',
 );
 
-/** The fields inside these are judged one by one. */
+/** These fields are filtered recursively: each nested field is checked separately. */
 const openedFields = words(
   'Spec PreviousSpec TaskTemplate ContainerSpec PluginSpec LogDriver Mounts VolumeOptions DriverConfig Volumes',
   'Networks NetworksAttachments Network DriverConfiguration DriverState IPAM IPAMOptions',
@@ -41,7 +41,7 @@ export function seesValues(access: Access): boolean {
   return hasRole(access, 'deployer');
 }
 
-/** A container's output, including that of its health check. */
+/** Returns true if the caller may see a container's output, including that of its health check. */
 export function seesOutput(access: Access): boolean {
   return hasRole(access, 'operator');
 }

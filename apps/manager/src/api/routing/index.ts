@@ -1,4 +1,4 @@
-/** What a feature's controllers and DTOs import. */
+/** The exports that a feature's controllers and DTOs need. */
 export * from './access.js';
 export { Caller } from './caller.js';
 export { Operation, Permission, Raw } from './decorators.js';

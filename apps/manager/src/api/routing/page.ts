@@ -1,4 +1,7 @@
-/** Paged lists under `/enxame/v1/`. The cursor is an id, so a page repeats and skips nothing when objects come and go. */
+/**
+ * Paged lists under `/enxame/v1/`. The cursor is an ID, so no item is repeated or skipped when objects are added or
+ * removed between pages.
+ */
 import { unhurried } from '#libs/concurrency';
 import { labelsMatch } from '#libs/docker-api';
 import { Field } from './field.js';

@@ -1,4 +1,4 @@
-/** The real API over the real apply, without a log on disk: for the tests of this folder. */
+/** Runs the real API and the real state machine for tests, without a Raft log on disk. */
 import {
   objectIdFromBytes,
   sharedBy,
@@ -41,7 +41,7 @@ export class MemoryStore implements ClusterStore {
     return this.#view;
   }
 
-  /** Begins again with these objects. */
+  /** Replaces the store's contents with these objects. */
   reset(objects: PlainObjects): void {
     this.#view = viewOf(objects);
   }
@@ -75,7 +75,7 @@ function read(view: ClusterView, table: TableName, id: string): unknown {
   return table === 'clusters' ? view.cluster : view.table(table).get(id);
 }
 
-/** Ids in ascending order, so that tests can name them. */
+/** Generates ascending IDs, so that tests can predict them. */
 export function countingIds(): IdSource {
   let last = 0;
   return <Id>() => {
@@ -164,7 +164,7 @@ export async function openTestApi(
   history.start(store);
   const duties: Duty[] = [traffic];
   const listener: ApiListener = await createApiListener({
-    // As the manager shares it.
+    // Share the store between fault domains, as the real manager does.
     store: sharedBy(more.faults ?? undivided, store),
     config: { address: '10.9.0.1', clusterPort: 2377, managerSocket: socketPath } as NodeConfig,
     clock,
@@ -226,7 +226,7 @@ function call(
       answer.on('data', (chunk: Buffer) => chunks.push(chunk));
       answer.on('end', () => {
         const isJson = (answer.headers['content-type'] ?? '').includes('json') && chunks.length > 0;
-        // Streams are not text: latin1 keeps their bytes apart.
+        // Streams are binary, and latin1 preserves each byte.
         const text = Buffer.concat(chunks).toString(isJson ? 'utf8' : 'latin1');
         resolve({ status: answer.statusCode ?? 0, body: isJson ? (JSON.parse(text) as unknown) : text });
       });

@@ -1,4 +1,4 @@
-/** A DNS server for the manager, Pebble and lego. */
+/** A test DNS server for the manager, Pebble and lego. */
 import { AUTHORITATIVE_ANSWER, decode, encode, type Answer, type Question } from 'dns-packet';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
