@@ -1,20 +1,21 @@
 /**
- * Derives a leader's working state from the store in parts, so that the leader of a large cluster sends its heartbeats and answers
- * others meanwhile: first from one picture of the store, then from each change that came since, with the picture of its time.
+ * Builds a leader's in-memory state from the store in small steps, so that the leader of a large cluster keeps sending
+ * heartbeats and serving requests. It starts from one view of the store, and then replays each later change with that
+ * change's view.
  */
 import { unhurried } from '#libs/concurrency';
 import type { ClusterStore, ClusterView, StoreEvent } from '#libs/model';
 
 export interface Derivation {
-  /** Each step takes in a few objects. */
+  /** Builds the initial state. Each iteration processes a few objects. */
   begin(view: ClusterView): Iterable<unknown>;
   /** `view` shows the store after the event. */
   follow(event: StoreEvent, view: ClusterView): void;
 }
 
 /**
- * Resolves when the state is that of the store; it follows the store from then on. Returns the way to stop. Undefined: `lost` ended
- * it before, and what there is of the state is good for nothing.
+ * Resolves when the state has caught up with the store, and keeps it up to date from then on. Returns a function that
+ * stops the updates. Returns undefined if `lost` aborts first, in which case the partial state must be discarded.
  */
 export async function deriveInParts(
   store: Pick<ClusterStore, 'view' | 'watch'>,
@@ -32,7 +33,7 @@ export async function deriveInParts(
       if (lost.aborted) return;
       yield;
     }
-    // It grows while it is walked.
+    // `missed` may grow during this loop.
     for (const { event, view } of missed) {
       if (lost.aborted) return;
       derivation.follow(event, view);

@@ -1,4 +1,4 @@
-/** How long the manager's work takes, under Swarm's names for it. */
+/** The manager's latency histograms, under Swarm's metric names. */
 import { emptyHistogram, observe, type HistogramState, type StoreEvent } from '#libs/model';
 import type { StateMachine } from '#libs/raft';
 import type { ReplicatedLog, ReplicatedStore } from '#libs/store';
@@ -19,7 +19,7 @@ export class Latencies {
     HistogramState
   >;
 
-  /** `clock`: one that only goes forward. */
+  /** `clock` must be monotonic. */
   constructor(clock: { nowMs(): number }) {
     this.#clock = clock;
   }
@@ -28,7 +28,10 @@ export class Latencies {
     return this.#histograms;
   }
 
-  /** The log, with each entry timed from its proposal until it is applied here, and readers' waits for the newest state. */
+  /**
+   * Wraps the log to time each entry from its proposal until it is applied here, and each reader's wait for the latest
+   * state.
+   */
   ofLog(log: ReplicatedLog): ReplicatedLog {
     return {
       propose: (data) => this.#time('swarm_raft_transaction_latency_seconds', () => log.propose(data)),
@@ -36,7 +39,7 @@ export class Latencies {
     };
   }
 
-  /** The store, with each transaction timed, the wait for others included. */
+  /** Wraps the store to time each transaction, including its wait for other transactions. */
   ofStore(store: ReplicatedStore): ReplicatedStore {
     return {
       view: () => store.view(),
@@ -47,7 +50,7 @@ export class Latencies {
     };
   }
 
-  /** The state machine, with each snapshot timed until its last chunk has been taken. */
+  /** Wraps the state machine to time each snapshot until its last chunk is consumed. */
   ofMachine(machine: StateMachine): StateMachine {
     return {
       apply: (entry) => machine.apply(entry),
@@ -57,7 +60,9 @@ export class Latencies {
     };
   }
 
-  /** Tasks from their making until they run. `nowMs`: by the clock that stamps the store's objects. */
+  /**
+   * Times tasks from their creation until they run. `nowMs` must come from the clock that stamps the store's objects.
+   */
   scheduled({ changes }: StoreEvent, nowMs: number): void {
     for (const { table, before, after } of changes) {
       if (table !== 'tasks' || after?.status.state !== 'running' || before?.status.state === 'running')

@@ -1,4 +1,4 @@
-/** Begins what only the cluster's leader runs when this manager becomes the leader, and ends it when it is not any more. */
+/** Starts the leader-only work when this manager becomes the leader, and stops it when the manager loses leadership. */
 import { Turns, type Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import type { RaftNode } from '#libs/raft';
@@ -9,7 +9,10 @@ import { takeOver, type Leaders, type LeaderStore } from './group/index.js';
 import type { Membership } from './membership/index.js';
 
 export interface Duty {
-  /** May take a while in a large cluster. `lost`: it leads no more, and `stop` follows. */
+  /**
+   * May take a while in a large cluster. `lost` aborts if leadership is lost meanwhile, and `stop` is called
+   * afterwards.
+   */
   start(term: number, lost: AbortSignal): void | Promise<void>;
   stop(): void | Promise<void>;
   /** Shown by `enxame debug loops`. */
@@ -17,16 +20,16 @@ export interface Duty {
 }
 
 export interface LeaderDutiesOptions {
-  /** Begun in this order. */
+  /** Started in this order. */
   duties: readonly Duty[];
-  /** This manager's entry for the store; `alone`: after --force-new-cluster it drops the other managers. */
+  /** This manager's entry for the store. `alone` is set after --force-new-cluster, and removes the other managers. */
   self: Parameters<typeof takeOver>[1];
   raft: RaftNode;
   store: ReplicatedStore;
   leaderStore: LeaderStore;
   leaders: Leaders;
   membership: Membership;
-  /** The process is stopping: it becomes the leader no more. */
+  /** Aborts when the process is stopping. No duties are started after that. */
   stopping: AbortSignal;
   clock: Clock;
   log: Log;
@@ -37,13 +40,13 @@ const readAgainMs = 50;
 
 export class LeaderDuties {
   readonly #options: LeaderDutiesOptions;
-  /** Changes of leadership follow each other: one has ended before the next begins. */
+  /** Serializes leadership changes: each finishes before the next begins. */
   readonly #turns = new Turns();
   readonly #duties: Duty[];
   #leads = false;
   /** The term that the duties were last started in. */
   #term = 0;
-  /** Ends the beginning of duties. */
+  /** Aborts the startup of duties when leadership is lost. */
   #lost = new AbortController();
   #removed = false;
 
@@ -63,7 +66,7 @@ export class LeaderDuties {
     this.#turns.take(join).catch(fail);
   }
 
-  /** Follows the Raft group from now on. */
+  /** Starts following the Raft group's leadership changes. */
   follow(): void {
     const { raft, fail } = this.#options;
     raft.watchLeadership(({ isLeader }) => {
@@ -81,7 +84,7 @@ export class LeaderDuties {
     return this.#removed;
   }
 
-  /** Call when the Raft group has removed this manager: its duties end. The agent will end the process. */
+  /** Stops the duties. Call when the Raft group has removed this manager. The agent then stops the process. */
   leaveGroup(): void {
     this.#removed = true;
     this.#lost.abort();
@@ -94,7 +97,9 @@ export class LeaderDuties {
     return this.#turns.idle();
   }
 
-  /** A leader that ends in good order leaves no gap: another one leads before it goes. */
+  /**
+   * On a graceful shutdown, a leader first transfers its leadership, so that the cluster is not left without a leader.
+   */
   async stop(): Promise<void> {
     const { raft, log } = this.#options;
     if (this.#leads && raft.members().length > 1) {
@@ -135,8 +140,8 @@ export class LeaderDuties {
   }
 
   /**
-   * The store must show all that earlier leaders wrote before anything is decided from it, and where this manager is
-   * before anybody is told. False: it leads no more.
+   * Waits until the store contains all writes of earlier leaders, which must happen before any decision. Also corrects
+   * this manager's address in the store before it is sent to any node. Returns false if leadership was lost.
    */
   async #caughtUp(): Promise<boolean> {
     const { raft, store, self, stopping, log } = this.#options;

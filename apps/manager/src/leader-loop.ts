@@ -21,7 +21,7 @@ export interface LeaderLoopOptions {
   everyMs?: number;
   /** Also run after each change of the store for which this returns true. */
   runsAfter?(change: AppliedChange): boolean;
-  /** A run may wait for something that outlasts the leadership, so `stop` must not wait for the run. */
+  /** Set if a run may wait for something that outlasts the term. `stop` then does not wait for the run. */
   mayOutlastTerm?: boolean;
 }
 
@@ -51,7 +51,10 @@ export abstract class LeaderLoop {
   /** Does the work that is due. May return the shortest pause before the next run, in milliseconds. */
   protected abstract run(): Promise<number | void>;
 
-  /** Called at the start of each term, to reset state and subscribe to other sources. Returns what to call when the term ends. */
+  /**
+   * Called at the start of each term, to reset state and subscribe to other sources. Returns the cleanup functions to
+   * call when the term ends.
+   */
   protected begin(): (() => void)[] {
     return [];
   }
@@ -71,7 +74,7 @@ export abstract class LeaderLoop {
     this.#interval = { periodMs, timer };
   }
 
-  /** Asks for a run at `atMs`, in place of the one that was asked for before. */
+  /** Schedules a run at `atMs`, replacing the previously scheduled one. */
   protected wakeAt(atMs: number | undefined): void {
     clearTimeout(this.#wakeTimer);
     if (atMs === undefined || !this.reconciler.isOn) return;

@@ -32,7 +32,7 @@ function readConfig(): NodeConfig {
   return JSON.parse(readFileSync(values.config, 'utf8')) as NodeConfig;
 }
 
-/** Leaves the reason in a file: the agent answers clients with it while no manager runs. */
+/** Writes the reason to a file. The agent returns it to clients while no manager is running. */
 function leaveFailure(config: NodeConfig, error: unknown): void {
   const failure: ManagerFailure = {
     code: isEnxameError(error) ? error.code : 'internal',
@@ -54,7 +54,8 @@ async function main(): Promise<void> {
   const faults = new ProcessFaults((error, { kind, name }) =>
     log('error', 'an internal error aborted one request; the manager continues', { part: kind, name, error }),
   );
-  // Only API requests have domains: after a fault in the store or a control loop the state in memory cannot be trusted.
+  // Only API requests have fault domains. After a fault in the store or a control loop, the in-memory state cannot be
+  // trusted.
   const take = (error: unknown): void => {
     if (!faults.take(error)) fail(error);
   };

@@ -1,6 +1,6 @@
 /**
- * The manager process, put together: the replicated store, what only its leader runs, and the API. Whatever is made
- * here is started in the order of the fields and stopped the other way round.
+ * Assembles the manager process: the replicated store, the leader's duties, and the API. The parts are started in the
+ * order of the fields, and stopped in reverse.
  */
 import type { Reconciler } from '#libs/concurrency';
 import { engineVersion } from '#libs/configuration';
@@ -71,7 +71,7 @@ export interface ManagerOptions {
   config: NodeConfig;
   opened: OpenedKeys;
   log: Log;
-  /** Called when the process can do nothing but end and start again. */
+  /** Called on a fatal error, after which the process must exit and be restarted. */
   fail(error: unknown): void;
   faults: FaultDomains;
 }
@@ -80,10 +80,10 @@ export class Manager {
   readonly #config: NodeConfig;
   readonly #log: Log;
   readonly #faults: FaultDomains;
-  /** Throttled log for refused connections, which peers repeat without end. */
+  /** A throttled log for refused connections, which peers retry endlessly. */
   readonly #logPeers: Log;
   readonly #raftId: string;
-  /** host:port where the other nodes reach this manager. */
+  /** The host:port at which the other nodes reach this manager. */
   readonly #address: string;
   /** True when this node has been in a cluster before. */
   readonly #hasBegun: boolean;
@@ -108,11 +108,11 @@ export class Manager {
   readonly #stopping = new AbortController();
   #rpc: RpcServer | undefined;
   #listener: ApiListener | undefined;
-  /** Why the others do not take this manager in, as one of them said last. */
+  /** The most recent reason that another manager gave for rejecting this one. */
   #refusal: EnxameError | undefined;
 
   constructor({ config, opened, log, fail, faults }: ManagerOptions) {
-    // A fault in these ends the process, also when a request of the API triggered it.
+    // A fault in a shared part exits the process, even if an API request triggered it.
     const shared = <Part extends object>(part: Part): Part => sharedBy(faults, part);
     this.#faults = faults;
     this.#config = config;
@@ -259,14 +259,14 @@ export class Manager {
     this.#membership.onCredentials((tls) => this.#useCredentials(tls));
   }
 
-  /** Resolves when the API answers. */
+  /** Resolves once the API is serving requests. */
   async start(): Promise<void> {
     await this.#telemetry.start();
     // Before Raft, which replays its log as it starts.
     this.#history.start(this.#store);
     this.#membership.start();
     const begun = this.#hasBegun;
-    // A restarted manager answers the others while it still reads its log.
+    // A restarted manager responds to the other managers while it is still reading its log.
     const reachedEarly = begun && this.#membership.isCertified;
     if (reachedEarly) {
       this.#useCredentials(this.#membership.tls());
@@ -286,7 +286,8 @@ export class Manager {
     this.#peers.start({ alone: this.#config.forceNewCluster === true });
     if (begun) this.#enterGroup();
     else {
-      // Nothing can be answered before there is a cluster, and a lone member is its leader at once.
+      // No request can be served before the cluster exists. The only member becomes the leader at once, so this wait is
+      // short.
       await this.#raft.readIndex();
       await this.#duties.settled();
       await this.#openClusterPort();
@@ -326,7 +327,7 @@ export class Manager {
   }
 
   async #openApi(): Promise<void> {
-    // Loading the framework takes longer than all before it: the nodes have their sessions back by then.
+    // Import lazily: loading NestJS takes longer than the rest of startup, and the nodes can reconnect in the meantime.
     const { createApiListener } = await import('./api/api-listener.js');
     this.#listener = await createApiListener(
       {
@@ -412,7 +413,7 @@ export class Manager {
       connected: () => this.#sessions.connectedNodes(),
       call: async (nodeId, signal) => {
         const { EngineClient } = await import('./api/engine/engine-client.js');
-        // Also where the store says that the node is down: it is told so that it can come back.
+        // Call the node even if the store says that it is down, so that it can reconnect.
         const engines = { ...this.#engines(), engineAddress: (id: NodeId) => lastEngineAddress(store, id) };
         const leader = { address: this.#address, history: historyOf(store.view().cluster) };
         await new EngineClient(engines).call(nodeId, 'POST', leaderOfNode, leader, signal);

@@ -1,4 +1,7 @@
-/** Plans a deployment's steps for services, and writes them. The trial at submission and the leader use the same writes. Pure. */
+/**
+ * Plans a deployment's steps for services, and writes them. The dry run at submission and the leader use the same
+ * writes. Pure.
+ */
 import { EnxameError, isEnxameError, type ClusterView, type ServiceId, type ServiceSpec } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { modeOf } from '../services/admission/defaults.js';
@@ -44,7 +47,7 @@ export function removalStep(kind: Step['kind'], name: string, objectId: string, 
   return { stage, kind, name, action: 'remove', state: 'queued', text: '', objectId };
 }
 
-/** Adds the write to the transaction, or throws the cluster's refusal. */
+/** Adds the service's changes to the transaction. Throws if admission rejects the spec. */
 export function writeService(
   transaction: Transaction,
   kind: Deployment['kind'],
@@ -69,8 +72,8 @@ export function writeService(
 }
 
 /**
- * Takes the steps on a copy of the store, so that a refusal comes before the first change. Returns the services with the specs that
- * the cluster would store.
+ * Runs the steps on a copy of the store, so that any rejection happens before the first change. Returns the services
+ * with the specs that the cluster would store.
  */
 export function tryOut(
   { context }: Transaction,
@@ -89,7 +92,7 @@ export function tryOut(
       }
       const { spec } = writeService(copy, kind, service);
       admitted.set(name, { ...service, spec });
-      // The leader would now free the ports that the service gave up.
+      // Simulate the leader, which would now free the ports that the service no longer publishes.
       if (live && action === 'update' && !isDeepStrictEqual(live.spec.EndpointSpec, spec.EndpointSpec))
         copy.add([{ op: 'patch', table: 'services', id: live.id, fields: { endpoint: undefined } }]);
     } catch (error) {
@@ -99,12 +102,12 @@ export function tryOut(
   return [...admitted.values()];
 }
 
-/** Without the prefix that Docker's routes keep for compatibility. */
+/** Returns the error's message without the "rpc error" prefix that Docker's routes keep for compatibility. */
 export function plainly({ message }: Error): string {
   return message.replace(/^rpc error: code = \w+ desc = /, '');
 }
 
-/** Every step comes after those that it waits for. */
+/** Sorts the steps so that each comes after its dependencies. Throws on a cycle or an unknown dependency. */
 export function inOrder(steps: readonly Step[]): Step[] {
   const byName = new Map(steps.map((step) => [step.name, step]));
   const ordered = new Set<Step>();

@@ -1,4 +1,4 @@
-/** Reads and compares what a stack consists of. Pure. */
+/** Reads and compares the contents of stacks. Pure. */
 import { differences, type Difference } from '#libs/compose/changes';
 import {
   isCommandRun,
@@ -50,7 +50,7 @@ export function isRemoved(view: ClusterView, stack: string): boolean {
   return services.length + networks.length === 0;
 }
 
-/** A job without a schedule: writing its spec runs it. */
+/** True for a job without a schedule, which runs whenever its spec is written. */
 export function runsOnce(view: ClusterView, spec: ServiceSpec): boolean {
   return isJob(spec) && !isScheduled(view, { spec });
 }
@@ -70,7 +70,7 @@ export function differencesOf(view: ClusterView, from: ServiceSpec, to: ServiceS
   return differences(from, withAutoscaledCount(to, from), { networks, payloads: new Map() });
 }
 
-/** The autoscaler owns the number of replicas. */
+/** Keeps the live replica count of an autoscaled service, because the autoscaler owns that count. */
 export function withAutoscaledCount(spec: ServiceSpec, live: ServiceSpec): ServiceSpec {
   const isAutoscaled = [spec, live].every(
     (each) => serviceLabels.scale.range.isSetOn(each) && each.Mode?.Replicated,
@@ -78,7 +78,7 @@ export function withAutoscaledCount(spec: ServiceSpec, live: ServiceSpec): Servi
   return isAutoscaled ? { ...spec, Mode: live.Mode } : spec;
 }
 
-/** Restarts with `--force` do not count. */
+/** Ignores restarts with `--force`. */
 export function isSameContent(view: ClusterView, a: StackContent, b: StackContent): boolean {
   const specs = new Map(a.services.map(({ spec }) => [spec.Name, spec]));
   const payloads = new Set(a.payloads.map(({ id }) => id));

@@ -1,4 +1,4 @@
-/** What the leader writes to start a step, to try it again, and to take it back. Each function returns the step afterwards. Pure. */
+/** The leader's writes to start, retry and withdraw a step. Each function returns the updated step. Pure. */
 import { EnxameError, isEnxameError, type Change, type Service } from '#libs/model';
 import { findRollout } from '#libs/orchestrator';
 import { routeWarnings } from '../gateway/route-warnings.js';
@@ -24,7 +24,7 @@ export function startStep(transaction: Transaction, deployment: Readonly<Deploym
         keep: 'check',
       };
       const text = `cannot ${verb[step.action]} ${step.kind} ${step.name}: ${plainly(error)}`;
-      // The new version runs, so a leftover that cannot be removed does not fail it.
+      // The new version is already running, so a failure to prune is only a warning.
       return step.stage === 'prune'
         ? { ...step, state: 'done', text: 'not removed', warnings: [text] }
         : { ...step, state: 'refused', text };
@@ -109,7 +109,8 @@ function remove(transaction: Transaction, step: Step): Step {
     transaction.add([{ op: 'delete', table: 'networks', id: network.id }]);
   } else {
     const table = `${kind}s` as const;
-    // The store would refuse to delete one that is in use. It becomes an old version instead, which an undo can bring back.
+    // Try a deletion on a scratch transaction, which throws if the object is in use. Then keep the object as an old
+    // version, which an undo can restore.
     new Transaction(context).add([{ op: 'delete', table, id } as Change]);
     const spec = { ...object.spec, Name: `${step.name}@${id}` };
     transaction.add([{ op: 'patch', table, id, ifVersion: object.version, fields: { spec } } as Change]);
@@ -117,7 +118,7 @@ function remove(transaction: Transaction, step: Step): Step {
   return done;
 }
 
-/** Ends a step whose rollout is still open, so that its version does not go live later with nobody watching. */
+/** Ends a step whose rollout is still running, so that its version does not go live later unattended. */
 export function withdraw(
   transaction: Transaction,
   { kind, cancel }: Readonly<Deployment>,
@@ -132,7 +133,7 @@ export function withdraw(
     state,
     text: step.text + (result ? `; ${result}` : ''),
   });
-  // An undo's version is the one to keep.
+  // Never roll back an undo: its version is the one to keep.
   if (service === undefined || rollout?.state !== 'running' || kind === 'undo') return ended();
   return attempt(
     transaction,

@@ -1,4 +1,4 @@
-/** Changes that are planned one after another, each on the state that the earlier ones leave. Pure. */
+/** A sequence of planned changes. Each change is planned against the state that the earlier ones produce. Pure. */
 import type { Change, ClusterView } from '#libs/model';
 import { previewChanges } from '#libs/store';
 import type { WriteContext } from '../services/service-changes.js';
@@ -15,7 +15,10 @@ export class Transaction {
     return this.context.view;
   }
 
-  /** Throws what the store would answer. An object's version is not known in advance, so change each object only once. */
+  /**
+   * Throws the error that the store would return. An object's next version is not known in advance, so change each
+   * object only once.
+   */
   add(changes: Change[]): void {
     const { view, nowMs } = this.context;
     const { state } = previewChanges(view, changes, { index: view.index + 1, atMs: nowMs });

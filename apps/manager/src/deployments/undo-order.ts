@@ -1,13 +1,16 @@
 /**
- * The order of an undo. A deployment updates a service after its dependencies, so an old service has run with its new dependencies,
- * but a new service may never have run with the old ones. An undo therefore goes the other way. Pure.
+ * Orders the steps of an undo. A deployment updates a service after its dependencies, so an old service has run with
+ * its new dependencies, but a new service may never have run with the old ones. An undo therefore uses the reverse
+ * order. Pure.
  */
 import { takesOver } from '#libs/compose/changes';
 import type { ClusterView } from '#libs/model';
 import type { DeployedService, Dependency, Step } from './deployment-table.js';
 import { isUp } from './judge-service.js';
 
-/** `versions`: the stack's services in the deployments that are undone and in the target, for their dependencies. */
+/**
+ * `versions` lists the stack's services in the undone deployments and in the target. Only their dependencies are used.
+ */
 export function withUndoOrder(
   view: ClusterView,
   steps: readonly Step[],
@@ -39,15 +42,15 @@ export function withUndoOrder(
   );
 
   order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
-  // Nothing starts without its dependencies, so those that are down go back first.
+  // A service cannot start without its dependencies, so restore the dependencies that are down first.
   order((first, second) => down.has(first) && needs.get(second.name)!.has(first.name), false);
-  // The old versions may need a pruned service without saying so.
+  // Recreate pruned services early: the old versions may need them without declaring a dependency.
   order((first, second) => first.action === 'create' && !down.has(second), false);
   order((first, second) => needs.get(first.name)!.has(second.name), false);
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
 }
 
-/** Includes the name itself. */
+/** Returns the name and all names that are reachable from it. */
 function reachedFrom(name: string, edges: ReadonlyMap<string, readonly Dependency[]>): Set<string> {
   const reached = new Set([name]);
   for (const from of reached) for (const next of edges.get(from) ?? []) reached.add(next.name);

@@ -1,4 +1,4 @@
-/** Docker's events of cluster objects, made from the changes of the store. Pure. */
+/** Derives Docker's events for cluster objects from the store's changes. Pure. */
 import {
   wantedReplicas,
   type AppliedChange,
@@ -55,7 +55,7 @@ function describe(change: AppliedChange): Described | undefined {
     case 'revisions':
     case 'clusters':
     case 'attachments':
-      // Docker has no events of these; a task shows in those of its container.
+      // Docker has no events for these tables. A task is visible through its container's events.
       return undefined;
     default: {
       const shownAs = (change.after ?? change.before)?.shownAs;
@@ -65,7 +65,7 @@ function describe(change: AppliedChange): Described | undefined {
   }
 }
 
-/** The leader's own notes, such as addresses it has given out, are no news to anybody who watches the cluster. */
+/** True for the leader's internal bookkeeping, such as allocated addresses, which produces no event. */
 function isHousekeeping(change: AppliedChange): boolean {
   const { before, after } = change;
   if (before === undefined || after === undefined) return false;
@@ -103,7 +103,10 @@ function serviceAttributes(
   };
 }
 
-/** Each decision of a rollout with the `enxame.rollout` labels. The message has its reason and numbers. */
+/**
+ * Describes each decision of a rollout that uses the `enxame.rollout` labels. The message has the reason and the
+ * numbers.
+ */
 function rolloutAttributes(
   before: Readonly<Service> | undefined,
   after: Readonly<Service> | undefined,
@@ -153,7 +156,7 @@ function replicasOf(service: Readonly<Service> | undefined): string | undefined 
   return replicas === undefined ? undefined : String(replicas);
 }
 
-/** `replicas.old` and `replicas.new`, when an object that stays has changed in it. */
+/** Returns `NAME.old` and `NAME.new` attributes if the value changed in an update. */
 function changed(
   name: string,
   before: string | undefined,

@@ -41,11 +41,11 @@ const bad = (message: string): Sentence => ({ level: 'problem', message });
 const because = (reason: string | undefined): string => (reason ? `: ${reason.replace(/\.$/, '')}.` : '.');
 const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
-/** `view` is the state right after the entry. */
+/** `view` is the state right after the log entry. */
 export function describeChanges({ index, atMs, changes }: StoreEvent, view: ClusterView): DescribedChange[] {
   return changes.flatMap((change, position) =>
     describe(change, view).map((each, part) => ({
-      // A restored cluster uses the indexes after its backup again, so the time is part of the ID.
+      // A restored cluster reuses the log indexes that followed its backup, so the ID includes the time.
       id: `${atMs}-${index}-${position}-${part}`,
       atMs,
       ...each,
@@ -215,7 +215,9 @@ function ofVolumeWork(change: AppliedChange, view: ClusterView): Described[] {
   }));
 }
 
-/** Rows of any table that declares `events`. A type without a sentence of its own lists its attributes. */
+/**
+ * Describes a row of any table that declares `events`. A type without its own wording gets a list of its attributes.
+ */
 function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterView): Described[] {
   const shown = (after ?? before)?.shownAs;
   if (!shown || (shown.isHistory && !after) || isDeepStrictEqual(before?.shownAs, after?.shownAs)) return [];

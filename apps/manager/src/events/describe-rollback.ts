@@ -1,4 +1,4 @@
-/** The start and the end of an automatic rollback, which alert destinations are told about. Pure. */
+/** Describes the start and the end of an automatic rollback, which are sent to alert destinations. Pure. */
 import type { ClusterView, Rollout, Service, TaskTrouble } from '#libs/model';
 import { latestRollout } from '#libs/orchestrator';
 import { taskState } from '#libs/status';
@@ -8,9 +8,9 @@ import type { EventRecord } from './event-record.js';
 export interface EventAlert {
   key: string;
   commands: string[];
-  /** The task to blame. The leader adds its last log line to the alert. */
+  /** The task whose failure caused the event. The leader adds its last log line to the alert. */
   task?: TaskTrouble;
-  /** Set if the event ends a trouble that began at this time. */
+  /** Set if the event resolves a problem that began at this time. */
   resolvesSinceMs?: number;
 }
 
@@ -39,7 +39,7 @@ export function describeRollback(
     `enxame logs ${name} --tail 50`,
   ];
   if (state === 'rollback_completed' && !isStart) {
-    // A leader before 0.7.0 keeps no records. Replaying its log must not send news of rollbacks long past.
+    // A leader before 0.7.0 keeps no rollout records. Replaying its log must not send alerts for old rollbacks.
     const alert = after.rollouts && { key, commands, resolvesSinceMs: rollback.startedAtMs };
     return { level: 'info', message: `The rollback of ${name} is complete.`, alert };
   }
@@ -52,7 +52,7 @@ export function describeRollback(
   return { level: 'problem', message: text ? `${what}: ${text.replace(/\.$/, '')}.` : `${what}.`, alert };
 }
 
-/** The stored reason names a failed task only by its ID. */
+/** Describes the failed task, which the stored reason names only by its ID. */
 function causeOf(
   view: ClusterView,
   service: Readonly<Service>,

@@ -1,4 +1,4 @@
-/** Sentences about moves, backups, drills and restores of volumes. Pure. */
+/** Describes moves, backups, drills and restores of volumes for the event history. Pure. */
 import type { AppliedChange, ClusterView, RowChange } from '#libs/model';
 import { isActiveMove, volumeMoves, type VolumeMove } from '#libs/orchestrator';
 import {
@@ -40,7 +40,7 @@ function ofMove({ before, after }: RowChange<VolumeMove>): VolumeWork[] {
   return [{ volume, message: `${subject} ${state === 'done' ? 'is complete' : 'started'}.` }];
 }
 
-/** A scheduled operation is deleted when it ends, so only the volume's record shows how it went. */
+/** A scheduled operation is deleted when it ends, so only the volume's record shows its outcome. */
 function* ofRecord({ before, after }: RowChange<BackupRecord>): Generator<VolumeWork> {
   if (after === undefined) return;
   const { id: volume, lastBackup, failure, lastDrill } = after;

@@ -13,9 +13,9 @@ import { isEventRecord, type EventRecord } from './event-record.js';
 export const historyLimits = {
   ageMs: 30 * 86_400_000,
   bytes: 128 * 2 ** 20,
-  /** Problems may take half as much again. An hour has to fit into one answer to another manager. */
+  /** Problem records may exceed this by 50%. An hour's file must fit into one response to another manager. */
   bytesPerHour: 2 * 2 ** 20,
-  /** Of one kind and name, so that one crash loop does not push out everything else. */
+  /** The limit for events with the same kind and name, so that one crash loop does not push out everything else. */
   repeatsPerHour: 1_000,
 };
 
@@ -23,7 +23,7 @@ export const historyLimits = {
 export const hourOf = (atMs: number): string => new Date(atMs).toISOString().slice(0, 13);
 export const hourPattern = /^\d{4}-\d\d-\d\dT\d\d$/;
 
-/** What appending needs to know about a file. */
+/** The state of a file that is needed to append to it. */
 interface Contents {
   hour: string;
   ids: Set<string>;
@@ -63,14 +63,14 @@ export class EventFiles {
     return (await this.#storedHours()).filter((hour) => hour >= first);
   }
 
-  /** Newest first. `containing` saves parsing the lines that lack this text. */
+  /** Returns the hour's records, newest first. Lines that lack the text `containing` are skipped without parsing. */
   async read(hour: string, containing = ''): Promise<EventRecord[]> {
     return parseRecords(await this.#text(hour), containing)
       .reverse()
       .sort((a, b) => b.atMs - a.atMs);
   }
 
-  /** Equal for files with the same records, in any order. */
+  /** Returns a digest of each hour's file. Files with the same records, in any order, have the same digest. */
   async digests(): Promise<Record<string, string>> {
     const digests: Record<string, string> = {};
     for (const hour of await this.hours())
@@ -87,7 +87,7 @@ export class EventFiles {
 
   async #append(hour: string, records: readonly EventRecord[]): Promise<void> {
     const contents = this.#latest?.hour === hour ? this.#latest : await this.#contentsOf(hour);
-    // If the write fails, only the file knows what it contains.
+    // Drop the cache: after a failed write, the file must be read again.
     this.#latest = undefined;
     const isNew = contents.bytes === 0;
     let text = '';
@@ -112,7 +112,7 @@ export class EventFiles {
     if (isNew) await this.#trim();
   }
 
-  /** The record, or else a note that says what is missing. */
+  /** Returns the record, or a placeholder that says that events were dropped if a limit is reached. */
   #withinLimits(record: EventRecord, { hour, bytes, counts }: Contents): EventRecord {
     const { atMs, kind, name, service, stack, level, problemKey } = record;
     if (bytes >= this.limits.bytesPerHour * (problemKey === undefined ? 1 : 1.5)) {
@@ -190,7 +190,7 @@ function parseRecords(text: string, containing: string): EventRecord[] {
     try {
       return [JSON.parse(line) as unknown].filter(isEventRecord);
     } catch {
-      // A torn line costs only its own record.
+      // Skip a truncated line. The other records are still valid.
       return [];
     }
   });

@@ -1,6 +1,7 @@
 /**
- * Records the history on every manager, as the manager applies the Raft log. So events add nothing to the log, and none depends on
- * the leader's disk. Records that a crash kept from being written come back when the log is replayed.
+ * Records the event history on every manager, as the manager applies the Raft log. Events therefore add nothing to the
+ * log, and do not depend on the leader's disk. Records that a crash left unwritten are recreated when the log is
+ * replayed.
  */
 import { Reconciler, Turns } from '#libs/concurrency';
 import { throttled, type Log } from '#libs/log';
@@ -11,9 +12,9 @@ import type { EventAlert } from './describe-rollback.js';
 import { EventFiles, hourOf } from './event-files.js';
 import type { EventRecord } from './event-record.js';
 
-/** A rollback or a failed run, which alert destinations are told about once. */
+/** A rollback or a failed run. It is sent to alert destinations once. */
 export interface Incident extends EventRecord, EventAlert {
-  /** Of the log entry that it comes from. */
+  /** The index of the log entry that caused the incident. */
   index: number;
 }
 
@@ -25,7 +26,7 @@ const incidentsMax = 1_000;
 
 export class EventHistory {
   readonly files: EventFiles;
-  /** The latest ones, oldest first. */
+  /** The most recent incidents, oldest first. */
   readonly incidents: Incident[] = [];
   readonly #writer: Reconciler;
   readonly #turns = new Turns();
@@ -56,7 +57,7 @@ export class EventHistory {
           if (this.incidents.length > incidentsMax) this.incidents.shift();
         }
       } catch (error) {
-        // An entry that cannot be described would otherwise stop every manager, and again at each replay.
+        // Otherwise an entry that cannot be described would crash every manager, and crash it again at each replay.
         this.#warn(error);
       }
     });

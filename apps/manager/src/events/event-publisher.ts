@@ -1,4 +1,4 @@
-/** Tells telemetry what changes in the cluster. Runs on the leader alone, so that nothing is told twice. */
+/** Publishes the cluster's changes to telemetry. Runs only on the leader, so that no event is published twice. */
 import type { ClusterStore } from '#libs/model';
 import type { Telemetry } from '#libs/telemetry';
 import { eventsOf } from './cluster-events.js';

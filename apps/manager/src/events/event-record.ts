@@ -7,7 +7,7 @@ export interface EventRecord {
   /** The same on every manager, so that copies can be merged. */
   id: string;
   atMs: number;
-  /** What `name` is the name of: `service`, `task`, `job`, `node`, `problem` and so on. */
+  /** The type of the object that `name` refers to: `service`, `task`, `job`, `node`, `problem` and so on. */
   kind: string;
   name: string;
   level: (typeof eventLevels)[number];
@@ -20,7 +20,7 @@ export interface EventRecord {
   node?: string;
   /** The key of the problem that began or ended. */
   problemKey?: string;
-  /** Set if a replica crashed, so that a new leader can go on counting. */
+  /** Set if a replica crashed, so that a new leader can continue the crash count. */
   crash?: FailureKind;
 }
 
@@ -29,12 +29,12 @@ export function isEventRecord(value: unknown): value is EventRecord {
   return Number.isFinite(atMs) && [id, kind, name, level, message].every((text) => typeof text === 'string');
 }
 
-/** At most `lengthMax` UTF-16 units, and never half a character. */
+/** Truncates to at most `lengthMax` UTF-16 units, without splitting a surrogate pair. */
 export function shortened(text: string, lengthMax: number): string {
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax - 1).replace(/[\ud800-\udbff]$/, '')}…`;
 }
 
-/** Whether a token may see it. No `stacks` means no limit. */
+/** Returns true if a token that is limited to `stacks` may see the record. Undefined `stacks` means no limit. */
 export function isInStacks(
   { stack }: Pick<EventRecord, 'stack'>,
   stacks: readonly string[] | undefined,

@@ -1,6 +1,7 @@
 /**
- * Fills the gaps in the managers' copies of the history: problems, which only one manager records, and what happened before a
- * manager joined or while it was down. Managers only ever fetch. Nothing runs while no gap can have appeared.
+ * Fills the gaps in the managers' copies of the history: problems, which only one manager records, and events from
+ * before a manager joined or while it was down. Managers only pull records, and never push them. The exchange runs only
+ * when a gap may have appeared.
  */
 import { Reconciler } from '#libs/concurrency';
 import { EnxameError, managerOfNode, type Node, type NodeId } from '#libs/model';
@@ -16,9 +17,11 @@ const answerWaitMs = 10_000;
 @Injectable()
 export class HistoryExchange implements OnModuleInit, OnModuleDestroy {
   readonly #reconciler: Reconciler;
-  /** Copies that were cut at a limit never become equal, so each version of a manager's hour is fetched only once. */
+  /**
+   * Copies that were truncated at a limit never become equal, so each digest of a manager's hour is fetched only once.
+   */
   readonly #fetched = new Map<NodeId, Record<string, string>>();
-  /** The managers that have not heard of this one's latest records. */
+  /** The managers that have not been notified of this manager's latest records. */
   readonly #untold = new Set<NodeId>();
   #unwatch: (() => void) | undefined;
 
@@ -47,7 +50,7 @@ export class HistoryExchange implements OnModuleInit, OnModuleDestroy {
 
   onModuleDestroy(): void {
     this.#unwatch?.();
-    // A silent manager must not delay the shutdown.
+    // Do not wait: an unresponsive manager must not delay the shutdown.
     void this.#reconciler.stop();
   }
 

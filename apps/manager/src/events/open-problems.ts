@@ -1,7 +1,7 @@
 import type { EventHistory } from './event-history.js';
 import type { EventRecord } from './event-record.js';
 
-/** The beginning of each problem whose end is not in the history, by the problem's key. */
+/** Returns the start record of each unresolved problem, by problem key. */
 export async function openProblems(history: Pick<EventHistory, 'read'>): Promise<Map<string, EventRecord>> {
   const latest = new Map<string, EventRecord>();
   for await (const records of history.read({ containing: '"problemKey"' }))

@@ -1,4 +1,4 @@
-/** Adds to the history when each problem began and ended. A new leader learns from the history which ones are open. */
+/** Records in the history when each problem began and ended. A new leader reads the open problems from the history. */
 import type { Problem } from '#libs/status';
 import { Inject, Injectable } from '@nestjs/common';
 import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
@@ -8,14 +8,17 @@ import { shortened, type EventRecord } from './event-record.js';
 import { HistoryExchange } from './history-exchange.js';
 import { openProblems } from './open-problems.js';
 
-/** A change that only one check saw, such as tasks that were just starting, is left out. */
+/**
+ * A change must last this long to be recorded. This skips what only one check saw, such as tasks that were just
+ * starting.
+ */
 const steadyMs = 5_000;
 
 @Injectable()
 export class ProblemRecorder extends LeaderLoop {
   #termBeganAtMs = 0;
   #open: Map<string, EventRecord> | undefined;
-  /** Since when a problem's presence has differed from `#open`. */
+  /** The time since which each problem's presence has differed from `#open`. */
   #changedAtMs = new Map<string, number>();
 
   constructor(
@@ -37,7 +40,7 @@ export class ProblemRecorder extends LeaderLoop {
     if (this.watch.current() === undefined) return;
     if (this.#open === undefined) this.#recordTerm();
     const open = (this.#open ??= await this.#readOpen());
-    // Rollbacks, failed runs and reboots are events already.
+    // Rollbacks, failed runs and reboots are already recorded as events.
     const problems = this.watch
       .current()
       ?.filter(({ isEvent, isPlanned, key }) => open.has(key) || !(isEvent || isPlanned));
@@ -61,7 +64,7 @@ export class ProblemRecorder extends LeaderLoop {
     }
   }
 
-  /** A restart of the managers may leave no other trace. */
+  /** Records the change of leader, which may be the only trace of a restart of the managers. */
   #recordTerm(): void {
     const [name, atMs] = [this.deps.config.nodeName, this.#termBeganAtMs];
     const message = `Node ${name} became the leader.`;
@@ -78,7 +81,7 @@ export class ProblemRecorder extends LeaderLoop {
   }
 
   async #readOpen(): Promise<Map<string, EventRecord>> {
-    // The old leader may be gone for good.
+    // Ignore errors, because the old leader may be gone permanently.
     await this.exchange.fetch().catch(() => undefined);
     return openProblems(this.deps.history);
   }

@@ -1,4 +1,4 @@
-/** The route table of a view of the store. */
+/** Builds the route table for a view of the store. */
 import { routeClaimsAfter, RouteTable, traefikSetup, widestSetup, type Reading } from '#libs/gateway';
 import {
   remembered,
@@ -17,7 +17,7 @@ const readings = remembered(({ readsTraefikLabels }: Settings) =>
   remembered((config: KeptTraefik): Reading => ({ readsTraefikLabels, traefik: traefikSetup(config) })),
 );
 
-/** The same object until a setting changes. */
+/** Returns the same object until a setting changes. */
 export function readingOf(view: ClusterView): Reading {
   return readings(gatewaySettings(view))(traefikConfig(view));
 }
@@ -47,8 +47,9 @@ const lastFor = remembered(
 );
 
 /**
- * The result depends only on the arguments, but it is one table that each call brings up to date, so do not keep it across
- * an `await`. A call costs one comparison per service, and real work only for those that changed.
+ * Returns the routes for this view. All calls with the same `reading` update and return one shared table, so do not
+ * keep it across an `await`. A call costs one comparison per service, plus real work only for the services that
+ * changed.
  */
 export function routesIn(view: ClusterView, reading = readingOf(view)): Routes {
   const { services, secrets } = view;
@@ -65,7 +66,10 @@ export function routesIn(view: ClusterView, reading = readingOf(view)): Routes {
   return table;
 }
 
-/** Goes into the transaction that replaces the service's spec, after that change. */
+/**
+ * Returns the changes to a service's route claims. Add them to the transaction that replaces its spec, after that
+ * change.
+ */
 export function routeClaimChanges(
   view: ClusterView,
   service: Readonly<Service>,

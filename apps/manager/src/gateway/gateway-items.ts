@@ -1,4 +1,7 @@
-/** On the leader: what gateways are told. The route table follows the store change by change. */
+/**
+ * The assignment items that the leader sends to gateways. The route table is updated incrementally with each store
+ * change.
+ */
 import { RouteTable, type EndpointsItem, type GatewayItem, type RoutesItem } from '#libs/gateway';
 import { settingsOf, type AppliedChange, type ClusterView, type ServiceId } from '#libs/model';
 import { volumeLocks, volumeMoves } from '#libs/orchestrator';
@@ -18,7 +21,7 @@ export function gatewayItemKinds(): ItemKind[] {
   /** The services whose routes the latest change may have affected. */
   let affected: Iterable<ServiceId> = [];
 
-  /** Reached services without endpoints. Any change of their tasks may begin or end a replacement. */
+  /** Routed services that have no endpoints. Any change of their tasks may begin or end a replacement. */
   const unserved = new Set<string>();
 
   function follow(change: AppliedChange, view: ClusterView): Iterable<ServiceId> {
@@ -39,7 +42,7 @@ export function gatewayItemKinds(): ItemKind[] {
   const settings: ItemKind = {
     kind: 'gateway/settings',
     ...gatewayAudience,
-    // A new leader pauses between the IDs that it gets, so the table is built in parts.
+    // A new leader pauses between the IDs that this yields, so yield regularly to build the table in parts.
     *ids(view) {
       table = new RouteTable(readingOf(view));
       unserved.clear();

@@ -1,9 +1,9 @@
-/** What `enxame gateway enable` and `disable` store. A cluster that has run neither has no row. */
+/** The settings stored by `enxame gateway enable` and `disable`. A cluster that has run neither has no row. */
 import type { GatewaySettings, TraefikConfig } from '#libs/gateway';
 import { FeatureTable, type ClusterView, type ObjectMeta } from '#libs/model';
 
 export interface Settings extends GatewaySettings {
-  /** False: no node listens, even if there are routes. */
+  /** If false, no node listens, even if there are routes. */
   isEnabled: boolean;
 }
 

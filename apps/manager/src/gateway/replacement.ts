@@ -1,15 +1,21 @@
-/** Tells a planned gap between two tasks of a service from an outage. Gateways hold requests only during the first. Pure. */
+/**
+ * Distinguishes a planned gap between two tasks of a service from an outage. Gateways hold requests only during a
+ * planned gap. Pure.
+ */
 import { isTerminal, isWanted, type ClusterView, type ServiceId, type Task } from '#libs/model';
 import { isHeldBy, lockHolding, moveHolding, volumeMoves } from '#libs/orchestrator';
 import { mayBalanceTo } from '../sessions/assignment-items.js';
 
-/** For a service without endpoints: its last task was stopped by an update or a move, and the next one is on its way. */
+/**
+ * For a service without endpoints, returns true if its last task was stopped by an update or a move and the next task
+ * can start.
+ */
 export function isBeingReplaced(view: ClusterView, serviceId: ServiceId): boolean {
   const tasks = view.tasksOfService(serviceId);
   if (!tasks.some((task) => isSuccessor(task) && canStart(view, task))) return false;
   let last: Readonly<Task> | undefined;
   for (const task of tasks) if (hasRun(task) && task.version > (last?.version ?? -1)) last = task;
-  // A short task history may have lost it already.
+  // The last task may already have been pruned from a short task history.
   return last === undefined || wasStoppedOnPurpose(view, last);
 }
 
@@ -24,9 +30,9 @@ function canStart(view: ClusterView, task: Readonly<Task>): boolean {
   if (lockHolding(view, task) !== undefined) return false;
   const { state, error } = task.status;
   if (state !== 'pending') return task.nodeId === undefined || mayBalanceTo(view.nodes.get(task.nodeId));
-  // An update stops a task for a successor without a node only if that makes room for it.
+  // An update stops a task before its successor has a node only if that makes room for the successor.
   if (!error || task.cause === 'update' || moveHolding(view, task) !== undefined) return true;
-  // The move of its volume has just ended, and the scheduler has yet to look at the task again.
+  // The task can start if its volume's move has just ended and the scheduler has not reconsidered it yet.
   return [...volumeMoves.rows(view).all()].some(
     (move) =>
       move.version > task.version &&

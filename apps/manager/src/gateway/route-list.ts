@@ -1,4 +1,4 @@
-/** What `enxame routes` shows. Pure. */
+/** Builds the output of `enxame routes`. Pure. */
 import {
   hasTraefikLabels,
   isOwnRoute,
@@ -64,7 +64,7 @@ function certificatesOf(view: ClusterView, names: readonly string[]): RouteCerti
   });
 }
 
-/** How many tasks can take the route's requests, and why some that run cannot. */
+/** Returns how many tasks can serve the route, and why other running tasks cannot. */
 function reachOf(view: ClusterView, status: RouteStatus, target: Target): { tasks: number; error?: string } {
   const { serviceId } = target;
   const endpoints = gatewayEndpoints(view, serviceId);
@@ -95,7 +95,7 @@ function reachOf(view: ClusterView, status: RouteStatus, target: Target): { task
     : { tasks };
 }
 
-/** What keeps gateways from working. Nodes that report the same error share one entry. */
+/** Returns the problems that keep gateways from working. Nodes that report the same error share one entry. */
 export function gatewayProblems(view: ClusterView): GatewayProblemDto[] {
   if (!gatewaySettings(view).isEnabled || !routesIn(view).hasRoutes) return [];
   const all = gatewayNodes(view);

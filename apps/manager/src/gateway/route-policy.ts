@@ -1,6 +1,6 @@
 /**
- * Which routes a token below `admin` may declare. What the stored service has already is allowed, so an admin can deploy a
- * stack once with anything, and its token can go on updating it. Pure.
+ * Decides which routes a token below `admin` may declare. Anything that the stored service already has is allowed, so
+ * an admin can deploy a stack once with any routes, and the stack's token can keep updating it. Pure.
  */
 import {
   anyHost,
@@ -20,13 +20,13 @@ import { serviceLabels, settingsOf, type ClusterView, type Labelled, type Servic
 import { isDeepStrictEqual } from 'node:util';
 import { readingOf, routesIn, widestReading, type Routes } from './cluster-routes.js';
 
-/** What a token that is limited to stacks has. */
+/** The services in the scope of a token that is limited to stacks. */
 export interface RouteScope {
   hasService(id: string): boolean;
   hasServiceName(name: string): boolean;
 }
 
-/** Continues the sentence "the token may not ...". Undefined: the spec is allowed. */
+/** Returns the rest of the sentence "the token may not ...", or undefined if the spec is allowed. */
 export function routeRefusal(view: ClusterView, spec: ServiceSpec, scope?: RouteScope): string | undefined {
   const before = view.serviceByName(spec.Name)?.spec;
   const isDefault = (each: Labelled = {}) =>
@@ -41,7 +41,7 @@ export function routeRefusal(view: ClusterView, spec: ServiceSpec, scope?: Route
 
 /**
  * Marks the middlewares that a limited token has added to a service. A check at admission would not be enough, because
- * a name can come to mean another stack's middleware later.
+ * the name may later resolve to another stack's middleware.
  */
 export function withLimitedMiddlewares(spec: ServiceSpec, before: Labelled = {}): ServiceSpec {
   const { name } = serviceLabels.http.limitedMiddlewares;
@@ -71,7 +71,7 @@ export function refusalIn(
   if (scope === undefined || wanted.routes.length + wanted.middlewares.size + wanted.services.size === 0)
     return undefined;
   const table = routesIn(view, reading);
-  // Other stacks get Traefik's own middlewares first, so no other service can replace those.
+  // For other stacks, Traefik's own middlewares take precedence, so no other service can replace them.
   const { traefik } = readingOf(view);
   const isKept = (name: string) => traefik?.middlewares.has(name) && traefik.service?.name !== spec.Name;
   const middlewares = new Map([...wanted.middlewares].filter(([name]) => !isKept(name)));
@@ -137,7 +137,10 @@ function hostRefusal(
   return name && `route ${name}: a service outside the token's stacks uses that host name`;
 }
 
-/** The domains that a pattern spells out. A catch-all has none, so it owns no name. Running the pattern could take for ever. */
+/**
+ * Returns the literal domains in a pattern. A catch-all has none, so it owns no name. The pattern is never executed,
+ * because that could take unbounded time.
+ */
 function domainsIn(pattern: string): string[] {
   const literal = pattern
     .replace(/\\[^x]|\[[^\]]*\]|\.[*+?{]/g, ' ')

@@ -1,4 +1,4 @@
-/** What the docker CLI prints about a service's routes after it was created or updated. Pure. */
+/** The warnings about a service's routes that the docker CLI prints after a create or an update. Pure. */
 import { hasTraefikLabels, isOwnRoute } from '#libs/gateway';
 import { serviceLabels, type ClusterView, type ServiceSpec } from '#libs/model';
 import { routesIn } from './cluster-routes.js';
@@ -37,7 +37,10 @@ export function routeWarnings({ Name: name, Labels: labels = {} }: ServiceSpec, 
   ];
 }
 
-/** Only for plans, which see the whole stack: a single write cannot know that a Traefik service is about to follow. */
+/**
+ * Used only for plans, which see the whole stack. A single write cannot know whether a Traefik service is about to
+ * follow.
+ */
 export function ignoredTraefikWarnings({ Labels: labels = {} }: ServiceSpec, view: ClusterView): string[] {
   if (gatewaySettings(view).readsTraefikLabels || !hasTraefikLabels(labels)) return [];
   const hasOwnProxy = gatewayPorts.some((port) => view.servicesOfPort(`${port}/tcp`).length > 0);

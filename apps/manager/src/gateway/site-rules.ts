@@ -1,4 +1,4 @@
-/** Admission's rules for the gateway's own labels. Pure. */
+/** Admission rules for the gateway's own labels. Pure. */
 import { anyHost, hasTraefikLabels, redirectTargetOf } from '#libs/gateway';
 import {
   managersWithout,
@@ -28,7 +28,7 @@ export function* siteRule({ view, spec }: RuleInput): Objections {
     if (old.length > 0)
       yield labels.sites.invalid(spec, `to use "*" or a port, first upgrade ${namesOf(old)}`);
   }
-  // Gateways of earlier versions check passwords, but they would turn away every client of an allow list.
+  // Older gateways check passwords, but would reject every client of a site with an allow list.
   if (labels.allow.isSetOn(spec)) {
     const old = gatewayNodes(view).filter(({ description }) => !description.features?.includes('sites'));
     if (old.length > 0) yield labels.allow.invalid(spec, `first upgrade the gateways on ${namesOf(old)}`);

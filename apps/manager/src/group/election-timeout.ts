@@ -1,14 +1,16 @@
 /**
- * How long managers wait for a silent leader. A full garbage collection holds a manager up for as long as its cluster is large, some 2 seconds for
- * a million tasks, and a needless election has every node connect again and hear all that it needs. A leader whose connections break is replaced at
- * once in every cluster.
+ * Scales the Raft election timeout with the cluster's size. A full garbage collection pauses a manager for longer in a
+ * larger cluster, about 2 seconds for a million tasks, and a needless election makes every node reconnect and receive
+ * all its assignments again. A leader whose connections break is still replaced at once, whatever the size.
  */
 import type { ClusterStore } from '#libs/model';
 import { defaultLimits, type RaftNode } from '#libs/raft';
 
-/** For so many tasks there is one ordinary timeout. */
+/** The timeout grows by one default timeout for each this many tasks. */
 const tasksPerTimeout = 250_000;
-/** A node's session, and its share of a turn in which all nodes answer. */
+/**
+ * The cost of a node, measured in tasks: its session, and its share of an event loop turn in which all nodes respond.
+ */
 const tasksPerNode = 100;
 
 export function electionTicksOf({ tasks, nodes }: Record<'tasks' | 'nodes', { size: number }>): number {

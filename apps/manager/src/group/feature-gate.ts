@@ -21,7 +21,7 @@ export class FeatureGate implements ReplicatedStore {
   readonly #engineVersion: string;
   readonly #features: Readonly<Record<string, string>>;
 
-  /** `engineVersion`: what nodes of this build report. */
+  /** `engineVersion` is the version that nodes of this build report. */
   constructor(
     store: ReplicatedStore,
     engineVersion: string,
@@ -56,8 +56,9 @@ export class FeatureGate implements ReplicatedStore {
   }
 
   /**
-   * A label such as a route's password also marks its feature as used, so that no manager that would ignore it can join.
-   * Admission decides about labels while managers are behind.
+   * Returns the features that a service's labels start to use. A label such as a route's password also marks its
+   * feature as used, so that a manager that would ignore it cannot join. While some managers lack the feature,
+   * admission decides whether to accept the label.
    */
   #labelFeatures(change: Extract<Change, { table: 'services' }>): string[] {
     const spec = change.op === 'put' ? change.object.spec : change.op === 'patch' && change.fields.spec;
@@ -86,7 +87,8 @@ export class FeatureGate implements ReplicatedStore {
   #requireSupport(feature: string): void {
     const behind = managersWithout(this.view(), feature);
     if (behind.length === 0) return;
-    // An old leader does not record what newer nodes support: do not blame managers of this very build for that.
+    // An old leader does not record the features of newer nodes, so prefer to name the managers that run a different
+    // build.
     const older = behind.filter(({ description }) => description.engine.version !== this.#engineVersion);
     const names = (older.length > 0 ? older : behind).map(({ description }) => description.hostname).sort();
     const subject = names.length === 1 ? `manager ${names[0]} does` : `managers ${names.join(', ')} do`;

@@ -1,6 +1,6 @@
 /**
- * A manager's way into its group at every start: it tells the others who and where it is, until one of them has
- * written it down. That makes a new one a member, and brings one with a new address back.
+ * Announces this manager's identity and address to the other managers at every start, until one of them has stored it.
+ * This adds a new manager to the Raft group, and reconnects a manager whose address has changed.
  */
 import { describeError, EnxameError, isEnxameError, supportedFeatures } from '#libs/model';
 import { throttled, type Log } from '#libs/log';
@@ -11,15 +11,15 @@ import type { GroupPeers } from './group-peers.js';
 
 export interface GroupEntryOptions {
   raftId: string;
-  /** host:port where the others reach this manager. */
+  /** The host:port at which the other managers reach this one. */
   address: string;
-  /** Managers that are known from elsewhere. */
+  /** Addresses of other managers, in addition to those in `peers`. */
   remoteAddresses: readonly string[];
   peers: GroupPeers;
   tls(): ServerTls;
-  /** True when this manager leads: then it needs nobody. */
+  /** True if this manager is the leader, which does not need to announce itself. */
   leads(): boolean;
-  /** Told why another manager does not take this one in; it may be one that is behind. */
+  /** Called with the reason when another manager rejects this one. That manager's state may be out of date. */
   refused(reason: EnxameError): void;
   log: Log;
 }
@@ -28,7 +28,10 @@ const callWaitMs = 5_000;
 const retryMsMin = 100;
 const retryMsMax = 2_000;
 
-/** Resolves when the others know this manager. Rejects only when the signal aborts or it is not to be a manager. */
+/**
+ * Resolves when the other managers know this one. Rejects only if the signal aborts, or if this node is not allowed to
+ * be a manager.
+ */
 export async function enterGroup(options: GroupEntryOptions, signal: AbortSignal): Promise<void> {
   const { raftId, address, peers } = options;
   const log = throttled(options.log);

@@ -1,6 +1,6 @@
 /**
- * Where the other managers are: what the store says, kept on disk as well, since managers that all start at once
- * have to find each other before any of them can read the log's end.
+ * Tracks the other managers' addresses. They come from the store, and are also saved on disk, because managers that all
+ * start at once must find each other before any of them can apply the end of the log.
  */
 import { replaceDurablySync } from '#libs/files';
 import type { Log } from '#libs/log';
@@ -10,7 +10,7 @@ import { join } from 'node:path';
 
 export interface GroupPeersOptions {
   stateDir: string;
-  /** Raft id of this manager. */
+  /** This manager's Raft ID. */
   self: string;
   store: Pick<ClusterStore, 'view' | 'watch'>;
   setPeers(addresses: ReadonlyMap<string, string>): void;
@@ -19,11 +19,11 @@ export interface GroupPeersOptions {
 
 interface Peer {
   address: string;
-  /** Absent where only the address is known, from before this was kept. */
+  /** Absent in files from older versions, which saved only the address. */
   nodeId?: string;
 }
 
-/** On disk: raft id, address, node id. */
+/** The format on disk: Raft ID, address, node ID. */
 type Line = [string, string, string?];
 
 export class GroupPeers {
@@ -37,7 +37,7 @@ export class GroupPeers {
     this.#file = join(options.stateDir, 'raft-peers.json');
   }
 
-  /** `alone`: the others that are on disk are lost for good. */
+  /** With `alone`, the other managers are permanently lost, so the saved list is ignored. */
   start(options: { alone: boolean }): void {
     this.#peers = options.alone ? new Map() : this.#read();
     this.#tell();
@@ -56,17 +56,20 @@ export class GroupPeers {
     return [...this.#peers.values()].map(({ address }) => address);
   }
 
-  /** Id of the node that a Raft member runs on: the member's certificate must name it. */
+  /** Returns the ID of the node that a Raft member runs on. The member's certificate must name that node. */
   holderOf(raftId: string): string | undefined {
     return this.#peers.get(raftId)?.nodeId;
   }
 
-  /** Takes peers from another manager, for the time before the store knows them. */
+  /** Adopts the list of peers from another manager, until the store has them. */
   learn(peers: readonly { raftId: string; address: string; nodeId: string }[]): void {
     this.#take(peers.map(({ raftId, address, nodeId }) => [raftId, address, nodeId]));
   }
 
-  /** The store's list; before it knows this manager, it is older than what was told. */
+  /**
+   * Adopts the store's list of managers once it includes this manager. Until then, it is older than the list from
+   * `learn`.
+   */
   #follow(): void {
     const { store, self } = this.#options;
     const lines: Line[] = [];
@@ -85,10 +88,10 @@ export class GroupPeers {
     this.#peers = peers;
     this.#tell();
     try {
-      // Durable: after a power cut everywhere nobody is left to tell it anew.
+      // Write durably: after a power failure of the whole cluster, no other manager can supply the list.
       replaceDurablySync(this.#file, text);
     } catch (error) {
-      // A full disk: the list of before serves the next start nearly as well.
+      // The disk is probably full. The previous list is nearly as good for the next start.
       log('warn', 'cannot save the list of managers', { error });
     }
   }
@@ -101,7 +104,7 @@ export class GroupPeers {
     try {
       return peersOf(JSON.parse(readFileSync(this.#file, 'utf8')) as Line[]);
     } catch {
-      // Absent at the first start; damaged, it is told anew by the others.
+      // The file is absent at the first start. If it is damaged, the other managers send the list again.
       return new Map();
     }
   }

@@ -1,4 +1,4 @@
-/** The gRPC face of the managers' group: another manager asks to be taken in, or tells its new address. */
+/** The gRPC service through which another manager asks to join the Raft group, or announces its new address. */
 import {
   EnxameError,
   isEnxameError,
@@ -18,7 +18,7 @@ import type { Membership } from '../membership/membership.js';
 export interface GroupServiceOptions {
   store: ClusterStore;
   membership: Pick<Membership, 'admit'>;
-  /** Resolves when the store shows every write acknowledged before. */
+  /** Resolves once the store contains every write acknowledged before the call. */
   current(): Promise<unknown>;
 }
 

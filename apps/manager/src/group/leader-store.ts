@@ -1,6 +1,7 @@
 /**
- * The store for what only a leader decides. A proposal may come into the log long after it was made, by another
- * leader that it was sent on to: what was decided from an older picture must not count then.
+ * The store for writes that only the leader may make. A proposal can be forwarded to a later leader and enter the log
+ * long after it was made. This store ties each proposal to its term, so that a decision based on stale state is
+ * rejected.
  */
 import { EnxameError, type Change, type ClusterStore, type ClusterView, type StoreEvent } from '#libs/model';
 
@@ -12,7 +13,7 @@ export class LeaderStore implements ClusterStore {
     this.#store = store;
   }
 
-  /** The term this manager leads in; undefined when it does not. */
+  /** Sets the term in which this manager is the leader, or undefined if it is not the leader. */
   leadIn(term: number | undefined): void {
     this.#term = term;
   }

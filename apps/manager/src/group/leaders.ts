@@ -1,4 +1,4 @@
-/** Leadership as this manager knows it, with bounded waits for a leader. */
+/** This manager's knowledge of the current leader, with time-limited waits for one. */
 import { EnxameError, type ClusterStore, type Node } from '#libs/model';
 import type { Leadership } from '#libs/raft';
 
@@ -11,11 +11,11 @@ export interface LeadersOptions {
   store: Pick<ClusterStore, 'view'>;
 }
 
-/** Swarm's words, which operators look for. */
+/** Swarm's exact message, which operators search for. */
 export const noLeader =
   "rpc error: code = Unknown desc = The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";
 
-/** A new leader is there within two seconds as a rule; who asks meanwhile need not hear of it. */
+/** An election usually takes less than two seconds. Waiting this long hides it from callers. */
 const waitMsMax = 4_000;
 const retryMs = 50;
 
@@ -39,7 +39,7 @@ export class Leaders {
     this.#changed();
   }
 
-  /** Raft id of the leader. */
+  /** Returns the leader's Raft ID. */
   leaderId(): string | undefined {
     return this.#options.raft.status().leader;
   }
@@ -53,7 +53,7 @@ export class Leaders {
       .find(({ manager }) => manager?.raftId === id);
   }
 
-  /** host:port of a leader that is at work, or undefined when there was none in time. */
+  /** Returns the host:port of an active leader, or undefined if there is none within `waitMs`. */
   async whenKnown(options: { waitMs: number; signal: AbortSignal }): Promise<string | undefined> {
     const giveUpAt = performance.now() + options.waitMs;
     for (;;) {
@@ -66,7 +66,10 @@ export class Leaders {
     }
   }
 
-  /** Resolves once the store shows every write acknowledged before; `not-manager` when no leader says so in time. */
+  /**
+   * Resolves once the store contains every write acknowledged before the call. Rejects with `not-manager` if no leader
+   * confirms that in time.
+   */
   async current(waitMs = waitMsMax): Promise<void> {
     const giveUpAt = performance.now() + waitMs;
     for (;;) {
@@ -91,7 +94,8 @@ export class Leaders {
         signal.removeEventListener('abort', done);
         resolve();
       };
-      // The leader may be known before the store names its node, which nobody calls back for.
+      // Also poll: the leader may be known before the store has its node, and no listener is called when the node
+      // appears.
       const timer = setTimeout(done, Math.min(waitMs, 4 * retryMs));
       this.#listeners.add(done);
       signal.addEventListener('abort', done, { once: true });
@@ -99,7 +103,7 @@ export class Leaders {
   }
 }
 
-/** True when `work` resolved in time, its error when it failed, undefined when time was up. */
+/** Returns true if `work` resolves in time, its error if it rejects, and undefined on timeout. */
 async function withinMs(work: Promise<unknown>, waitMs: number): Promise<unknown> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<unknown>((resolve) => {

@@ -1,11 +1,11 @@
-/** Which manager certificates may speak Raft with this manager. Pure. */
+/** Decides which manager certificates may exchange Raft messages with this manager. Pure. */
 import type { ClusterView } from '#libs/model';
 import { judgeManager } from '#libs/pki';
 import { rosterOf } from '../membership/role.js';
 
 /**
- * For a peer that is not a known member. A manager without a leader may have missed promotions, so it listens to nodes that
- * it does not know, and goes on listening to the one that turns out to lead. `leader`: a Raft id.
+ * Decides whether to accept a peer that is not a known member. A manager without a leader may have missed promotions,
+ * so it accepts unknown nodes, and keeps accepting the one that turns out to be the leader. `leader` is a Raft ID.
  */
 export function mayJoinRaft(
   view: Pick<ClusterView, 'nodes' | 'cluster'>,

@@ -1,15 +1,15 @@
 /**
- * The Raft group's way to what the cluster's nodes say: the next step, one at a time. Pure.
+ * Plans the next single step that brings the Raft group's membership in line with the nodes' roles. Pure.
  *
- * A node that is to be a manager first gets the log as a learner, and a vote when it has nearly all of it: a new
- * voter without the log would count for a quorum it cannot help to reach.
+ * A new manager first receives the log as a learner, and becomes a voter when it has nearly caught up. A voter without
+ * the log would count towards a quorum that it cannot help to reach.
  */
 import type { Change, Cluster, Node, NodeId } from '#libs/model';
 import { withDemotions } from '#libs/pki';
 import type { MembershipChange, PeerStatus, RaftMember } from '#libs/raft';
 
 export interface GroupView {
-  /** Raft id of this manager, which leads. */
+  /** The Raft ID of this manager, which is the leader. */
   self: string;
   members: readonly RaftMember[];
   peers: readonly PeerStatus[];
@@ -19,15 +19,15 @@ export interface GroupView {
 
 export type GroupStep =
   | { kind: 'change'; change: MembershipChange }
-  /** The leader itself is to leave: another manager has to lead first. */
+  /** The leader itself must leave, so it first transfers leadership to another manager. */
   | { kind: 'hand-over' }
-  /** The node is out of the group: it is no manager any more. */
+  /** The node has left the Raft group, and is no longer a manager. */
   | { kind: 'release'; nodeId: NodeId };
 
-/** A learner this close behind catches up in one round. */
+/** A learner that is at most this many entries behind catches up in one round. */
 const catchUpEntriesMax = 500;
 
-/** Undefined when the group is as the nodes say. */
+/** Returns undefined if the group already matches the nodes' roles. */
 export function nextGroupStep(view: GroupView): GroupStep | undefined {
   const kinds = new Map(view.members.map(({ id, kind }) => [id, kind]));
   const known = new Set<string>();
@@ -51,15 +51,15 @@ export function nextGroupStep(view: GroupView): GroupStep | undefined {
         : { kind: 'change', change: { kind: 'remove', id: raftId } };
   }
   if (removal !== undefined) return removal;
-  // A member that no node answers for: its node was removed, or came back with an empty folder.
+  // Remove a member that belongs to no node. Its node was removed, or came back with an empty state directory.
   const stray = view.members.find(({ id }) => id !== view.self && !known.has(id));
   return stray && { kind: 'change', change: { kind: 'remove', id: stray.id } };
 }
 
 /**
- * Corrections of a new leader to the list of managers, made before it is sent to anybody: agents keep to that list, and an
- * old address in it would lose them for good. `alone`: the other managers are lost for good, and have to join anew; the
- * swarm's version tells its clients.
+ * Returns a new leader's corrections to the list of managers. They must be applied before the list is sent out, because
+ * agents rely on it, and a stale address would cut them off permanently. With `alone`, the other managers are
+ * permanently lost and must rejoin. Clients can detect that from the swarm's version.
  */
 export function takeOver(
   { nodes, cluster }: { nodes: Iterable<Readonly<Node>>; cluster: Readonly<Cluster> | undefined },
@@ -105,7 +105,7 @@ function isNearlyWhole(view: GroupView, id: string): boolean {
   return progress?.state === 'replicate' && progress.match + catchUpEntriesMax >= view.lastIndex;
 }
 
-/** Why this manager can not be taken out of the group now; undefined when it can. */
+/** Returns why this manager cannot be removed from the Raft group now, or undefined if it can. */
 export function removalRefusal(managers: Iterable<Readonly<Node>>, leaving: NodeId): string | undefined {
   let others = 0;
   let reachable = 0;

@@ -20,7 +20,7 @@ import { addEvidence } from './task-evidence.js';
 
 const askedAtOnce = 32;
 const answerWaitMs = 3_000;
-/** Ports that swallow packets take their time. */
+/** Longer, because a probe of a port that drops packets must time out. */
 const checkWaitMs = 9_000;
 
 export async function gatherHealth(
@@ -31,7 +31,7 @@ export async function gatherHealth(
   const view = store.view();
   const settings = { ...clusterSettings(requireCluster(view)), ...targetBackupHealth(view) };
   const services = [...view.services.all()].map((service) => serviceHealth(view, service, clock.nowMs()));
-  // Only one round, so that a large outage does not delay the report.
+  // Query only one batch of tasks, so that a large outage does not delay the report.
   const troubled = services.flatMap(({ tasks }) => tasks).filter(({ containerId }) => containerId);
   const [nodes] = await Promise.all([
     gatherNodes({ store, clock }, client, probesLinks),
@@ -46,7 +46,7 @@ export async function gatherNodes(
   probesLinks: boolean,
 ): Promise<GatheredHealth[]> {
   const notYetValid = new Set<string>();
-  /** A node that is down, silent or of a version that has no such answer tells nothing. */
+  /** Returns undefined if the node is down, does not respond, or is too old to have the route. */
   async function ask(node: Readonly<Node>, isCheck = false): Promise<GatheredHealth['health']> {
     const path = isCheck ? `${nodeHealth}?check=1` : nodeHealth;
     const askedAtMs = clock.nowMs();
@@ -62,7 +62,7 @@ export async function gatherNodes(
 
   const view = store.view();
   const all = [...view.nodes.all()];
-  // All nodes probe their paths first: only then each knows which probes have reached it.
+  // All nodes send their probes first. Only then does each node know which probes have reached it.
   if (probesLinks) await inTurn(all, (node) => ask(node, true));
   const nodes = await inTurn(all, async (node): Promise<GatheredHealth> => {
     const health = await ask(node);
@@ -106,7 +106,7 @@ async function inTurn<T, R>(items: readonly T[], ask: (item: T) => Promise<R>): 
   return answers;
 }
 
-/** How far a time lies before or after a span. */
+/** Returns how far a time is before (negative) or after (positive) an interval, or 0 if it is inside. */
 function outside(timeMs: number, fromMs: number, toMs: number): number {
   return Math.min(timeMs - fromMs, 0) + Math.max(timeMs - toMs, 0);
 }

@@ -11,7 +11,7 @@ import type { RestartsDto } from './status.dto.js';
 
 const serversPerServiceMax = 100;
 
-/** Messages change all the time and may quote a container, so they are no labels. */
+/** Messages are not used as labels, because they change often and may quote a container's output. */
 export function* problemGauges(problems: readonly Problem[]): Generator<Gauge> {
   yield ['enxame_problems', {}, problems.length];
   for (const { key, check, object, stack = '', causeKey = '', isPlanned } of problems)
@@ -56,7 +56,9 @@ const certificateLabels = remembered(({ pem, subjects }: Readonly<Certificate>) 
   return { cn: /^CN=(.*)$/m.exec(subject)?.[1] ?? '', sans: subjects.toSorted().join(','), serial };
 });
 
-/** Under Traefik's names. A service that should have a task and has none gets one server that is down. */
+/**
+ * Uses Traefik's metric names. A service that should have a task but has none is reported as one server that is down.
+ */
 export function* gatewayGauges(view: ClusterView): Generator<Gauge> {
   for (const certificate of certificateTable.rows(view).all())
     if (certificate.names.length > 0)

@@ -82,7 +82,7 @@ function presentCounts(
   view: ClusterView,
   { leadership, latencies = {} }: Pick<ApiDependencies, 'leadership' | 'latencies'>,
 ): SwarmCounts {
-  // A state that nothing is in counts 0, as with Swarm: boards show "no data" for what is not there.
+  // Report 0 for empty states, as Swarm does. Dashboards show "no data" for a missing series.
   const nodes: Record<string, number> = Object.fromEntries(nodeStates.map((state) => [state, 0]));
   for (const { status } of view.nodes.all()) nodes[status.state] = (nodes[status.state] ?? 0) + 1;
   return {

@@ -1,4 +1,4 @@
-/** The leader's latest answer from each node about its disk, clock, certificate and links. */
+/** Polls the nodes from the leader, and keeps each node's latest report on its disk, clock, certificate and links. */
 import type { DockerNode } from '#libs/api-client';
 import type { ClusterView, GatheredHealth, NodeId } from '#libs/model';
 import { targetBackupHealth } from '#libs/restic';
@@ -9,7 +9,7 @@ import { presentNode } from '../nodes/node.presenter.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { clusterSettings, gatherNodes, storedHealth } from './cluster-health.js';
 
-/** Each question costs a TLS handshake, so a large cluster is asked less often. */
+/** Each request costs a TLS handshake, so a large cluster is polled less often. */
 const period = { minMs: 35_000, perNodeMs: 200 };
 
 type Answers = ReadonlyMap<NodeId, GatheredHealth>;
@@ -33,7 +33,10 @@ export class NodePoll {
     this.#isStale = true;
   }
 
-  /** Starts a round if one is due. Waits only for the first, so that silent nodes do not delay other problems. */
+  /**
+   * Starts a round if one is due. Waits only for the first round, so that unresponsive nodes do not delay the reporting
+   * of other problems.
+   */
   async refresh(): Promise<void> {
     const { store, clock, log } = this.#deps;
     const pauseMs = Math.max(this.#isStale ? 0 : period.minMs, period.perNodeMs * store.view().nodes.size);
@@ -50,7 +53,7 @@ export class NodePoll {
     const stored = this.#deps.store.view().nodes;
     const wasUp = (id: NodeId): boolean => stored.get(id)?.status.state === 'ready';
     let nodes = await gatherNodes(this.#deps, this.#client, false);
-    // Nodes test their links only now and then, so a closed port may have been opened since.
+    // Nodes test their links only occasionally, so probe again: a blocked port may have been opened since.
     if (blockedWays(nodes.filter(({ id }) => wasUp(id))).length > 0)
       nodes = await gatherNodes(this.#deps, this.#client, true);
     // The ports of a node that was down must not count as blocked once it is back.
@@ -60,7 +63,7 @@ export class NodePoll {
   }
 }
 
-/** The stored state of the nodes, with what they have answered. */
+/** Combines the nodes' stored state with their health reports. */
 export function storedMachineFacts(
   view: ClusterView,
   leaderId?: string,

@@ -2,7 +2,7 @@ import type { ClusterHealth } from '#libs/model';
 import { seesOutput, type Access } from '../api/routing/index.js';
 import type { Evidence } from './task-evidence.js';
 
-/** A failed task's last log line and its health check's output are for operators, like all logs. */
+/** Hides a failed task's last log line and its health check's output from roles below operator, like all logs. */
 export function withPermittedLogs(access: Access, health: ClusterHealth): ClusterHealth {
   if (seesOutput(access)) return health;
   const services = health.services?.map((service) => ({

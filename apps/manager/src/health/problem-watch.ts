@@ -1,6 +1,6 @@
 /**
- * Runs the checks of `enxame status` on the leader every 10 s, for alerts and metrics. It also keeps the observations: the findings
- * that need a memory of the recent past, which `enxame status` and `enxame why` fetch from here.
+ * Runs the checks of `enxame status` on the leader every 10 s, for alerts and metrics. Also keeps the observations:
+ * findings that depend on recent history, which `enxame status` and `enxame why` fetch from here.
  */
 import {
   describeError,
@@ -46,15 +46,15 @@ import { backupGauges } from '../volume-backups/backup-findings.js';
 import { gatewayGauges, problemGauges, serviceGauges } from './gauges.js';
 
 const passMs = 10_000;
-/** A new leader has more urgent work, and the nodes have yet to report to it. */
+/** A new leader has more urgent work, and the nodes have not reported to it yet. */
 const firstPassAfterMs = 5_000;
-/** The checks that depend on the answer of their own node, and those that depend on the answers of all nodes. */
+/** `own` checks depend on the health report of the affected node, and `all` checks on the reports of all nodes. */
 const nodeChecks = { own: ['disk', 'certificate', 'clock', 'link'], all: ['link', 'port', 'warning'] };
 
 /** Viewers see these findings, so they must not contain the output of containers. */
 export type ProblemSource = (view: ClusterView, nowMs: number) => Identified[];
 
-/** What the leader remembers during one term. */
+/** The leader's in-memory state for one term. */
 interface Term {
   startedAtMs: number;
   nodes: NodePoll;
@@ -62,7 +62,7 @@ interface Term {
   crashes: Crashes;
   requests: FailingRequests;
   scaling: ScalingTroubles;
-  /** When each open problem was first seen, also by earlier leaders. */
+  /** When each open problem was first seen, by this leader or an earlier one. */
   beganAtMs: Map<string, number>;
   /** Resolves once the problems that earlier leaders left open are known. */
   inherited?: Promise<void>;
@@ -95,7 +95,7 @@ export class ProblemWatch extends LeaderLoop {
     });
   }
 
-  /** Undefined if this manager is not the leader, or does not know yet. */
+  /** Undefined if this manager is not the leader, or has no result from its checks yet. */
   current(): readonly Problem[] | undefined {
     return this.#term?.problems;
   }
@@ -110,7 +110,7 @@ export class ProblemWatch extends LeaderLoop {
     this.#sources.push(source);
   }
 
-  /** For Prometheus. Empty where `current` is undefined. */
+  /** Returns the gauges for Prometheus. Empty if `current()` is undefined. */
   gauges(): Gauge[] {
     const [term, view, nowMs] = [this.#term, this.deps.store.view(), this.deps.clock.nowMs()];
     if (term?.problems === undefined) return [];
@@ -133,7 +133,7 @@ export class ProblemWatch extends LeaderLoop {
     if (service && check === 'requests') return term.requests.isUnsure(service.id, nowMs);
     if (service && check === 'autoscaling') return term.scaling.isUnsure(service, nowMs - term.startedAtMs);
     if (service && check === 'tasks') {
-      // A replica that is being replaced is no problem, but an attempt at a fix is not a recovery yet.
+      // A replica that is being replaced is not reported as a problem, but an update in progress is not a recovery yet.
       const { running = 0, wanted = 0, updateState = '' } = term.services.facts.get(service.id) ?? {};
       return ['updating', 'rollback_started'].includes(updateState) && running < wanted;
     }
@@ -157,12 +157,15 @@ export class ProblemWatch extends LeaderLoop {
     );
   }
 
-  /** Works on any manager. A leader that does not answer becomes a finding, so that nobody concludes that all is well. */
+  /**
+   * Works on any manager. An unresponsive leader is reported as a finding, so that the status does not look healthy.
+   */
   async observations(): Promise<ObservationsDto> {
     try {
       return await this.leader.get(observationsPath, {}, async () => {
         const [term, view, nowMs] = [this.#term, this.deps.store.view(), this.deps.clock.nowMs()];
-        // Only here: errors from before a change must not start an alert, and `mayBeHidden` keeps a sent one open.
+        // Include unconfirmed findings only here. Errors from before a change must not start an alert, and
+        // `mayBeHidden` keeps a sent alert open.
         const findings =
           term === undefined ? [] : await this.#observe(term, view, nowMs, { withUnconfirmed: true });
         return { findings: findings.map(toObservation), restarts: term?.crashes.restarts(view, nowMs) ?? [] };
@@ -227,7 +230,7 @@ export class ProblemWatch extends LeaderLoop {
         term.crashes.note(store.view(), after, clock.nowMs());
       if (after?.status.state !== 'running' || before?.status.state === 'running') return;
       const facts = term.services.facts.get(after.serviceId);
-      // The errors so far came from having no task.
+      // The errors so far were caused by the service having no running task.
       if (facts?.running === 0 && facts.wanted > 0) term.requests.reset(after.serviceId, clock.nowMs());
     } else if (change.table === 'services') {
       const { id, before, after } = change;
@@ -276,7 +279,7 @@ export class ProblemWatch extends LeaderLoop {
       observed: await this.#observe(term, view, nowMs),
       redisProblem: telemetry.health().problem,
     });
-    // Errors that another problem explained must not become a problem of their own when that one is over.
+    // Errors that another problem explained must not be reported as a new problem when that problem ends.
     const explained = new Set(
       term.problems?.filter(({ check, causeKey }) => check === 'requests' && causeKey).map(({ key }) => key),
     );

@@ -1,4 +1,4 @@
-/** What the checks of routes and volumes need from the store. Pure. */
+/** Reads the facts for the route and volume checks from the store. Pure. */
 import type { ClusterView, Service } from '#libs/model';
 import { volumeLocations } from '#libs/orchestrator';
 import type { ClusterFacts } from '#libs/status';

@@ -19,7 +19,7 @@ import { scheduleNotes } from '../cron/schedule-health.js';
 
 /** A replica is in a crash loop after this many exits within the window, until it has stayed up for a while. */
 const crashLoop = { exits: 3, windowMs: 5 * 60_000, recoveredAfterMs: 60_000, steadyAfterMs: 20_000 };
-/** Explaining a node costs a pass over its tasks. */
+/** Limited because explaining a node requires a pass over its tasks. */
 const nodesExplainedMax = 10;
 
 /** The tasks of one replica, oldest first. */
@@ -30,7 +30,7 @@ export function serviceHealth(view: ClusterView, service: Readonly<Service>, now
   return { ...health, tasks: tasks.map((task) => troubleOf(view, service, task, nowMs)) };
 }
 
-/** `serviceHealth` with the troubled tasks as the store has them. */
+/** Like `serviceHealth`, but returns the troubled tasks as raw store objects. */
 export function assessService(
   view: ClusterView,
   service: Readonly<Service>,
@@ -52,7 +52,7 @@ export function assessService(
     .flatMap((slot) => lastExit(service, slot) ?? [])
     .sort((a, b) => b.status.atMs - a.status.atMs)[0];
   const unplaced = live.find(({ status }) => status.state === 'pending' && status.error);
-  // The next attempt after a failure adds nothing to the failure itself.
+  // After a failure, the starting replacement adds no information, so report it only if it cannot be placed.
   const waiting = unplaced ?? (exit === undefined ? live.find((task) => !isUp(task)) : undefined);
   const onlyNode = onlyNodeOf(view, service, live);
   const lostNode = abandoned.length + looping.length > 0 ? undefined : lostNodeOf(view, down, unplaced);
@@ -118,7 +118,10 @@ function isAbandoned(view: ClusterView, service: Readonly<Service>, last: Readon
   return node !== undefined && whyNodeRefuses(view, last, node) === undefined;
 }
 
-/** A run of a schedule keeps its revision through updates, and so does a replica whose turn in an update has not come. */
+/**
+ * True if the task's revision is current or still wanted. A scheduled run keeps its revision through updates, and so
+ * does a replica that the update has not reached yet.
+ */
 function isInUse(service: Readonly<Service>, slot: Slot, { revisionId }: Readonly<Task>): boolean {
   return (
     revisionId === service.revisionId || slot.some((task) => isWanted(task) && task.revisionId === revisionId)
@@ -139,7 +142,7 @@ function isOnlyJustUp(slot: Slot, nowMs: number): boolean {
   return up.length > 0 && up.every(({ status }) => nowMs - status.atMs < crashLoop.steadyAfterMs);
 }
 
-/** A replica is missing by plan while its first task of a new revision starts. */
+/** A replica counts as being replaced, rather than lost, while its first task of a new revision is starting. */
 function missingDuringUpdate(down: readonly Slot[], nowMs: number): ServiceHealth['duringUpdate'] {
   const agesMs = down.flatMap((slot) => {
     const [last, previous] = [slot.at(-1)!, slot.at(-2)];
@@ -162,7 +165,10 @@ const lostNodes = remembered((nodes: ClusterView['nodes']) =>
   [...nodes.all()].filter(isLost).slice(0, nodesExplainedMax),
 );
 
-/** The unavailable node that a missing replica ran on last, or that would take the task which no other node accepts. */
+/**
+ * Returns the unavailable node that a missing replica last ran on, or that would accept the task that no other node
+ * accepts.
+ */
 function lostNodeOf(
   view: ClusterView,
   down: readonly Slot[],
@@ -173,7 +179,7 @@ function lostNodeOf(
     if (node !== undefined && isLost(node)) return node;
   }
   if (unplaced === undefined) return undefined;
-  // Each run of a schedule has a new task, but the same trouble.
+  // Use the revision's age for a scheduled run, because each run has a new task but the same problem.
   const { createdAtMs } = (unplaced.run !== undefined && view.revisions.get(unplaced.revisionId)) || unplaced;
   return lostNodes(view.nodes).find((node) => {
     const hasUsedIt = view.tasksOfService(unplaced.serviceId).some(({ nodeId }) => nodeId === node.id);

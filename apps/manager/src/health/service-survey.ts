@@ -1,4 +1,4 @@
-/** The leader's facts about every service. A healthy service is looked at again only when it or one of its tasks changes. */
+/** The leader's facts about every service. A healthy service is reassessed only when it or one of its tasks changes. */
 import type { AppliedChange, ClusterView, Service, ServiceId } from '#libs/model';
 import { serviceFacts, type ServiceFacts } from '#libs/status';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -14,7 +14,7 @@ export class ServiceSurvey {
   readonly #client: Pick<EngineClient, 'call' | 'open'>;
   readonly facts = new Map<ServiceId, ServiceFacts>();
   #due: Set<ServiceId>;
-  /** By container and state. */
+  /** Cached by container and state. */
   #evidence = new Map<string, Evidence>();
 
   constructor(view: ClusterView, client: Pick<EngineClient, 'call' | 'open'>) {

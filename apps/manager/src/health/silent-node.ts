@@ -1,4 +1,4 @@
-/** Tells a machine that is off from one whose node has stopped, because the two need different advice. */
+/** Distinguishes a machine that is off from one whose node has stopped, because the two need different advice. */
 import type { GatheredHealth, Node } from '#libs/model';
 import { connect } from 'node:net';
 

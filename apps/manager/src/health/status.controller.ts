@@ -1,4 +1,7 @@
-/** What `enxame status` shows, for clients that cannot run it. Both read the same routes and run the same checks. */
+/**
+ * Serves the output of `enxame status` to clients that cannot run the command. Both read the same routes and run the
+ * same checks.
+ */
 import { send } from '#libs/http';
 import { clusterHealth, EnxameError, type ClusterHealth, type NodeConfig } from '#libs/model';
 import { observationsPath, problemsOf, readCluster, type ClusterFacts, type Info } from '#libs/status';
@@ -11,12 +14,12 @@ import { ObservationsDto, StatusDto } from './status.dto.js';
 import { ProblemWatch } from './problem-watch.js';
 
 const answerWaitMs = 30_000;
-/** Testing the paths between all nodes takes seconds, and an open dashboard asks again and again. */
+/** Testing the paths between all nodes takes seconds, and an open dashboard polls continuously. */
 const checkIntervalMs = 60_000;
 
 @Controller('enxame/v1/status')
 export class StatusController {
-  /** Shared by the requests of one role that arrive while it runs, because it asks every node. */
+  /** Concurrent requests with the same role share one reading, because a reading queries every node. */
   readonly #readings = new Map<Role, Promise<StatusDto>>();
   #checkedAtMs = Number.NEGATIVE_INFINITY;
 

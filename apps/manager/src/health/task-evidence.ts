@@ -25,7 +25,7 @@ export async function addEvidence(client: Client, task: TaskTrouble): Promise<vo
   if (logLines.length > 0) task.lastLogLine = logLines.at(-1)!.trim();
 }
 
-/** Returns what it can get: the node may be down, the container removed, or its log driver unreadable. */
+/** Returns whatever is available: the node may be down, the container removed, or its log driver unreadable. */
 export async function readEvidence(client: Client, { node, containerId }: TaskTrouble): Promise<Evidence> {
   const evidence: Evidence = { logLines: [] };
   if (node === undefined || containerId === undefined) return evidence;

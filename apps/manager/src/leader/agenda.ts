@@ -1,6 +1,7 @@
 /**
- * Services that the leader's next pass must plan: those that changed, those whose time has come, and those that wait for
- * something which any change may bring. Planning them alone and planning everything give the same result.
+ * Tracks the services that the leader's next pass must plan: those that changed, those whose timer is due, and those
+ * that wait for something that any change may provide. Planning only these gives the same result as planning all
+ * services.
  */
 import {
   isTerminal,
@@ -37,9 +38,12 @@ import type { Scope } from './loops.js';
 export class Agenda {
   readonly #loads = new NodeLoads();
   readonly #stoppingWriters = new StoppingWriters();
-  /** Those due now, the longest first. */
+  /** The services that are due now, longest waiting first. */
   readonly #changed = new Set<ServiceId>();
-  /** Of them, those that go first: what is mended or updated does not wait for all that is still to be made. */
+  /**
+   * The subset of `#changed` that is planned first, so that repairs and updates do not wait behind the creation of new
+   * tasks.
+   */
   readonly #pressing = new Set<ServiceId>();
   readonly #wakes = new Map<ServiceId, number>();
   readonly #globals = new Set<ServiceId>();
@@ -53,8 +57,8 @@ export class Agenda {
   }
 
   /**
-   * Begins with everything: nobody knows what the last leader had not planned yet. A node with its tasks at each step; nothing may be
-   * planned before the last one.
+   * Puts every service on the agenda, because it is unknown what the previous leader left unplanned. Each step
+   * processes one node with its tasks. Nothing may be planned before the last step.
    */
   *begin(view: ClusterView): Generator<void, void> {
     for (const id of view.serviceIds()) this.#changed.add(id);
@@ -75,14 +79,15 @@ export class Agenda {
     for (const { after } of requestCounts.changesIn({ changes })) if (after) this.#press(after.id);
   }
 
-  /** What the nodes measure decides between them, but is no reason to plan. */
+  /** Records a node's measured usage. It affects the choice between nodes, but does not trigger planning. */
   noteUsage(view: ClusterView, nodeId: NodeId, report: StatsReport): void {
     this.#loads.noteUsage(view, nodeId, report);
   }
 
   /**
-   * Services due now. They stay on the agenda until `planned` is called. With more than `tasksMax` tasks between them some are left for
-   * the next pass, but never those that wait for something: allocator and scheduler look at all waiting tasks, and need their services.
+   * Returns the services that are due now. They stay on the agenda until `planned` is called. If they have more than
+   * `tasksMax` tasks in total, some are left for the next pass. Waiting services are always included, because the
+   * allocator and the scheduler process all waiting tasks and need their services.
    */
   due(view: ClusterView, nowMs: number, tasksMax = Infinity): Scope {
     for (const [id, atMs] of this.#wakes) {
@@ -92,16 +97,17 @@ export class Agenda {
     }
     const services = new Set(this.#refused);
     for (const { serviceId } of view.waitingTasks()) services.add(serviceId);
-    // Tasks that are still to be made count, too.
+    // Count the tasks that are still to be created, too.
     const sizeOf = (id: ServiceId): number => {
       const service = view.services.get(id);
       return 1 + Math.max(view.tasksOfService(id).length, (service && wantedReplicas(service)) ?? 0);
     };
     let waiting = 0;
     for (const id of services) waiting += sizeOf(id);
-    // As much again as what comes with every pass: else that would be most of the work.
+    // Allow at least as much new work as the waiting services add to every pass. Otherwise most of the time would go to
+    // replanning those.
     let room = Math.max(tasksMax, waiting);
-    // The one that has waited longest comes in any case, so that tasks which keep failing starve nobody.
+    // Always include the longest-waiting service, so that tasks that keep failing cannot starve other services.
     const [longest] = this.#changed;
     for (const line of [this.#pressing, this.#changed]) {
       for (const id of line) {
@@ -120,12 +126,15 @@ export class Agenda {
     };
   }
 
-  /** Some of what was due has been left for another pass. */
+  /** True if some due services were left for another pass. */
   get isBehind(): boolean {
     return this.#changed.size > 0;
   }
 
-  /** Call before what a pass planned goes into the store: changes that come of it are on the agenda again. */
+  /**
+   * Call before the pass's changes are written to the store, so that those changes put their services on the agenda
+   * again.
+   */
   planned({ services }: Scope, { wakes, refused }: Pick<PassPlan, 'wakes' | 'refused'>): void {
     for (const id of services) {
       this.#changed.delete(id);
@@ -137,13 +146,13 @@ export class Agenda {
     this.#nodesHaveLeft = false;
   }
 
-  /** The proposal did not reach the store, or not all of it did. */
+  /** Puts the services back on the agenda. Call if the pass failed, or if its changes were not all stored. */
   failed({ services, nodesHaveLeft }: Scope): void {
     for (const id of services) this.#press(id);
     this.#nodesHaveLeft ||= nodesHaveLeft;
   }
 
-  /** The next time at which something is due without any change. */
+  /** The next time at which a service becomes due without any change in the store. */
   get wakeAtMs(): number | undefined {
     let first: number | undefined;
     for (const atMs of this.#wakes.values()) if (first === undefined || atMs < first) first = atMs;
@@ -180,7 +189,8 @@ export class Agenda {
         for (const { serviceId } of view.tasksOfNode(change.id)) this.#press(serviceId);
         for (const id of this.#globals) this.#changed.add(id);
         if (change.after === undefined) this.#nodesHaveLeft = true;
-        // When the last manager has been upgraded, what a new feature stores about running tasks can be written.
+        // Once the last manager is upgraded, a new feature's data about running tasks can be written, so replan
+        // everything.
         if (managerFeatures(change.before) !== managerFeatures(change.after)) this.#noteAll(view);
         return;
       case 'networks':
@@ -188,7 +198,7 @@ export class Agenda {
           this.#noteNetwork(view, change.after ?? change.before);
         return;
       case 'clusters':
-        // Cluster settings concern every service: the limit of task history, say.
+        // Cluster settings, such as the task history limit, affect every service.
         this.#noteAll(view);
         return;
       case 'secrets':
@@ -232,7 +242,7 @@ function isGlobal({ spec }: Readonly<Service>): boolean {
   return spec.Mode?.Global !== undefined || spec.Mode?.GlobalJob !== undefined;
 }
 
-/** It has ended, or takes the place of another one. */
+/** True if the task has ended, or replaces another task. */
 function isPressing({ status, cause }: Readonly<Task>): boolean {
   return isTerminal(status.state) || (cause !== 'create' && cause !== 'scale');
 }
@@ -241,7 +251,7 @@ function isOfMissingNode(view: ClusterView, task: Readonly<Task>): boolean {
   return task.nodeId !== undefined && view.nodes.get(task.nodeId) === undefined;
 }
 
-/** Blocks of addresses come and go with tasks and concern no service. */
+/** Ignores address blocks, which are allocated and freed with tasks and do not affect any service. */
 function isSameNetwork(before: Readonly<Network> | undefined, after: Readonly<Network> | undefined): boolean {
   return before?.spec === after?.spec && before?.subnet === after?.subnet && before?.vni === after?.vni;
 }

@@ -1,4 +1,4 @@
-/** Makes one transaction of what several loops want, each of them on top of the ones before. */
+/** Merges the changes of several loops, each planned on top of the previous ones, into one transaction. */
 import {
   extended,
   isCoreTable,
@@ -9,12 +9,12 @@ import {
 } from '#libs/model';
 
 /**
- * At most one change for each object: patches of one object become one patch, patches of a new object become part of
- * it, and what is made and deleted again is never made. Guards are taken over as the version in `base`, the picture
- * that the store really holds.
+ * Returns at most one change per object: several patches become one, patches of a new object are merged into it, and an
+ * object that is created and deleted again is dropped. Version guards are rewritten to the versions in `base`, the
+ * store's actual state.
  *
- * The order lets the list be cut anywhere: networks and services first (their guards refuse all that was built on
- * them), templates before the tasks that refer to them, deletions of templates last.
+ * The list is ordered so that it can be split anywhere: networks and services come first (their guards reject
+ * everything that was built on them), revisions before the tasks that refer to them, and deletions of revisions last.
  */
 export function foldChanges(base: ClusterView, changes: readonly Change[]): Change[] {
   const tables = new Map<TableName, Map<string, Change>>();
@@ -72,7 +72,7 @@ const tableRank = {
 } as const satisfies Record<CoreTableName, number>;
 
 function rank(change: Change): number {
-  // A feature's row is a note about what else the plan does, so it is stored no later than that.
+  // A feature's row describes what the rest of the plan does, so it must be stored no later than those changes.
   if (!isCoreTable(change.table)) return tableRank.revisions;
   return change.table === 'revisions' && change.op === 'delete' ? 5 : tableRank[change.table];
 }

@@ -1,6 +1,6 @@
 /**
- * Runs the leader's loops: after every change of the store that concerns them and at the times they ask for, one pass
- * at a time, until a pass has nothing more to do. A pass is idempotent, so an error costs a retry and nothing else.
+ * Runs the leader's loops after every relevant change of the store, and at the times that they request. Passes run one
+ * at a time, until a pass has nothing to do. A pass is idempotent, so an error only costs a retry.
  */
 import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
@@ -23,12 +23,15 @@ import { planPass, type PassPlan } from './pass.js';
 import { concernsLoops } from './uneventful.js';
 
 const changesPerProposalMax = 2000;
-/** Planning them takes some 5 ms where nothing is to be changed. A single service may have more. */
+/** Planning this many tasks takes about 5 ms if nothing needs to change. A single service may exceed the limit. */
 export const tasksPerPassMax = 1000;
 const retryMs = { first: 20, max: 2_000 };
-/** Refusals of plans made on an old picture are normal; this many in a row are not, and slow the loops down. */
+/**
+ * The store often rejects a plan that was made from a stale view. After this many rejections in a row, the loops back
+ * off.
+ */
 const staleInRowMax = 10;
-/** setTimeout's own limit; a later wake-up is asked for again on the way. */
+/** The longest delay that setTimeout accepts. A later wake-up is rescheduled when the timer fires. */
 const sleepMsMax = 2 ** 31 - 1;
 
 export interface LeaderLoopsOptions {
@@ -39,7 +42,7 @@ export interface LeaderLoopsOptions {
   loops?: readonly Planner[];
 }
 
-/** A loop could not make its plan: that has been said, and what the others planned is written. */
+/** A loop failed to plan. The error has already been logged, and the other loops' changes have been written. */
 class LoopFailure extends Error {}
 
 export class LeaderLoops {
@@ -68,7 +71,10 @@ export class LeaderLoops {
     });
   }
 
-  /** Call when this manager has become the leader and its store has caught up. Nothing is planned if `lost` ends it before. */
+  /**
+   * Call when this manager has become the leader and its store has caught up. Nothing is planned if `lost` aborts
+   * during startup.
+   */
   async start(_term: number, lost: AbortSignal): Promise<void> {
     const agenda = new Agenda();
     const derivation: Derivation = {
@@ -85,7 +91,7 @@ export class LeaderLoops {
     this.reconciler.start();
   }
 
-  /** Call when it no longer leads. Resolves when no pass is under way. */
+  /** Call when this manager is no longer the leader. Resolves when no pass is running. */
   async stop(): Promise<void> {
     this.#unwatch?.();
     this.#unwatch = undefined;
@@ -107,7 +113,8 @@ export class LeaderLoops {
     const view = store.view();
     const scope = agenda.due(view, startedAtMs, tasksPerPassMax);
     const plan = this.#plan(view, startedAtMs, scope);
-    // Planning a large cluster takes a while: as much time goes to everybody else on this event loop, the wait for the log included.
+    // Planning a large cluster takes a while, so leave the event loop to other work for as long again. The wait for the
+    // Raft log counts towards that pause.
     const planningMs = clock.nowMs() - startedAtMs;
     const restEndMs = startedAtMs + 2 * planningMs;
     agenda.planned(scope, plan);
@@ -124,7 +131,7 @@ export class LeaderLoops {
         agenda.failed(scope);
         if (!isStale(error) || this.#staleInRow++ >= staleInRowMax) throw error;
       }
-      // A write may call for another, as placing a task does; an empty plan ends the chain.
+      // A write may require another, as placing a task does. An empty plan ends the chain.
       this.reconciler.kick('the last pass made changes');
     }
     if (plan.failedLoop) throw new LoopFailure('a control loop failed to plan its changes');
@@ -163,7 +170,7 @@ export class LeaderLoops {
   }
 }
 
-/** Normal for a plan that was made on an old picture. */
+/** True for the errors that are expected when a plan was made from a stale view. */
 function isStale(error: unknown): boolean {
   return (
     isEnxameError(error) &&

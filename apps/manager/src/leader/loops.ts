@@ -1,7 +1,7 @@
 /**
- * The loops that only the leader runs, in order. Each is a pure function from a picture of the store to changes, and
- * each sees what the ones before it want, so that one new service becomes tasks, addresses and places in one entry of
- * the log. They never call each other; what is due is on the agenda, which a new leader begins with everything.
+ * The leader's planning loops, in order. Each is a pure function from a view of the store to changes, and sees the
+ * changes of the loops before it. So a new service gets its tasks, addresses and nodes in one log entry. The loops
+ * never call each other. The agenda tracks the services that are due, and a new leader starts with all services on it.
  */
 import type {
   Change,
@@ -31,7 +31,7 @@ import { planAutomaticRollback } from '../services/service-changes.js';
 export interface LoopInput {
   view: ClusterView;
   nowMs: number;
-  /** When this manager became the leader. Absent: long ago. */
+  /** When this manager became the leader. If absent, that was long ago. */
   ledSinceMs?: number;
   newId: IdSource;
   scope: Scope;
@@ -39,9 +39,9 @@ export interface LoopInput {
 
 export interface LoopPlan {
   changes: Change[];
-  /** When services must be planned again without any change. */
+  /** When each service must be planned again even if nothing changes. */
   wakes?: ReadonlyMap<ServiceId, number>;
-  /** Services to look at again after any change: they lack what somebody else has. */
+  /** Services to plan again after any change, because they wait for something that another service holds. */
   refused?: readonly ServiceId[];
 }
 
@@ -51,7 +51,7 @@ export interface Planner {
 }
 
 export const leaderLoops: readonly Planner[] = [
-  // First: a task that is replaced in this pass still tells where its data is.
+  // Runs first, so that a task that is replaced in this pass still has its data's location recorded.
   {
     name: 'volume recorder',
     plan: ({ view, scope }) => ({
@@ -120,7 +120,7 @@ export function planPlacements({ view, nowMs, scope: { loads } }: LoopInput): Lo
     changes.push({ op: 'patch', table: 'tasks', id: task.id, fields });
   }
   for (const [id, error] of waiting) {
-    // Once, when the reason changes: a task that waits for a day must not fill the log.
+    // Write only when the reason changes, so that a task that waits for a day does not fill the log.
     if (view.tasks.get(id)?.status.error === error) continue;
     const status: TaskStatus = { state: 'pending', atMs: nowMs, message: 'pending task scheduling', error };
     changes.push({ op: 'patch', table: 'tasks', id, fields: { status } });
@@ -140,11 +140,11 @@ function placedFields(
 }
 
 export interface Scope {
-  /** Ids in ascending order, with those of removed services. */
+  /** Service IDs in ascending order, including those of removed services. */
   services: readonly ServiceId[];
-  /** Nodes may have left that had something of the cluster's networks. */
+  /** True if nodes may have been removed that held resources of the cluster's networks. */
   nodesHaveLeft: boolean;
-  /** The load of every node in the view that is planned on. */
+  /** The load of every node in the view that is being planned. */
   loads: NodeLoads;
   stoppingWriters: StoppingWriters;
 }

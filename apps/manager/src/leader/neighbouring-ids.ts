@@ -1,10 +1,11 @@
 /**
- * Ids for the tasks of one pass. Random ones each fall on another page of the store, which every write of the task has to fetch and to copy:
- * where a pass makes many, they come in runs that begin alike. The remaining 22 characters keep them apart.
+ * Generates the IDs for the tasks of one pass. Random IDs each land on a different page of the store, which every write
+ * of the task must fetch and copy. So when a pass creates many tasks, their IDs come in runs that share a prefix. The
+ * remaining 22 characters keep them unique.
  */
 import type { IdSource, ObjectId } from '#libs/model';
 
-/** Tasks of a service that people read in a list differ from their first characters on. */
+/** The first IDs are fully random, so that the tasks of a small service are easy to tell apart in a list. */
 const unrelatedCount = 32;
 const runLength = 256;
 const sharedLength = 3;

@@ -1,4 +1,4 @@
-/** A pass runs all loops over one view of the store. Leaves nothing behind but its plan. */
+/** A pass runs all loops over one view of the store. It has no side effects, and only returns a plan. */
 import type { AppliedChange, Change, ClusterView, ServiceId } from '#libs/model';
 import { previewChanges } from '#libs/store';
 import { foldChanges } from './fold-changes.js';
@@ -8,7 +8,7 @@ export interface PassPlan {
   changes: Change[];
   wakes: Map<ServiceId, number>;
   refused: ServiceId[];
-  /** A loop could not plan; the others went on without it. */
+  /** True if a loop failed to plan. The other loops still ran. */
   failedLoop: boolean;
 }
 
@@ -51,7 +51,10 @@ export function planPass(
   return plan;
 }
 
-/** A writer's task outlives its removed node for a while, and holds the node's addresses until it is deleted. */
+/**
+ * A task that writes to a volume outlives its removed node for a while, and holds the node's addresses until it is
+ * deleted.
+ */
 function deletesTaskOfMissingNode(view: ClusterView, change: AppliedChange): boolean {
   if (change.table !== 'tasks' || change.after !== undefined) return false;
   return change.before?.nodeId !== undefined && view.nodes.get(change.before.nodeId) === undefined;

@@ -1,4 +1,4 @@
-/** Steps on a task's way that call for no decision: half of all events. */
+/** True for a task's intermediate state changes, which require no decision. They are half of all events. */
 import { compareTaskStates, hasVolumeNews, type AppliedChange, type StoreEvent } from '#libs/model';
 
 export function isUneventful(change: AppliedChange): boolean {
@@ -13,7 +13,7 @@ export function isUneventful(change: AppliedChange): boolean {
   return state === 'accepted' || state === 'preparing' || state === 'starting';
 }
 
-/** Whether the leader's loops may have something to do after this. */
+/** True if the event may give the leader's loops something to do. */
 export function concernsLoops(event: StoreEvent): boolean {
   return event.changes.some((change) => !isUneventful(change));
 }

@@ -1,6 +1,6 @@
 /**
- * Applies the cluster's settings to this manager's Raft log: storage keys are sealed under the unlock key while autolock is
- * on, snapshots are made as often and kept as many as the user wants.
+ * Applies the cluster's settings to this manager's Raft log: seals the storage keys with the unlock key while autolock
+ * is on, and sets the interval and retention of snapshots.
  */
 import type { Log } from '#libs/log';
 import type { Cluster } from '#libs/model';
@@ -17,12 +17,12 @@ export interface RaftSettingsReconcilerDependencies {
   log: Log;
 }
 
-/** More changes than can happen before an agent has sealed its own key again. */
+/** More than the number of key rotations that can happen before an agent has resealed its own key. */
 const earlierUnlockKeysMax = 100;
 
 export class RaftSettingsReconciler {
   readonly #options: RaftSettingsReconcilerDependencies;
-  /** As it is on disk. */
+  /** The keys as they are currently stored on disk. */
   #opened: OpenedKeys;
   #stop: (() => void) | undefined;
 
@@ -31,7 +31,7 @@ export class RaftSettingsReconciler {
     this.#opened = options.opened;
   }
 
-  /** Unlock key of the storage keys, undefined while they are not sealed; and earlier ones. */
+  /** The current unlock key of the storage keys (undefined while they are not sealed), and the earlier unlock keys. */
   get unlockKeys(): Pick<OpenedKeys, 'unlockKey' | 'earlierUnlockKeys'> {
     return this.#opened;
   }
@@ -69,13 +69,13 @@ export class RaftSettingsReconciler {
     }
   }
 
-  /** The file is on disk before the change is acknowledged to whoever asked this manager for it. */
+  /** Writes the key file synchronously, so that it is on disk before this manager acknowledges the change. */
   #lock(unlockKey: string | undefined): Pick<RaftSettings, 'keys'> {
     const { keys, earlierUnlockKeys: earlier, unlockKey: before } = this.#opened;
     if (unlockKey === before) return {};
     this.#write({
       unlockKey,
-      // A key that was in the open on this disk is not the one to write with any more.
+      // When autolock is turned on, write with a new key, because the old one was stored unencrypted on this disk.
       keys: before === undefined ? [makeStorageKey(), ...keys] : keys,
       earlierUnlockKeys: before === undefined ? earlier : [before, ...earlier].slice(0, earlierUnlockKeysMax),
     });

@@ -1,4 +1,7 @@
-/** The keys this manager's log is encrypted with: from disk, made new, or waited for where they are locked. */
+/**
+ * Opens the keys that encrypt this manager's Raft log. Reads them from disk, creates them, or waits for the unlock key
+ * if they are locked.
+ */
 import type { Log } from '#libs/log';
 import { EnxameError, managerLockedFile, swarmLocked, type NodeConfig } from '#libs/model';
 import { createApiServer } from '#libs/docker-api';
@@ -7,7 +10,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 
 export interface OpenedKeys extends KeyRing {
-  /** Key that opens the file on disk; undefined while that is not sealed. */
+  /** The key that decrypts the key file. Undefined while the file is not sealed. */
   unlockKey: string | undefined;
 }
 
@@ -39,7 +42,7 @@ export async function openStorageKeys(config: LockConfig, log: Log): Promise<Ope
   return opened;
 }
 
-/** Answers in the API's place, on its socket, until somebody brings the key. */
+/** Serves the API's socket until a client supplies the unlock key. */
 async function waitForUnlock(
   { managerSocket }: LockConfig,
   locked: Extract<StorageKeys, { kind: 'locked' }>,
@@ -78,7 +81,7 @@ async function waitForUnlock(
     process.umask(mask);
   });
   const result = await opened;
-  // The answer goes out before its connection is cut.
+  // Let the response be sent before its connection is closed.
   await new Promise((resolve) => setImmediate(resolve));
   await api.close();
   return result;

@@ -57,7 +57,7 @@ export class ClusterSearch {
     this.#search = searchOf(options);
   }
 
-  /** Throws if nobody knows the name, or if the caller may see nothing under it. */
+  /** Throws if neither the store nor any node knows the name, or if the caller may not see any matching service. */
   async open(): Promise<void> {
     const { view, access, name } = this.#options;
     const parts = [...view().nodes.all()].map((node) => this.#partOf(node));
@@ -93,7 +93,7 @@ export class ClusterSearch {
     if (follow) await this.#follow(send);
   }
 
-  /** New lines go out as they arrive. Nodes that join or come back are picked up. */
+  /** Sends new lines as they arrive, including those from nodes that join or reconnect. */
   async #follow(send: Send): Promise<void> {
     const { view, signal } = this.#options;
     const copy = async (part: Part): Promise<void> => {
@@ -145,7 +145,7 @@ export class ClusterSearch {
     }
   }
 
-  /** The node's record counts only for a service that has been removed. */
+  /** Uses the node's record of the service only if the service has been removed. */
   #specOf({ id, name, stack }: LoggedService): Named {
     return (
       this.#options.view().services.get(id)?.spec ?? {

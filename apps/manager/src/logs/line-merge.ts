@@ -1,14 +1,14 @@
 /**
- * Lines of many sources in the order of their times. Each source is in order itself, so the earliest of the first
- * lines is next, once every source has shown one or has ended. Whoever follows live sources cannot wait for the silent
- * ones: with `patienceMs` a line waits that long for an earlier one at most.
+ * Merges the lines of many sources in time order. Each source is already ordered, so once every source has produced a
+ * line or ended, the earliest buffered line is next. A follower of live sources cannot wait for idle ones, so with
+ * `patienceMs` a line waits at most that long for an earlier one.
  */
 export interface TimedLine {
   /** Fixed width, so that it sorts as text. */
   at: string;
 }
 
-/** Lines of one source held in memory; a source with more of them has to wait. */
+/** The number of lines buffered per source. A source with more lines must wait. */
 const linesHeldMax = 256;
 
 export interface LineMergeOptions<T> {
@@ -34,7 +34,7 @@ export class LineMerge<T extends TimedLine> {
   readonly #sources = new Set<Source<T>>();
   #isStarted = false;
   #isWriting = false;
-  /** Something has come since the last look. */
+  /** True if a line arrived or a source ended since the last write pass. */
   #isWanted = false;
   #onIdle: (() => void) | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -44,7 +44,7 @@ export class LineMerge<T extends TimedLine> {
     this.#options = options;
   }
 
-  /** `add` resolves when the source may bring its next line, and rejects when the reader is gone. */
+  /** Adds a source. `add` resolves when the source may add its next line, and rejects once writing has failed. */
   open(): { add(line: T): Promise<void>; end(): void } {
     const source: Source<T> = { held: [], hasEnded: false, wake: undefined };
     this.#sources.add(source);
@@ -62,7 +62,7 @@ export class LineMerge<T extends TimedLine> {
     };
   }
 
-  /** All sources that are there from the beginning have been opened. */
+  /** Call once all initial sources have been opened. */
   start(): void {
     this.#isStarted = true;
     this.#pump();

@@ -1,7 +1,7 @@
-/** Formats log lines of tasks for the client: Docker's details in front, when asked for. Pure. */
+/** Formats task log lines for the client, prefixing Docker's details if requested. Pure. */
 import type { Task } from '#libs/model';
 
-/** `com.docker.swarm.node.id=..,com.docker.swarm.service.id=..,com.docker.swarm.task.id=..`, keys in order. */
+/** Returns `com.docker.swarm.node.id=..,com.docker.swarm.service.id=..,com.docker.swarm.task.id=..`, sorted by key. */
 export function detailsOf(task: Readonly<Task>): string {
   const details = [
     ['com.docker.swarm.node.id', task.nodeId ?? ''],
@@ -12,8 +12,8 @@ export function detailsOf(task: Readonly<Task>): string {
 }
 
 /**
- * A node's line is `TIME DETAILS text`, with the container's own details (`--log-opt labels=`, `env=`), which may be none.
- * The task's come in front of those.
+ * A line from a node has the form `TIME DETAILS text`, where DETAILS are the container's own (`--log-opt labels=`,
+ * `env=`) and may be empty. This inserts the task's details before them.
  */
 export function withDetails(line: Buffer, details: string, timestamps: boolean): Buffer {
   const time = line.indexOf(0x20) + 1;
@@ -23,12 +23,12 @@ export function withDetails(line: Buffer, details: string, timestamps: boolean):
   return Buffer.concat([line.subarray(0, timestamps ? time : 0), all, line.subarray(end + 1)]);
 }
 
-/** The line behind the time it begins with. */
+/** Returns the line without its leading timestamp. */
 export function withoutTime(line: Buffer): Buffer {
   return line.subarray(line.indexOf(0x20) + 1);
 }
 
-/** A line of our own among a task's, with its time. */
+/** Returns a timestamped line with a message from Enxame, to insert into a task's log. */
 export function noteLine(text: string, nowMs: number): Buffer {
   return Buffer.from(`${new Date(nowMs).toISOString().replace('Z', '000000Z')} ${text}\n`);
 }

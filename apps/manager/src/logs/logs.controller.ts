@@ -114,7 +114,7 @@ async function streamLogs(
   output.end();
 }
 
-/** New tasks join the stream as they come, until the client leaves. */
+/** Adds new tasks to the stream as they appear, until the client disconnects. */
 function followUntilGone(store: ClusterStore, signal: AbortSignal, addAll: () => void): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve();

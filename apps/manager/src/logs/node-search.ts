@@ -16,7 +16,7 @@ export interface NodeSearchOptions {
   startedAtMs: number;
   open(path: string): Promise<IncomingMessage>;
   report(reason: string): void;
-  /** How long the node may send nothing, not even a keep-alive line. */
+  /** How long the node may stay silent, without even a keep-alive line, before it counts as failed. */
   silenceMsMax: number;
 }
 
@@ -67,7 +67,7 @@ export class NodeSearch {
     }
   }
 
-  /** Once for each outage. */
+  /** Reports once per outage. */
   #report(reason: string): void {
     if (!this.#isReported) this.#options.report(reason);
     this.#isReported = true;
@@ -84,7 +84,7 @@ export class NodeSearch {
         throw new Error('it runs an Enxame older than 0.6.0. Upgrade it, or use "docker service logs"');
       if (answer.statusCode !== 200) throw new Error(`it returned HTTP status ${answer.statusCode}`);
       for await (const batch of jsonLines<LogBatch>(answer)) {
-        // The time that a slow client takes is not the node's silence.
+        // Pause the timer: time spent waiting for a slow client does not count as the node's silence.
         clearTimeout(silence);
         yield batch;
         silence = watch();

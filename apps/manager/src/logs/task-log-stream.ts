@@ -1,6 +1,6 @@
 /**
- * The logs of many tasks as one stream, in the order of their times. Each task's log comes from the node that has its
- * container; a node that cannot be reached costs its own lines and a note in their place, never the others.
+ * Merges the logs of many tasks into one stream, in time order. Each task's log comes from the node that has its
+ * container. If a node is unreachable, a note replaces its lines, and the other nodes are not affected.
  */
 import { Demultiplexer, multiplexFrame, taskName } from '#libs/docker-api';
 import {
@@ -20,18 +20,20 @@ import { LineMerge } from './line-merge.js';
 import { detailsOf, noteLine, withDetails, withoutTime } from './log-lines.js';
 import { LogPosition } from './log-position.js';
 
-/** A line that is followed waits this long for an earlier one of another task. */
+/** When following, a line waits this long for an earlier line from another task. */
 const followPatienceMs = 100;
-/** Between two looks for a node whose log is followed. An agent that was killed is back in one or two seconds. */
+/**
+ * The delay between attempts to reconnect to a node while following. A killed agent is back within one or two seconds.
+ */
 const retryMs = 500;
 const failuresBeforeNote = 20;
 
-/** Line of a task without a terminal. */
+/** A log line of a task that has no terminal. */
 interface TaskLine {
   at: string;
   task: Readonly<Task>;
   stream: 0 | 1 | 2;
-  /** Begins with its time. */
+  /** Starts with the line's timestamp. */
   data: Buffer;
 }
 
@@ -42,7 +44,7 @@ interface LogOfTask {
   nodeId: NodeId;
   containerId: string;
   name: string;
-  /** A task that came while others were followed: all of its lines are new. */
+  /** True if the task appeared after following began, so all of its lines are new. */
   isLate: boolean;
 }
 
@@ -68,7 +70,7 @@ export class TaskLogStream {
   readonly #seen = new Set<TaskId>();
   readonly #named = new WeakSet<Readonly<Task>>();
   readonly #running = new Set<Promise<void>>();
-  /** A terminal's bytes have no lines with times: they go as they come. */
+  /** Undefined for a terminal, whose output has no timestamped lines and is passed on as it arrives. */
   readonly #merge: LineMerge<TaskLine> | undefined;
   #isStarted = false;
 
@@ -101,7 +103,7 @@ export class TaskLogStream {
     this.#running.add(run);
   }
 
-  /** All tasks that are there from the beginning have been added. */
+  /** Call once all initial tasks have been added. */
   start(): void {
     this.#isStarted = true;
     this.#merge?.start();
@@ -112,7 +114,7 @@ export class TaskLogStream {
     await this.#merge?.finished();
   }
 
-  /** A log that is followed goes on when its node is back: agents come and go, containers stay. */
+  /** When following, resumes the log once its node is back, because containers keep running when an agent restarts. */
   async #copy(of: LogOfTask, source: LineSource | undefined): Promise<void> {
     const { signal, follow } = this.#options;
     const position = new LogPosition();
@@ -123,7 +125,7 @@ export class TaskLogStream {
       } catch (error) {
         if (signal.aborted) return;
         failures++;
-        // A terminal's log has no times by which to continue after the last line shown.
+        // A terminal's log has no timestamps, so it cannot be resumed.
         const willRetry =
           follow &&
           source !== undefined &&

@@ -1,4 +1,4 @@
-/** Takes new nodes into the store. Those that come while others are written go together, in one entry of the log. */
+/** Adds new nodes to the store. Nodes that arrive during a write are batched into one log entry. */
 import { EnxameError, isEnxameError, type ClusterStore, type ClusterView, type Node } from '#libs/model';
 import type { Log } from '#libs/log';
 import { freeNodeIndexes, newNode, nodesMax, type NewNodeFacts } from './bootstrap.js';
@@ -19,7 +19,10 @@ export class Admissions {
   readonly #log: Log;
   #waiting: Arrival[] = [];
   #isWriting = false;
-  /** Free indexes, as long as the store has the number of nodes that the last admissions were to leave it with. */
+  /**
+   * A cached iterator of free indexes. It is valid only while the store has the number of nodes expected after the last
+   * admissions.
+   */
   #free: { indexes: Iterator<Node['index'], void>; nodeCount: number } | undefined;
 
   constructor(options: { store: ClusterStore; log: Log }) {
@@ -27,7 +30,7 @@ export class Admissions {
     this.#log = options.log;
   }
 
-  /** Resolves once the node is in the store, as it may have been before. */
+  /** Resolves once the node is in the store, including if it already was. */
   admit(facts: Facts): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ facts, attempts: 0, resolve, reject });
@@ -48,7 +51,7 @@ export class Admissions {
     this.#isWriting = false;
   }
 
-  /** Never rejects: who waits for the node is told. */
+  /** Never rejects. Errors go to `arrival.reject`. */
   async #admit(view: ClusterView, arrival: Arrival, indexes: Iterator<Node['index'], void>): Promise<void> {
     const { facts, resolve, reject } = arrival;
     if (view.nodes.get(facts.id)) return resolve();

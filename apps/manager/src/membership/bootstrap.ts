@@ -17,7 +17,7 @@ import {
   joinHostPort,
 } from '#libs/model';
 
-/** MAC addresses of overlay devices, firewall marks and conntrack zones have room for as many. */
+/** The largest index that fits into overlay MAC addresses, firewall marks and conntrack zones. */
 export const nodeIndexMax = 65_534;
 /** Node index 0 is never given out. */
 export const nodesMax = nodeIndexMax - 1;
@@ -31,7 +31,7 @@ export interface BootstrapFacts {
   joinTokens: { worker: string; manager: string };
 }
 
-/** The first entry of a cluster's log: the cluster, its first node and the network published services live on. */
+/** Returns the first entry of a cluster's log: the cluster, its first node and the ingress network. */
 export function bootstrapChanges(config: NodeConfig, facts: BootstrapFacts): Change[] {
   const { membership } = config;
   if (membership.kind !== 'init')
@@ -101,12 +101,12 @@ export interface NewNodeFacts {
   address: string;
   availability: 'active' | 'pause' | 'drain';
   features?: readonly string[];
-  /** Other managers may be there for it by encrypted links alone, before its first session. */
+  /** Needed before the node's first session, because other managers may be reachable only over encrypted links. */
   link?: { linkKey: string; enginePort: number; linksNodes: true };
   site?: string;
 }
 
-/** A node as it is before its agent has told anything about itself. */
+/** Returns a node's initial record, before its agent has reported anything. */
 export function newNode(options: NewNodeFacts): Draft<Node> {
   return {
     id: options.id,
@@ -129,7 +129,7 @@ export function newNode(options: NewNodeFacts): Draft<Node> {
   };
 }
 
-/** Indexes that no node has, the smallest first. */
+/** Yields the unused node indexes, smallest first. */
 export function* freeNodeIndexes(view: Pick<ClusterView, 'nodes'>): Generator<number, void> {
   const taken = new Set<number>();
   for (const node of view.nodes.all()) taken.add(node.index);

@@ -1,11 +1,16 @@
-/** The gRPC face of membership: the only calls a manager answers to a caller without a certificate. */
+/**
+ * The gRPC service for membership. These are the only calls that a manager accepts from a caller without a certificate.
+ */
 import { EnxameError, siteOf } from '#libs/model';
 import { identityFromSubject, type CertifiedIdentity } from '#libs/pki';
 import { ca, callerOf, hostOf, toServiceError, type RpcService } from '#libs/rpc';
 import type { sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
 import type { IssuedCertificate, Membership } from './membership.js';
 
-/** Identity of a caller by its certificate. Undefined without one; `unauthorized` when it names no node. */
+/**
+ * Returns the identity in the caller's certificate, or undefined if it has none. Throws `unauthorized` if the
+ * certificate names no node.
+ */
 export function certifiedCaller(
   call: Pick<ServerUnaryCall<unknown, unknown>, 'getAuthContext'>,
 ): CertifiedIdentity | undefined {

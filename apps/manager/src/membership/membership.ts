@@ -1,6 +1,6 @@
 /**
- * Membership of nodes: makes a new cluster, admits nodes by join token, and signs their certificates. The root's key is in
- * the store, so every manager can do it; each reads the newest state first.
+ * Node membership: creates a new cluster, admits nodes by join token, and signs their certificates. The root CA's key
+ * is in the store, so any manager can do this, after catching up with the latest state.
  */
 import type { Log } from '#libs/log';
 import {
@@ -42,18 +42,18 @@ import type { Random } from '../random.js';
 export interface MembershipOptions {
   store: ClusterStore;
   config: NodeConfig;
-  /** This manager's id in the Raft group: how it finds its own node in the store. */
+  /** This manager's Raft ID, by which it finds its own node in the store. */
   raftId: string;
-  /** Identity that the agent has on disk; absent where the node makes its cluster just now. */
+  /** The identity that the agent has on disk. Absent while the node is creating a new cluster. */
   nodeIdentity?: NodeIdentity;
-  /** Resolves when the store shows every write acknowledged before. */
+  /** Resolves once the store contains every write acknowledged before the call. */
   current(): Promise<unknown>;
   clock: Clock;
   random: Random;
   log: Log;
   /** How long external CAs may take to sign. */
   signerWaitMs?: number;
-  /** How often it is looked whether this manager's certificate is to be renewed. */
+  /** How often to check whether this manager's certificate is due for renewal. */
   renewalLookIntervalMs?: number;
 }
 
@@ -86,12 +86,14 @@ export class Membership {
     });
   }
 
-  /** Keeps this manager's certificate what the cluster wants, and fresh. */
+  /** Starts renewing this manager's certificate, and keeping it in line with the cluster's CA settings. */
   start(): void {
     this.#own.start();
   }
 
-  /** Called where this manager leads, before anything is served: the first leader of all makes the cluster. */
+  /**
+   * Called when this manager becomes the leader, before it serves anything. The very first leader creates the cluster.
+   */
   async lead(): Promise<void> {
     if (!this.#options.store.view().cluster) await this.#bootstrap();
     const { cluster } = this.#options.store.view();
@@ -102,8 +104,8 @@ export class Membership {
   }
 
   /**
-   * Where nothing opens what is on disk: this manager's own log names its node and holds the key to sign for it.
-   * `failed-precondition` where it does not, yet.
+   * Issues a certificate when the one on disk is unusable. This manager's own Raft log identifies its node and holds
+   * the signing key. Throws `failed-precondition` if the log does not contain the node yet.
    */
   async certify(): Promise<void> {
     const { id } = this.#cluster();
@@ -138,7 +140,7 @@ export class Membership {
     return this.#identity;
   }
 
-  /** Certificate of this manager, as a server and as a client of the nodes' engine ports. */
+  /** Returns this manager's certificate, which it uses both as a server and as a client of the nodes' engine ports. */
   tls(): ServerTls {
     return this.#own.tls();
   }
@@ -148,7 +150,7 @@ export class Membership {
     return this.#own.onCredentials(listener);
   }
 
-  /** Root that every node trusts, read from the newest state: a store that is behind may have an older one. */
+  /** Returns the root CA that every node trusts. Catches up first, because a lagging store may have an older root. */
   async currentRoot(): Promise<string> {
     await this.#options.current();
     return this.rootCertificatePem();
@@ -158,19 +160,19 @@ export class Membership {
     return this.#cluster().rootCa.certificatePem;
   }
 
-  /** A certificate for the agent beside this manager. The caller has come through the private socket: that is the proof. */
+  /** Issues a certificate for this node's agent. Access to the private socket is what authenticates the caller. */
   async issueLocal(requestPem: string): Promise<IssuedCertificate> {
     return this.#issue(await checkCertificateRequest(requestPem), this.identity().nodeId, 'manager');
   }
 
-  /** A new certificate for a node that showed its present one. */
+  /** Issues a new certificate to a node that presented its current one. */
   async renew(caller: CertifiedIdentity, requestPem: string): Promise<IssuedCertificate> {
     await this.#options.current();
     const node = this.admit(caller);
     return this.#issue(await checkCertificateRequest(requestPem), node.id, roleOf(node));
   }
 
-  /** A new certificate for a node whose present one was issued while a clock was ahead. */
+  /** Issues a new certificate to a node whose current one was issued while a clock was ahead, and is not valid yet. */
   async renewEarly(certificatePem: string, requestPem: string): Promise<IssuedCertificate> {
     const request = await checkCertificateRequest(requestPem);
     const rootCertificatePem = await this.currentRoot();
@@ -181,21 +183,24 @@ export class Membership {
     );
   }
 
-  /** Lets a node in by its token. The same key is the same node: a join whose answer was lost can be tried again. */
+  /**
+   * Admits a node by its join token. The same key identifies the same node, so a join whose response was lost can be
+   * retried.
+   */
   async join(options: {
     requestPem: string;
     token: string;
     hostname: string;
     address: string;
-    /** Empty: active. */
+    /** An empty string means `active`. */
     availability: string;
-    /** Absent: it supports none. */
+    /** If absent, the node supports no features. */
     features?: readonly string[];
-    /** For encrypted links. Absent: it can have none. */
+    /** Absent if the node cannot use encrypted links. */
     link?: NewNodeFacts['link'];
-    /** The router that hides it. */
+    /** The router that the node is behind. */
     site?: string;
-    /** Where its connection comes from. Absent: from `address`. */
+    /** The source address of the node's connection. Defaults to `address`. */
     remote?: string;
   }): Promise<IssuedCertificate> {
     parseJoinToken(options.token);

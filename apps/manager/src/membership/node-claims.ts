@@ -1,6 +1,6 @@
 /**
- * Checks what a node says of its place in the network, at its join and in every session. Other nodes put these values into their
- * routes, firewall and WireGuard configuration, so a wrong one breaks them, not the node that said it. Pure.
+ * Validates the network details that a node reports when it joins and in every session. Other nodes put these values
+ * into their routes, firewall and WireGuard configuration, so a wrong value breaks those nodes, not the sender. Pure.
  */
 import { EnxameError, type ClusterView, type Node, type NodeId } from '#libs/model';
 import { BlockList, isIP, SocketAddress } from 'node:net';
@@ -40,7 +40,7 @@ function invalid(field: string, rule: string): EnxameError {
   return new EnxameError('invalid-argument', `${field}: ${rule}`);
 }
 
-/** One IPv6 address has many spellings. */
+/** Normalizes an address, because an IPv6 address can be written in many ways. */
 function canonical(address: string): string {
   return address.includes(':') ? new SocketAddress({ address, family: 'ipv6' }).address : address;
 }
@@ -59,11 +59,14 @@ function* othersOf(view: Pick<ClusterView, 'nodes'>, nodeId: NodeId, ownAddress:
 
 export interface Claimant {
   nodeId: NodeId;
-  /** Where its connection comes from. */
+  /** The source address of the node's connection. */
   remote: string;
 }
 
-/** `conflict` for an address of another live node. A connection from an address proves that the node has it. */
+/**
+ * Throws `conflict` if the node claims an address of another live node. A connection from an address proves that the
+ * node owns it.
+ */
 export function requireOwnAddresses(
   view: Pick<ClusterView, 'nodes'>,
   { nodeId, remote }: Claimant,

@@ -1,6 +1,7 @@
 /**
- * The certificate of this manager's process, which is another one than the agent's: renewed in time, and at once when
- * the cluster wants another issuer or trusts another root. What it holds is written to its node, for all to see.
+ * The manager process's own certificate, which is separate from the agent's. It is renewed before it expires, and
+ * updated at once when the cluster changes its issuer or trusted root. The issuer and root in use are recorded on the
+ * manager's node in the store.
  */
 import type { Log } from '#libs/log';
 import { describeError, EnxameError, type ClusterStore, type HeldTls, type NodeId } from '#libs/model';
@@ -21,18 +22,18 @@ import type { Random } from '../random.js';
 export interface OwnCertificateOptions {
   store: ClusterStore;
   raftId: string;
-  /** Identity that the agent has on disk; absent where the node makes its cluster just now. */
+  /** The identity that the agent has on disk. Absent while the node is creating a new cluster. */
   nodeIdentity?: NodeIdentity;
-  /** Undefined before the cluster is made. */
+  /** Undefined before the cluster is created. */
   nodeId(): NodeId | undefined;
-  /** Signs, with the key in the store. */
+  /** Signs the request with the key in the store. */
   issue(requestPem: string): Promise<{ certificatePem: string; rootCertificatePem: string }>;
-  /** Resolves when the store shows every write acknowledged before. */
+  /** Resolves once the store contains every write acknowledged before the call. */
   current(): Promise<unknown>;
   clock: Clock;
   random: Random;
   log: Log;
-  /** How often it is looked whether a renewal is due. */
+  /** How often to check whether a renewal is due. */
   renewalLookIntervalMs?: number;
 }
 
@@ -84,7 +85,7 @@ export class OwnCertificate {
     clearTimeout(this.#retry);
   }
 
-  /** There, and not expired. */
+  /** True if the certificate exists and has not expired. */
   get counts(): boolean {
     return this.#tls !== undefined && this.#validity.notAfterMs > this.#options.clock.nowMs();
   }
@@ -99,13 +100,16 @@ export class OwnCertificate {
     return () => this.#listeners.delete(listener);
   }
 
-  /** A leader has one that counts, whatever was on its disk: it signs it itself. */
+  /**
+   * Ensures that a leader has a valid certificate, regardless of what was on disk. The leader signs the certificate
+   * itself.
+   */
   async ensure(): Promise<void> {
     if (!this.counts) await this.#renew();
     this.look();
   }
 
-  /** Looks whether it is still what the cluster wants. */
+  /** Starts a check that the certificate still matches the cluster's CA settings. */
   look(): void {
     if (this.#unwatch === undefined) return;
     this.#lookAgain = true;
@@ -134,9 +138,10 @@ export class OwnCertificate {
   async #bringUpToDate(): Promise<void> {
     const { store, current } = this.#options;
     if (this.#tls === undefined || store.view().cluster === undefined) return;
-    // With a certificate that is not valid yet there may be no quorum to wait for.
+    // Renew a certificate that is not valid yet first, because without a valid one there may be no quorum to wait for.
     if (this.#validity.notBeforeMs > this.#options.clock.nowMs()) this.#renewal.look();
-    // A manager that reads its log passes through what was wanted long ago: following that, nobody would know it.
+    // Catch up first. While replaying its log, a manager sees old CA settings, and other nodes would not trust a
+    // certificate issued under them.
     await current();
     const { cluster } = store.view();
     if (cluster === undefined) return;
@@ -152,13 +157,13 @@ export class OwnCertificate {
     const { store, nodeId, raftId } = this.#options;
     const id = nodeId();
     const node = id === undefined ? undefined : store.view().nodes.get(id);
-    // Before it is taken in there is nothing to write on, and nobody asks.
+    // Until this manager has joined the Raft group, there is no record to update, and nothing reads it.
     if (id === undefined || node?.manager?.raftId !== raftId || isDeepStrictEqual(node.managerTls, held))
       return;
     await store.propose([{ op: 'patch', table: 'nodes', id, fields: { managerTls: held } }]);
   }
 
-  /** Renews the certificate in memory alone: the next start takes the agent's from disk. */
+  /** Renews the certificate in memory only. The next start loads the agent's certificate from disk. */
   async #renew(): Promise<void> {
     const { clock, issue } = this.#options;
     const { keyPem, requestPem } = await createCertificateRequest();

@@ -1,4 +1,7 @@
-/** Deployments in virtual time, with the real leader loops. An image's tag says how it behaves: see `leader/testing/agents.ts`. */
+/**
+ * Runs deployments in virtual time, with the real leader loops. An image's tag determines how it behaves: see
+ * `leader/testing/agents.ts`.
+ */
 import {
   isEnxameError,
   isWanted,
@@ -190,7 +193,10 @@ export class Stage {
     }
   }
 
-  /** In a cluster, the planner may run before the other loops have seen its last write. It must report no progress of a finished job. */
+  /**
+   * In a cluster, the planner may run before the other loops have seen its last write. Checks that it does not report a
+   * finished job as starting.
+   */
   #checkBeforeLoops(): void {
     const { view } = this.world;
     for (const step of historyOf(view, stack).find(isOpen)?.steps ?? [])
@@ -198,7 +204,7 @@ export class Stage {
         expect(judgeService(view, step).text).to.not.equal('starting');
   }
 
-  /** What really runs, whatever the records say. */
+  /** Prints what is actually running, regardless of the deployment records. */
   #show(): void {
     const { view } = this.world;
     for (const { id, spec } of view.services.all()) {

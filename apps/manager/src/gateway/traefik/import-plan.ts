@@ -1,4 +1,7 @@
-/** Decides which service Traefik's options are read from, and refuses a move that could open a protected site. Pure. */
+/**
+ * Decides which service to read Traefik's options from, and refuses a migration that could expose a protected site.
+ * Pure.
+ */
 import { findService } from '#libs/docker-api';
 import { attempt, traefikSetup, type TraefikConfig } from '#libs/gateway';
 import { invalidArgument, managersWithout, type ClusterView, type ServiceSpec } from '#libs/model';
@@ -21,7 +24,7 @@ import { reachRisks, reachWarnings } from './wider-reach.js';
 
 const specsIn = (view: ClusterView) => Array.from(view.services.all(), ({ spec }) => spec);
 
-/** Without `config`, the stored options stay as they are. */
+/** If the result has no `config`, the stored options stay unchanged. */
 export function planImport(
   view: ClusterView,
   { service, files, dryRun, force }: TraefikImportDto,
@@ -39,14 +42,14 @@ export function planImport(
   }
   const { config, sources, risks } = read(view, spec, given);
   const messages = risks.map(({ message }) => message);
-  // A mere doubt does not stop a cluster that already serves these routes and has no guard to lose.
+  // An uncertain risk does not block a cluster that already serves these routes and has no global protection to lose.
   const mayOpen = !gatewaySettings(view).readsTraefikLabels || guardsAllRouters(before);
   if (!dryRun && !force && risks.some(({ isCertain }) => isCertain || mayOpen))
     throw invalidArgument(
       [
         'nothing was changed, because sites that Traefik protects could open to everyone. Do not remove Traefik yet. Solve these problems, or accept them with --force:',
         ...messages,
-        // The same flag accepts these.
+        // List these too, because --force also accepts them.
         ...uncheckedLabels(view, config),
       ].join('\n'),
     );
@@ -56,7 +59,10 @@ export function planImport(
   };
 }
 
-/** For turning Traefik's labels on without an import, as an older client does. */
+/**
+ * Called when Traefik's labels are turned on without an import, as an older client does. Throws if that could expose a
+ * protected site.
+ */
 export function requireTraefikRead(view: ClusterView): void {
   if (traefikConfig(view).service !== undefined) return;
   for (const spec of traefikServices(specsIn(view))) {
@@ -73,7 +79,7 @@ function read(view: ClusterView, spec: ServiceSpec | undefined, given: readonly 
   const [before, specs] = [traefikConfig(view), specsIn(view)];
   const imported = importedConfig(before, spec, sources);
   const config = withServedPorts(before, withoutMovedPorts(before, imported));
-  // Closed entry points count too, because one --set opens them without another check.
+  // Check closed entry points too, because a later --set opens them without another check.
   const bypassed = [config, withOpenedPorts(imported)].flatMap((each) =>
     bypassedRouters(specs, each, sources),
   );
@@ -81,12 +87,12 @@ function read(view: ClusterView, spec: ServiceSpec | undefined, given: readonly 
   return { sources, config, risks: [...new Map(risks.map((risk) => [risk.message, risk])).values()] };
 }
 
-/** Why a service that the admin did not name is left unread. */
+/** Returns the reason not to read a Traefik service that the admin did not name explicitly. */
 function reasonToSkip(view: ClusterView, spec: ServiceSpec, hasFiles: boolean): string | undefined {
   const before = traefikConfig(view);
   const advice = `To read it anyway, add --traefik-service ${spec.Name}`;
   if (spec.Name !== before.service?.name) {
-    // By name too, because before 0.7.0 a token could deploy every service with its stack's prefix.
+    // Match by name too, because before 0.7.0 a token could deploy every service with its stack's prefix.
     const named = { Name: spec.Name, Labels: spec.Labels };
     const token = [...tokenTable.rows(view).all()].find(
       ({ role, stacks }) => role === 'deployer' && stacks && inScope({ role, stacks, audit: {} }, named),

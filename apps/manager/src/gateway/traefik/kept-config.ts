@@ -1,4 +1,4 @@
-/** Decides which of Traefik's options the cluster keeps, and says what is left behind. Pure. */
+/** Decides which of Traefik's options the cluster keeps, and reports the features that are not migrated. Pure. */
 import {
   declarationOf,
   isKeptOption,
@@ -21,7 +21,7 @@ const defaultTlsOptions = /^tls\.options\.default(?:\.|$)/i;
 const catchAll =
   /^(?:HostRegexp\([`"](?:\{\w+:(?:\.|\[a-z[\w.-]*\])[+*]\}|\^?\.[+*]\$?)[`"]\)|PathPrefix\([`"]\/[`"]\))$/i;
 
-/** Each source that was found replaces what `before` has from that source. */
+/** Each source that was found replaces the options that `before` has from that source. */
 export function importedConfig(
   before: TraefikConfig,
   spec: ServiceSpec | undefined,
@@ -30,7 +30,8 @@ export function importedConfig(
   const earlier = (pattern: RegExp) => Object.entries(before.options).filter(([name]) => pattern.test(name));
   const options = [
     ...(startup.length > 0 ? startupOptions(startup, spec) : earlier(/^(?:entryPoints|providers|core)\./i)),
-    // Every router uses the default TLS options, so a later file that leaves them out must not open those routers.
+    // Every router uses the default TLS options, so keep them if a later file omits them. Dropping them could expose
+    // those routers.
     ...(valueIn(dynamic, defaultTlsOptions) === undefined ? earlier(defaultTlsOptions) : []),
     ...(dynamic.length > 0
       ? dynamic.map(([name, value]): Option => [name.replace(/^http\.middlewares\.[^.]+/i, '$&@file'), value])
@@ -67,7 +68,10 @@ export function editedConfig(
   return withoutMovedPorts(before, checked([...left, ...added], before.service));
 }
 
-/** A firewall may hide port 8080, so an entry point there must not move to port 80. One that is already served stays. */
+/**
+ * Keeps entry points private instead of moving them to a gateway port: a firewall may hide port 8080, but not port 80.
+ * An entry point that is already served stays public.
+ */
 export function withoutMovedPorts(before: TraefikConfig, config: TraefikConfig): TraefikConfig {
   const movedIn = (each: TraefikConfig) => traefikSetup(each).entryPoints.filter(isMoved);
   const served = movedIn(before);
@@ -76,11 +80,14 @@ export function withoutMovedPorts(before: TraefikConfig, config: TraefikConfig):
   );
   if (moved === undefined) return config;
   const option: Option = [`entryPoints.${moved.name}.address`, privateAddress(moved.address)];
-  // Another entry point with a customary name may take its place.
+  // Repeat, because another entry point with a conventional name may take over the port.
   return withoutMovedPorts(before, checked([...Object.entries(config.options), option], config.service));
 }
 
-/** In a gradual move, Traefik gives up a port that the gateway then serves. Reading it again must not close that port. */
+/**
+ * In a gradual migration, Traefik gives up a port that the gateway then serves. Reading Traefik's service again must
+ * not close that port.
+ */
 export function withServedPorts(before: TraefikConfig, config: TraefikConfig): TraefikConfig {
   if (before.service?.name !== config.service?.name) return config;
   const now = traefikSetup(config).entryPoints;
@@ -100,7 +107,10 @@ export function withOpenedPorts(config: TraefikConfig): TraefikConfig {
   return checked(options, config.service);
 }
 
-/** Of two options whose names differ only in case, the later one counts. The names that users choose keep their case. */
+/**
+ * Validates the options and removes duplicates. Of two names that differ only in case, the later one wins. User-chosen
+ * names, such as a middleware's, are case-sensitive.
+ */
 function checked(all: readonly Option[], service: TraefikConfig['service']): TraefikConfig {
   const keyOf = (name: string) => `${name.toLowerCase()} ${/^(?:http|tls)\.\w+\.([^.]+)/i.exec(name)?.[1]}`;
   const options = Object.fromEntries(new Map(all.map((option) => [keyOf(option[0]), option])).values());
@@ -130,7 +140,7 @@ function startupOptions(startup: readonly Option[], spec: ServiceSpec | undefine
   if (valueIn(startup, /^providers\.docker\.swarmMode$/i) !== undefined)
     defaults.push(['core.defaultRuleSyntax', 'v2']);
   const ports = (spec?.EndpointSpec?.Ports ?? []).filter(({ Protocol }) => Protocol !== 'udp');
-  // What counts is the port that visitors connect to.
+  // Use the published port, because that is the port that visitors connect to.
   const published = (address: string): string => {
     const all = ports.flatMap(
       (each) => (each.TargetPort === publicPortOf(address) && each.PublishedPort) || [],
@@ -192,7 +202,7 @@ export function catchAllRedirects(
   });
 }
 
-/** What Traefik did that the gateway does not take over by itself. */
+/** Returns warnings about Traefik features that the gateway does not take over automatically. */
 export function leftBehind(config: TraefikConfig, { startup, dynamic }: Sources): string[] {
   const routers = fileRouters(config, dynamic);
   const kept = catchAllRedirects(config, routers).map(({ router }) => router);

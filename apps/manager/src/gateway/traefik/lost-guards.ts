@@ -1,4 +1,4 @@
-/** Finds guarded routers that go away with Traefik while another route takes over their requests. Pure. */
+/** Finds protected routers that disappear with Traefik, and whose requests another route would then serve. Pure. */
 import {
   declarationOf,
   hostsOf,
@@ -74,7 +74,7 @@ export function bypassedRouters(
     ...leaving.filter(({ unreadRule }) => unreadRule),
   ];
   return [
-    // Without its rule, a router cannot even be closed.
+    // A router whose rule cannot be read cannot even be replaced by a route that denies its requests.
     ...unreadable
       .filter(({ unreadRule, middlewares }) => unreadRule?.mayBlock || middlewares.some(mayGuard))
       .map(({ name, error }) => ({
@@ -90,7 +90,10 @@ export function bypassedRouters(
   ];
 }
 
-/** Compares only priorities and host names, so it errs on the side of yes. */
+/**
+ * Returns true if `heir` could receive the requests of `lost`. Compares only priorities and host names, so false
+ * positives are possible.
+ */
 function mayInherit(heir: Rule, lost: Rule): boolean {
   if (heir.priority > lost.priority) return false;
   if (!requires(lost.match, ['host']) || !requires(heir.match, ['host'])) return true;

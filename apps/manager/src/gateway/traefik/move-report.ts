@@ -1,4 +1,4 @@
-/** What becomes of each Traefik router once Traefik's own service is removed. Pure. */
+/** Reports what happens to each Traefik router once Traefik's own service is removed. Pure. */
 import {
   declarationOf,
   hasTraefikLabels,

@@ -1,4 +1,7 @@
-/** Traefik takes the same options as flags, variables, YAML or TOML. Each reader names them like flags. Pure. */
+/**
+ * Traefik accepts the same options as flags, environment variables, YAML or TOML. Each parser here returns them under
+ * their flag names. Pure.
+ */
 import { invalidArgument } from '#libs/model';
 import { parse as parseToml, TomlError } from 'smol-toml';
 import { parse as parseYaml, YAMLError } from 'yaml';

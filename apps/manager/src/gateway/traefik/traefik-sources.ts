@@ -11,15 +11,15 @@ import {
   type Option,
 } from './option-formats.js';
 
-/** A way in which a site could lose its protection in the move. */
+/** A way in which a site could lose its protection in the migration. */
 export interface Risk {
   message: string;
-  /** False: nothing shows that there is a protection to lose. */
+  /** False if there is no evidence that the site has a protection to lose. */
   isCertain: boolean;
 }
 
 export interface Sources {
-  /** What Traefik calls its static configuration, and the dynamic configuration in files. Empty: not found. */
+  /** Traefik's static configuration, and its dynamic configuration from files. Each is empty if it was not found. */
   startup: Option[];
   dynamic: Option[];
   /** The path and the users of each htpasswd file. */
@@ -40,7 +40,7 @@ export function publishesGatewayPort({ EndpointSpec }: ServiceSpec): boolean {
   return EndpointSpec?.Ports?.some(({ PublishedPort }) => isGatewayPort(PublishedPort)) ?? false;
 }
 
-/** Of the services that run Traefik, those that publish the gateway's ports, or else all. */
+/** Returns the Traefik services that publish a gateway port, or all Traefik services if none does. */
 export function traefikServices(specs: readonly ServiceSpec[]): ServiceSpec[] {
   const all = specs.filter((spec) => {
     const { Image = '', Command, Args, Env, Mounts } = spec.TaskTemplate.ContainerSpec ?? {};
@@ -81,7 +81,7 @@ export function mountedFiles(view: ClusterView, spec: ServiceSpec): ConfigFile[]
   ];
 }
 
-/** A `given` file that cannot be read throws. A `mounted` one is listed as unread. */
+/** Throws if a `given` file cannot be parsed. A `mounted` file that cannot be parsed is listed in `unread`. */
 export function readSources(
   spec: ServiceSpec | undefined,
   { mounted, given }: Record<'mounted' | 'given', readonly ConfigFile[]>,

@@ -11,7 +11,7 @@ import { moveReport } from './move-report.js';
 import { TraefikChangeDto, TraefikDto, TraefikImportDto } from './traefik.dto.js';
 import { uncheckedLabels } from './unchecked-labels.js';
 
-/** These may have come from Docker secrets, which the API never returns. */
+/** Options whose values may have come from Docker secrets, which the API never returns. */
 const credentials = /^usersFiles\.|\.users$|\.plugin\.|\.tls\.key$|\.customRequestHeaders\.(?!X-Forwarded-)/i;
 
 @Controller('enxame/v1')

@@ -27,7 +27,7 @@ export function uncheckedLabels(view: ClusterView, config: TraefikConfig): strin
     const access: Access = { role, stacks, audit: {} };
     const scope = role !== 'viewer' && new Ownership(view, access).routeScope();
     if (!scope) continue;
-    // By name too, because before 0.7.0 a token could deploy every service with its stack's prefix.
+    // Match by name too, because before 0.7.0 a token could deploy every service with its stack's prefix.
     for (const service of labelled.filter(({ spec: { Name, Labels } }) =>
       inScope(access, { Name, Labels }),
     )) {

@@ -1,4 +1,4 @@
-/** Finds sites that more people could reach through the gateway than through Traefik. Pure. */
+/** Finds sites that the gateway would expose more widely than Traefik does. Pure. */
 import { declarationOf, quoted, traefikSetup, type TraefikConfig } from '#libs/gateway';
 import type { ServiceSpec } from '#libs/model';
 import { publishesGatewayPort, traefikServices, type Risk } from './traefik-sources.js';
@@ -16,7 +16,10 @@ export function reachRisks(specs: readonly ServiceSpec[], config: TraefikConfig)
   return [...rivals, ...strayRouters(others, config)].map((message) => ({ message, isCertain: false }));
 }
 
-/** Traefik ignores a router whose entry points it does not have, but the gateway also knows them by their usual names. */
+/**
+ * Traefik ignores a router with unknown entry points, but the gateway also recognizes entry points by their
+ * conventional names.
+ */
 function strayRouters(specs: readonly ServiceSpec[], config: TraefikConfig): string[] {
   const traefik = traefikSetup(config);
   const known = traefik.entryPoints.flatMap(({ name, address }) => (address ? name : []));

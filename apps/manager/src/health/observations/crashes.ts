@@ -75,12 +75,13 @@ export class Crashes {
     const times = [...(series.slots.get(slot) ?? []), atMs].slice(-loopCrashes);
     series.slots.set(slot, times);
     const spanMs = atMs - times[0]!;
-    // The loop is over only when a replica has lived twice as long as it used to. Otherwise a slow loop would come and go.
+    // The loop ends only when a replica has lived twice as long as it used to. Otherwise the report of a slow loop
+    // would flap.
     if (times.length === loopCrashes && spanMs <= hourMs)
       series.loopsUntilMs = atMs + Math.max(recoveryMsMin, spanMs);
   }
 
-  /** Takes over the counts of earlier leaders from the events. */
+  /** Recovers the counts of earlier leaders from the event history. */
   async inherit(view: ClusterView, hours: AsyncIterable<EventRecord[]>): Promise<void> {
     for await (const ofHour of hours) {
       const counted = new Map<ServiceId, Counts>();
@@ -91,7 +92,7 @@ export class Crashes {
         this.#services.set(service.id, history);
         const [hour, counts] = [Math.floor(atMs / hourMs), withCrash(crash, counted.get(service.id))];
         counted.set(service.id, counts);
-        // The crashes that are noted already are among the events too.
+        // Take the maximum, because the events also include the crashes that are already counted.
         if (counts.count > (history.hours.get(hour)?.count ?? 0)) history.hours.set(hour, counts);
       }
     }

@@ -25,7 +25,7 @@ interface Watched {
   routes: Map<string, RequestWindow>;
   /** When the counts were last dropped. */
   resetAtMs?: number;
-  /** Requests were failing when counting began, and too few have succeeded since. */
+  /** Requests were failing when counting began, and too few have succeeded since to clear the service. */
   isSuspect?: boolean;
   port?: { askedAtMs: number; fault: Promise<PortFault | undefined> };
 }
@@ -53,12 +53,15 @@ export class FailingRequests {
     }
   }
 
-  /** Call when earlier errors no longer say anything about the service, because their cause is known to be gone. */
+  /** Discards the service's counts. Call when the cause of its earlier errors is known to be gone. */
   reset(id: ServiceId, nowMs: number): void {
     if (this.#services.has(id)) this.#services.set(id, { routes: new Map(), resetAtMs: nowMs });
   }
 
-  /** Call after a change of the service, which may or may not have ended its errors. */
+  /**
+   * Restarts counting, but remembers whether requests were failing. Call after a change of the service, which may or
+   * may not have fixed its errors.
+   */
   recount(id: ServiceId, nowMs: number): void {
     const watched = this.#services.get(id);
     if (watched === undefined) return;
@@ -73,7 +76,7 @@ export class FailingRequests {
     this.#services.set(id, { routes: new Map(), ...this.#services.get(id), isSuspect: true });
   }
 
-  /** Too few requests have come since counting began to say that the service works. */
+  /** True if too few requests have arrived since counting began to say that the service works. */
   isUnsure(id: ServiceId, nowMs: number): boolean {
     const watched = this.#services.get(id);
     if (nowMs - (watched?.resetAtMs ?? this.#startedAtMs) > requestWindow.maxMs) return false;
@@ -84,7 +87,10 @@ export class FailingRequests {
     );
   }
 
-  /** `withUnconfirmed`: also the services that were failing before counting began, until their requests succeed. */
+  /**
+   * With `withUnconfirmed`, also reports the services that were failing before counting began, until their requests
+   * succeed.
+   */
   findings(view: ClusterView, nowMs: number, { withUnconfirmed = false } = {}): Promise<Identified[]> {
     const found: Promise<Identified>[] = [];
     for (const [id, watched] of this.#services) {

@@ -3,9 +3,9 @@
 const stepMs = 5_000;
 /** The window is half a minute. On a quiet route it grows until it has enough requests. */
 export const requestWindow = { minMs: 30_000, maxMs: 15 * 60_000, requestsMin: 10 };
-/** Errors must go on for a while, so that one burst, as from a restart, is no problem. */
+/** Errors must persist for a while, so that a single burst, such as from a restart, is not reported. */
 const failing = { share: 0.1, errorsMin: 5, stepsMin: 3, spanMsMin: 20_000 };
-/** Far below `failing.share`, so that a route near that limit does not come and go. */
+/** Far below `failing.share`, so that a route near that threshold does not flap. */
 const recoveredShare = 0.02;
 
 export interface RequestCounts {

@@ -11,7 +11,7 @@ import {
 import type { Verdict } from '#libs/orchestrator';
 import { aboutService, problem, type Found, type Identified } from '#libs/status';
 
-/** Load comes in bursts, so a trouble must last this long to count, and be gone this long to end. */
+/** Load comes in bursts, so a problem must last this long to be reported, and be gone this long to be cleared. */
 const steadyMs = 25_000;
 
 const autoscaled = remembered((services: ClusterView['services']) =>
@@ -70,7 +70,7 @@ function troubleOf(spec: ServiceSpec, { replicas, readings }: Verdict): Found | 
       `enxame logs ${name} --tail 20`,
     );
   const high = readings.find((reading) => reading.replicas > max);
-  // A range such as 0..1 asks for sleep, not for more replicas under load.
+  // A range such as 0..1 is meant for scaling to zero, not for adding replicas under load.
   if (high === undefined || replicas < max || max <= Math.max(min, 1)) return undefined;
   return problem(
     `Service ${name} is at its limit of ${max} replicas, but its load calls for ${high.replicas}: ${high.text}.`,

@@ -1,4 +1,7 @@
-/** Nodes that run tasks in virtual time, with the rules of real agents: forward only, and only what they are told. */
+/**
+ * Simulated nodes that run tasks in virtual time. Like real agents, they only move a task's state forward, and only as
+ * far as its desired state.
+ */
 import {
   isTerminal,
   isWanted,
@@ -22,7 +25,7 @@ export interface AgentTimes {
 }
 
 interface Step {
-  /** State that the step was planned for; a task that moved on meanwhile makes a new step. */
+  /** The state that the step was planned for. If the task's state has changed since, a new step is planned. */
   from: string;
   atMs: number;
   to: TaskState;
@@ -43,7 +46,7 @@ export class Agents {
   /** Containers that a node lost when it died. */
   readonly #lost = new Set<TaskId>();
 
-  /** When each container began to run, and when it will end by itself. */
+  /** When each container started running, and when it will exit by itself. */
   readonly #lives = new Map<TaskId, { sinceMs: number; untilMs: number }>();
 
   constructor(times: AgentTimes) {
@@ -101,7 +104,7 @@ export class Agents {
     return next;
   }
 
-  /** The steps whose time has come. */
+  /** Returns the reports of the steps that are due. */
   due(nowMs: number): Report[] {
     const reports: Report[] = [];
     for (const [taskId, step] of this.#steps) {
@@ -149,7 +152,7 @@ export class Agents {
     }
   }
 
-  /** The container's end, or the next report of its uptime. */
+  /** Returns the container's exit or its next uptime report, whichever comes first. */
   #nextOfRunning(view: ClusterView, task: Readonly<Task>, nowMs: number) {
     const behaviour = behaviourOf(view, task);
     if (!this.#lives.has(task.id)) {

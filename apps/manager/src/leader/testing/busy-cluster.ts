@@ -41,7 +41,7 @@ const drawsMax = 50;
 
 export class BusyCluster {
   readonly world: World;
-  /** What has happened, for the message of a failure. */
+  /** The actions so far, for the failure message. */
   readonly diary: string[] = [];
   readonly #random: SeededRandom;
   readonly #load: SimulatedLoad;

@@ -1,4 +1,4 @@
-/** One canary rollout with the default settings under random traffic, second by second. */
+/** Simulates one canary rollout with the default settings under random traffic, second by second. */
 import type { ServiceSpec } from '#libs/model';
 import { SeededRandom } from '#libs/sim';
 import { reportRequests } from './rollout-actions.js';

@@ -1,4 +1,4 @@
-/** Invariants of the tables, whatever happens. Each checker throws with the sentence that was broken. */
+/** Invariants of the store that must always hold. Each checker throws an error that states the violated invariant. */
 import {
   isTerminal,
   isWanted,
@@ -38,7 +38,7 @@ export const tasksGoForward: Checker = (before, _after, changes) => {
   }
 };
 
-/** A task that a node may be running is not deleted while the node is there to stop it. */
+/** A task that may still be running is not deleted while its node is available to stop it. */
 export const nothingRunningIsForgotten: Checker = (before, after, changes) => {
   for (const change of changes) {
     if (change.table !== 'tasks' || change.op !== 'delete') continue;
@@ -50,7 +50,7 @@ export const nothingRunningIsForgotten: Checker = (before, after, changes) => {
   }
 };
 
-/** Placed tasks hold what they reserved, and no more than the node has. */
+/** The reservations of a node's tasks never exceed the node's resources. */
 export const nodesAreNotOverbooked: Checker = (_before, after) => {
   for (const node of after.nodes.all()) {
     let reserved = 0;
@@ -77,14 +77,14 @@ export const addressesAreUnique: Checker = (_before, after) => {
   }
 };
 
-/** Every task can be run: its template is there. */
+/** Every task's revision exists, so that the task can be run. */
 export const templatesAreThere: Checker = (_before, after) => {
   for (const task of after.tasks.all()) {
     if (after.revisions.get(task.revisionId) === undefined) broken('a task has lost its template', task);
   }
 };
 
-/** No slot piles up tasks. */
+/** No slot accumulates more than a few wanted tasks. */
 export const slotsStaySmall: Checker = (_before, after) => {
   for (const service of after.services.all()) {
     const wanted = new Map<string, Readonly<Task>[]>();
@@ -94,7 +94,7 @@ export const slotsStaySmall: Checker = (_before, after) => {
       const key = String((Global ?? GlobalJob) === undefined ? task.slot : task.nodeId);
       wanted.set(key, [...(wanted.get(key) ?? []), task]);
     }
-    // On trial, both versions of a slot may be moving.
+    // During a trial, both versions of a slot may be moving to other nodes.
     const most = isOnTrial(service) ? 4 : 3;
     for (const tasks of wanted.values()) if (tasks.length > most) broken('a slot piles up tasks', tasks);
   }
@@ -233,7 +233,7 @@ function holdsPlace(task: Readonly<Task>): boolean {
   return task.nodeId !== undefined && state !== 'new' && state !== 'pending' && !isTerminal(state);
 }
 
-/** Tasks that take connections now: running and meant to. */
+/** Counts the tasks that accept connections: those whose actual and desired states are both `running`. */
 export function serving(view: ClusterView, serviceId: Task['serviceId']): number {
   return view
     .tasksOfService(serviceId)

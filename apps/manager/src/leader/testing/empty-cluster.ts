@@ -1,7 +1,7 @@
 import type { ClusterId, ClusterView, NetworkId } from '#libs/model';
 import { viewOf } from '#libs/store';
 
-/** Tables of a cluster without nodes and services. `subnetSize`: prefix length of its networks. */
+/** Returns a view of a cluster without nodes or services. `subnetSize` is the prefix length of its networks. */
 export function emptyCluster(subnetSize: number): ClusterView {
   return viewOf({
     cluster: {

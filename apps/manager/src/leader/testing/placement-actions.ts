@@ -1,4 +1,4 @@
-/** What `enxame cron` and `enxame rebalance` write, and what `docker events` shows of it. */
+/** Simulates the writes of `enxame cron` and `enxame rebalance`, and describes them as `docker events` would. */
 import type { ClusterView, ServiceId } from '#libs/model';
 import { cronRuns, readCron, RunHistory } from '#libs/orchestrator';
 import { changeState, movesIn, taskMoves } from '../../placement/rebalance-tables.js';

@@ -1,4 +1,4 @@
-/** What gateways and users do to a rollout in a simulated world. */
+/** Simulates the actions of gateways and users on a rollout. */
 import { emptyHistogram, type RevisionId, type RevisionTraffic, type ServiceId } from '#libs/model';
 import { countRequests } from '#libs/orchestrator';
 import { promotion } from '../../rollouts/rollout-commands.js';
@@ -6,7 +6,9 @@ import type { World } from './world.js';
 
 export type Requests = Omit<RevisionTraffic, 'latency'>;
 
-/** Fast responses. Does nothing to a service without a canary or blue-green rollout. */
+/**
+ * Reports requests that were all answered quickly. Does nothing for a service without a canary or blue-green rollout.
+ */
 export function reportRequests(world: World, id: ServiceId, sides: { old: Requests; new: Requests }): void {
   const service = world.service(id);
   const traffic = (side: Requests): RevisionTraffic => {

@@ -1,4 +1,7 @@
-/** The promise that a version which serves is never replaced by one that only fails, and the ways in which a user gives it up. */
+/**
+ * Checks that a working version is never replaced by one that only fails, and tracks the user actions that waive this
+ * guarantee.
+ */
 import {
   canScaleToZero,
   isWanted,
@@ -26,7 +29,10 @@ export class ServingVersions {
     if (failureOf(spec.TaskTemplate) !== undefined) this.#promised.delete(id);
   }
 
-  /** Only a strategy sees failing requests. Other services follow Swarm, where an update that is interrupted becomes the rollback's target. */
+  /**
+   * Only a rollout strategy detects failing requests. Other services follow Swarm, where an interrupted update becomes
+   * the rollback's target.
+   */
   noteUpdate(view: ClusterView, before: Readonly<Service>, after: Readonly<Service>): void {
     const { id, spec } = after;
     const isStopped = [before, after].some(

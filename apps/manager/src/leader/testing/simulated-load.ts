@@ -1,4 +1,4 @@
-/** Load on the services of a simulated world, the reports that nodes and a gateway make of it, and the autoscaler that reads them. */
+/** Simulates load on services, the resulting reports from nodes and a gateway, and the autoscaler that reads them. */
 import {
   loadPeriodMs,
   type Change,
@@ -10,7 +10,7 @@ import {
 import { Autoscaler, scalePeriodMs } from '#libs/orchestrator';
 import type { World } from './world.js';
 
-/** Of a whole service. Its running tasks share CPU and memory equally. */
+/** The load of a whole service. Its running tasks share the CPU and memory equally. */
 export interface Load {
   cpu?: number;
   memory?: number;

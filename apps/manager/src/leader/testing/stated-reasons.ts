@@ -1,4 +1,4 @@
-/** The promise that once faults stop, every service either is as declared or has a reason that `enxame why` states. */
+/** Checks that once faults stop, every service either matches its spec or has a reason that `enxame why` reports. */
 import { isTerminal, wantedReplicas, type ClusterView, type Service } from '#libs/model';
 import {
   isRolloutActive,
@@ -12,7 +12,7 @@ import { explainService } from '../../why/explain-service.js';
 
 export function isExplained(view: ClusterView, service: Readonly<Service>, nowMs: number): boolean {
   if (isAsDeclared(view, service, nowMs)) return true;
-  // Without the failed task of an update that was rolled back, which says nothing about the present.
+  // Leave out the failed task of a rolled-back update, which says nothing about the current state.
   const suspects = assessService(view, service, nowMs).tasks.map((task) => ({
     task,
     trouble: troubleOf(view, service, task, nowMs),
@@ -21,11 +21,11 @@ export function isExplained(view: ClusterView, service: Readonly<Service>, nowMs
   const { causes } = explainService({ view, service, nowMs, suspects, portConflicts: [], others: [] });
   const standsStill =
     service.updateStatus?.state.endsWith('paused') || rolloutWaitOf(view, service) !== undefined;
-  // "Starting" and "in progress" explain nothing that lasts.
+  // "Starting" and "in progress" do not explain a lasting state.
   return causes.some(({ kind }) => (kind === 'rollout' ? standsStill : kind !== 'starting'));
 }
 
-/** Worked out from the tasks alone, so that it can disagree with `enxame why`. All nodes must be active. */
+/** Computed from the tasks alone, so that it is independent of `enxame why`. All nodes must be active. */
 function isAsDeclared(view: ClusterView, service: Readonly<Service>, nowMs: number): boolean {
   const { id, spec, revisionId, traffic } = service;
   if (isRolloutActive(service) || traffic !== undefined) return false;

@@ -1,4 +1,4 @@
-/** Knows from the image's name which versions are bad, and compares that with what the rollouts' records say. */
+/** Determines from the image's name which versions are bad, and compares that with the rollouts' records. */
 import { nanosecondsPerMillisecond, type ClusterView, type Rollout, type ServiceSpec } from '#libs/model';
 import { findRollout, latestRollout, stableVersion } from '#libs/orchestrator';
 import { fixedLifeMsOf } from './agents.js';

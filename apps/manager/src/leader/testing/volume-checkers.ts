@@ -48,7 +48,7 @@ export function pinnedVolumesHaveOneHome(before: ClusterView, after: ClusterView
   }
 }
 
-/** Where the data really is, in a world in which every volume is pinned before its first use. */
+/** Tracks where each volume's data actually is, assuming that every volume is pinned before its first use. */
 export class Disks {
   readonly nodeOf = new Map<string, NodeId>();
   /** How often a task has started on data that an earlier task left. */

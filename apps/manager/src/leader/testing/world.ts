@@ -1,6 +1,6 @@
 /**
- * A cluster in virtual time: the real tables, the real loops, agents that play the nodes. Nothing waits: time jumps to
- * the next thing that happens.
+ * A simulated cluster in virtual time, with the real store tables, the real loops and simulated agents. Nothing sleeps:
+ * time jumps to the next event.
  */
 import {
   isTerminal,
@@ -27,7 +27,7 @@ import { planPass, type PassPlan } from '../pass.js';
 import { Agents, type AgentTimes } from './agents.js';
 import { emptyCluster } from './empty-cluster.js';
 
-/** More passes than this without an event from outside: the loops disagree with each other. */
+/** More passes than this without an external event mean that the loops are fighting each other. */
 const passesMax = 40;
 
 export class World {
@@ -36,9 +36,11 @@ export class World {
   readonly agents: Agents;
   /** Called with every state of the tables and the changes that led to it. */
   readonly checkers: ((before: ClusterView, after: ClusterView, changes: readonly Change[]) => void)[] = [];
-  /** How many of a plan's changes get into the log before the leader is lost; the next one starts afresh. */
+  /**
+   * Returns how many of a plan's changes are committed before the leader is lost. The next leader starts from scratch.
+   */
   loseRest: (changes: number) => number = (changes) => changes;
-  /** A pass leaves the rest to the next one, as the leader of a large cluster does. */
+  /** Limits each pass, leaving the rest to the next one, as in a large cluster. */
   tasksPerPassMax = Infinity;
   #agenda: Agenda;
   #rebalancing: RebalancePlan = { changes: [] };
@@ -53,7 +55,7 @@ export class World {
     this.#agenda = Agenda.of(this.view);
   }
 
-  /** Counts up: ids in the order of making, so that runs of one seed are alike. */
+  /** Generates sequential IDs, so that runs with the same seed are identical. */
   readonly newId: IdSource = () => {
     const bytes = new Uint8Array(16);
     new DataView(bytes.buffer).setUint32(12, ++this.#ids);
@@ -113,7 +115,10 @@ export class World {
     this.settle();
   }
 
-  /** Plans what is on the agenda, and everything: both must come to the same, unless the agenda may leave something. */
+  /**
+   * Plans both the agenda's services and all services, and checks that the plans are equal. The check is skipped if
+   * passes are limited.
+   */
   #plan(scope: Scope): PassPlan {
     if (this.tasksPerPassMax < Infinity) {
       const part = this.#planScope(scope);
@@ -147,7 +152,7 @@ export class World {
     );
   }
 
-  /** Jumps to the next event within the time. False when there is none: time has passed and nothing happened. */
+  /** Jumps to the next event before `untilMs`. If there is none, advances to `untilMs` and returns false. */
   advance(untilMs: number): boolean {
     const next = Math.min(
       this.agents.nextAtMs() ?? Infinity,
@@ -265,7 +270,7 @@ export class World {
     this.settle();
   }
 
-  /** A running container has done its work. */
+  /** Makes a running container exit successfully. */
   completeTask({ id }: Readonly<Task>): void {
     if (this.view.tasks.get(id)?.status.state !== 'running') return;
     const status = { state: 'complete', atMs: this.nowMs, message: 'finished' } as const;
@@ -273,7 +278,7 @@ export class World {
     this.settle();
   }
 
-  /** A running container ends by itself. */
+  /** Makes a running container crash. */
   failTask(task: Readonly<Task>): void {
     if (isTerminal(task.status.state)) return;
     const status = {
