@@ -1,4 +1,4 @@
-/** The name of this manager in the Raft group: made once, before anything is written to the log. */
+/** This manager's ID in the Raft group. It is created once, before anything is written to the log. */
 import { makeFolderSync, replaceDurablySync } from '#libs/files';
 import { EnxameError } from '#libs/model';
 import { existsSync, readFileSync } from 'node:fs';

@@ -10,7 +10,10 @@ export interface Random {
 const idBytes = 16;
 const idsAtOnce = 256;
 
-/** Asks for the randomness of many ids at once: each question goes to the system, and takes longer than all else about an id. */
+/**
+ * Fetches random bytes for many IDs at once, because each request goes to the operating system and costs more than the
+ * rest of generating an ID.
+ */
 export function idSource(random: Pick<Random, 'bytes'>): IdSource {
   let pool: Uint8Array = Buffer.alloc(0);
   let at = 0;

@@ -19,7 +19,7 @@ import {
 
 /** The largest index that fits into overlay MAC addresses, firewall marks and conntrack zones. */
 export const nodeIndexMax = 65_534;
-/** Node index 0 is never given out. */
+/** Indexes start at 1, and `translatedIndex` is never assigned to a node. */
 export const nodesMax = nodeIndexMax - 1;
 
 export interface BootstrapFacts {

@@ -190,7 +190,10 @@ export class OwnCertificate {
   }
 }
 
-/** With the root's key in the store nobody else is asked; an external CA answers to valid certificates alone. */
+/**
+ * This can happen only with an external CA, which accepts only valid client certificates. If the root's key is in the
+ * store, the manager signs locally.
+ */
 function expired(notAfterMs: number, cause: unknown): EnxameError {
   return new EnxameError(
     'unavailable',

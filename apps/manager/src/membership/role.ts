@@ -1,13 +1,16 @@
-/** Actual role of a node while it is promoted or demoted. Pure. */
+/** A node's effective role during a promotion or demotion. Pure. */
 import type { ClusterView, Node } from '#libs/model';
 import type { ManagerRoster } from '#libs/pki';
 
-/** A manager stays one until it has left the Raft group; one that is to be joins the group as a certified manager. */
+/**
+ * A demoted manager stays a manager until it has left the Raft group. A promoted node counts as a manager at once,
+ * because it needs a manager certificate to join the group.
+ */
 export function roleOf(node: Readonly<Pick<Node, 'spec' | 'manager'>>): 'manager' | 'worker' {
   return node.manager === undefined ? node.spec.Role : 'manager';
 }
 
-/** Reads every node: one that is being promoted is in no index yet. */
+/** Scans all nodes, because a node that is being promoted is not in the index of managers yet. */
 export function rosterOf(view: Pick<ClusterView, 'nodes' | 'cluster'>): ManagerRoster {
   const managerIds: string[] = [];
   for (const node of view.nodes.all()) if (roleOf(node) === 'manager') managerIds.push(node.id);
@@ -17,11 +20,11 @@ export function rosterOf(view: Pick<ClusterView, 'nodes' | 'cluster'>): ManagerR
 export interface ManagerPeer {
   nodeId: string;
   address: string;
-  /** Of its node; 0 while it is not known. */
+  /** The engine port of the manager's node, or 0 if it is not known yet. */
   enginePort: number;
 }
 
-/** Every manager of the cluster, by node id. */
+/** Returns all managers of the cluster, ordered by node ID. */
 export function managersOf(view: Pick<ClusterView, 'managers'>): ManagerPeer[] {
   const managers: ManagerPeer[] = [];
   for (const node of view.managers()) {

@@ -1,7 +1,7 @@
-/** The moment between a container's end and the news of it: its place on a network is given up a little later. */
+/** Waits out the short delay between a container's exit and the release of its network attachment. */
 import type { ClusterStore, NetworkId } from '#libs/model';
 
-/** Resolves when no container outside services is on the network, or after `waitMsMax`. */
+/** Resolves when no standalone container is on the network, or after `waitMsMax`. */
 export async function containersLeft(
   store: ClusterStore,
   networkId: NetworkId,

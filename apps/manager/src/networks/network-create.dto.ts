@@ -1,4 +1,4 @@
-/** The body of `POST /networks/create`. What is declared and not there yet is refused by name. */
+/** The body of `POST /networks/create`. Unsupported fields are declared too, so that an error can name them. */
 import { Type } from 'class-transformer';
 import {
   IsArray,

@@ -1,4 +1,4 @@
-/** From the body of `POST /networks/create` to a network's spec, or the words that refuse it. Pure. */
+/** Validates the body of `POST /networks/create`, and converts it to a network spec. Pure. */
 import { EnxameError, isEncrypted, type ClusterView, type IpamConfig, type NetworkSpec } from '#libs/model';
 import {
   askedSubnets,
@@ -22,10 +22,13 @@ import type { NetworkCreateDto } from './network-create.dto.js';
 
 const predefined = ['host', 'none', 'bridge', 'default'];
 
-/** Drivers whose networks are no user's to make. All others but overlay's, plugins too, each node makes for itself. */
+/**
+ * Users cannot create networks with these drivers. With any other driver except overlay, including plugins, each node
+ * creates its own local network.
+ */
 const fixedDrivers = ['host', 'null', 'none', 'default'];
 
-/** The spec to store, if the caller may create this network. */
+/** Returns the spec to store. Throws if the caller may not create this network. */
 export function admitNetwork(view: ClusterView, access: Access, body: NetworkCreateDto): NetworkSpec {
   requireInScope(access, 'network', body);
   access.policy?.checkNew(view, 'network', body);
@@ -71,14 +74,14 @@ function networkSpecOf(view: ClusterView, body: NetworkCreateDto): NetworkSpec {
   }
   if (ipv4.some(({ Subnet }) => Subnet !== undefined))
     throw new EnxameError('invalid-argument', `invalid IPAM.Config: ${conflict}`);
-  // Docker's own words first.
+  // Start with Docker's own error message.
   throw new EnxameError(
     'resource-exhausted',
     `all predefined address pools have been fully subnetted: ${conflict}`,
   );
 }
 
-/** IPAM settings of one address family. Settings without a subnet are IPv4's, as in Docker. */
+/** Returns the IPAM settings of one address family. Settings without a subnet count as IPv4, as in Docker. */
 function subnetConfigsOf({ IPAM }: NetworkCreateDto, family: 'ipv4' | 'ipv6'): AddressConfig[] {
   return (IPAM?.Config ?? []).filter(({ Subnet = '' }) => isIpv6(Subnet) === (family === 'ipv6'));
 }
@@ -101,13 +104,13 @@ function checkConfig(config: AddressConfig): void {
       'invalid-argument',
       'invalid IPAM.Config: "Gateway" and "IPRange" require "Subnet"',
     );
-  // A subnet that is written as an address in it has always been taken here.
+  // Normalize the subnet first: one that has host bits set has always been accepted here.
   const prefix = parsePrefix(subnet);
   if (subnet !== '')
     checkAddresses({ ...config, Subnet: prefix === undefined ? subnet : formatPrefix(prefix) });
 }
 
-/** Each IPv4 address of the network has its place in an IPv6 subnet. */
+/** Checks the IPv6 subnets. Each IPv4 address of the network maps to an IPv6 address, so they must be large enough. */
 function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
   const asked = (spec.IPAM?.Config ?? []).filter(({ Subnet = '' }) => isIpv6(Subnet));
   if (asked.length === 0) return;
@@ -130,13 +133,13 @@ function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
         `invalid IPAM.Config: subnet ${IPRange ?? Subnet} is too small: it needs at least as many addresses as the IPv4 subnet${number === 0 ? '' : 's'}. Use a prefix length of /${96 + length} or shorter`,
       );
   }
-  // The allocator looks once more: another network may be made at the same moment.
+  // The allocator checks again, because another network may be created at the same moment.
   const conflict = findIpv6Conflict({ id: '', spec }, view.networks.all());
   if (conflict !== undefined) throw new EnxameError('invalid-argument', `invalid IPAM.Config: ${conflict}`);
   requireApart(asked.map(({ Subnet = '' }) => Subnet));
 }
 
-/** Options and addresses are for the nodes to judge: each may have other devices. */
+/** The nodes validate the options and addresses, because each node may have different devices. */
 function nodeLocalSpecOf(body: NetworkCreateDto): NetworkSpec {
   const { Name, Labels = {}, Driver = '', Internal, Attachable, Options, IPAM, ConfigFrom } = body;
   if (body.Ingress === true)
@@ -168,7 +171,7 @@ function nodeLocalSpecOf(body: NetworkCreateDto): NetworkSpec {
   };
 }
 
-/** Options are for plugins that give addresses. The usual driver only keeps them, as with Docker. */
+/** Options are meant for IPAM plugins. The default driver only stores them, as in Docker. */
 function ipamOf({ IPAM }: NetworkCreateDto, configs: IpamConfig[]): Pick<NetworkSpec, 'IPAM'> {
   const { Driver, Options = {} } = IPAM ?? {};
   const given = Object.keys(Options).length === 0 ? {} : { Options };
@@ -202,12 +205,12 @@ function checkIngress(view: ClusterView, { Attachable, Internal }: NetworkCreate
 }
 
 const mtuOption = 'com.docker.network.driver.mtu';
-/** IPv4's smallest packet that every link carries, and its largest. */
+/** IPv4's minimum MTU and maximum packet size. */
 const mtuRange = { first: 68, last: 65_535 };
 
 /**
- * Options that Docker's drivers know, with the values that are true of an overlay network here anyway; any other value would
- * change nothing. Words that no driver knows are the user's own, as in Docker.
+ * Options of Docker's drivers, each with the values that already describe an overlay network here. Any other value is
+ * rejected, because it would have no effect. Options that no driver knows are user-defined, as in Docker.
  */
 const trueOfOverlays: Readonly<Record<string, readonly string[]>> = {
   encrypted: ['', 'true', '1', 'false', '0'],

@@ -1,9 +1,9 @@
-/** Finds what keeps a network from being removed. Pure. */
+/** Finds the users of a network, which prevent its removal. Pure. */
 import type { ClusterView, NetworkId } from '#libs/model';
 import { networksOfService } from '#libs/network';
 import { heldSpecOf } from '#libs/orchestrator';
 
-/** The first service, task or container that a network is attached to, in words. */
+/** Describes the first service, task or container that is attached to the network. */
 export function userOf(view: ClusterView, id: NetworkId): string | undefined {
   // Services that name no network are on the ingress network.
   for (const service of view.networks.get(id)?.spec.Ingress
@@ -11,7 +11,7 @@ export function userOf(view: ClusterView, id: NetworkId): string | undefined {
     : view.servicesOfNetwork(id)) {
     const attachments = networksOfService(view, service);
     const { TaskTemplate: template, Networks: older = [] } = service.spec;
-    // The allocator knows nothing of those that each node makes for itself.
+    // Check the spec too, because the allocator does not track node-local networks.
     const isNamed = (template.Networks ?? older).some(({ Target }) => Target === id);
     if (isNamed || ('networks' in attachments && attachments.networks.some((network) => network.id === id))) {
       return `service ${service.id}`;
@@ -23,7 +23,7 @@ export function userOf(view: ClusterView, id: NetworkId): string | undefined {
   }
   for (const holder of view.addressHolders(id, '0.0.0.0', '255.255.255.255')) {
     if (!('desiredState' in holder)) continue;
-    // Tasks on their way out hold nothing up: `docker stack rm` removes services and networks in one go.
+    // Stopping tasks do not block the removal, because `docker stack rm` removes services and networks together.
     if (holder.desiredState === 'running' || holder.desiredState === 'ready') return `task ${holder.id}`;
   }
   const [attachment] = view.attachmentsOfNetwork(id);

@@ -48,7 +48,10 @@ export function presentNetwork(network: Readonly<Network>): Record<string, unkno
   };
 }
 
-/** Every node's own, under one id: what the docker CLI asks for before it makes a service with `--network host`. */
+/**
+ * Presents the host or bridge network, which exists on every node, under one ID. The docker CLI looks it up before it
+ * creates a service with `--network host`.
+ */
 export function presentNodesNetwork(
   name: typeof hostNetwork | typeof bridgeNetwork,
   createdAtMs: number,

@@ -1,4 +1,4 @@
-/** `/networks` of the whole cluster; each node adds its own two. */
+/** Docker's `/networks` routes for the whole cluster. Each node adds its own two local networks. */
 import { anyValue, findNetwork, labelsMatch, parseFilters } from '#libs/docker-api';
 import {
   EnxameError,
@@ -23,7 +23,7 @@ import { presentNodesNetwork, presentNetwork } from './network.presenter.js';
 import { Caller, inScope, Permission, requireInScope, shownTo, type Access } from '../api/routing/index.js';
 
 const filterNames = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'];
-/** How long `docker network rm` waits for containers that may just have ended. */
+/** How long `docker network rm` waits for the attachments of containers that may have just exited. */
 const leavingMsMax = 1_000;
 
 @Controller('networks')
@@ -80,7 +80,7 @@ export class NetworksController {
   @HttpCode(204)
   async remove(@Caller() access: Access, @Param('id') reference: string): Promise<void> {
     const network = requireNetwork(access, this.store.view(), reference);
-    // What a token could not create again, such as the ingress network, it may not remove.
+    // A token may not remove a network that it could not create again, such as the ingress network.
     access.policy?.checkNetwork(this.store.view(), network.spec);
     await containersLeft(this.store, network.id, leavingMsMax);
     const isIngress = network.spec.Ingress === true;
@@ -105,8 +105,8 @@ function requireNetwork(access: Access, view: ClusterView, reference: string): R
 }
 
 /**
- * The first service whose published ports lead through the ingress network, in words. Services that name no network are
- * there, too, and have a place on each node's bridge without it.
+ * Describes the first service that publishes ports through the ingress network. Services that name no network are also
+ * on the ingress network, but they fall back to each node's bridge without it.
  */
 function publisherOf(view: ClusterView, ingress: Readonly<Network>): string | undefined {
   for (const service of view.services.all()) {

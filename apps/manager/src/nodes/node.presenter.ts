@@ -5,7 +5,7 @@ import { presentMeta } from '../api/edge/present.js';
 import { presentTls } from '../swarm/tls-info.js';
 
 export interface NodeContext {
-  /** Raft id of the leader as this manager knows it. */
+  /** The leader's Raft ID, as far as this manager knows. */
   leaderId: string | undefined;
   /** Trusted root and issuer that every node should have. */
   wanted: HeldTls | undefined;
@@ -39,7 +39,8 @@ export function presentNode(node: Readonly<Node>, context: NodeContext): Record<
       TLSInfo: presentTls(context.wanted && shownTls(node, context.wanted)),
     },
     Status: {
-      // Docker has no word for a node that runs its containers and starts none; "ready" would say nothing.
+      // Docker has no state for a node that runs its containers but cannot start new ones, and "ready" would hide the
+      // fault.
       State: status.startFault === true ? 'unknown' : status.state,
       ...(status.message === '' ? {} : { Message: status.message }),
       Addr: status.address,
@@ -56,7 +57,7 @@ export function presentNode(node: Readonly<Node>, context: NodeContext): Record<
   };
 }
 
-/** A known leader is reachable by definition, whatever the store has noted. */
+/** A known leader is reachable by definition, whatever the store says. */
 function reachabilityOf(manager: NonNullable<Node['manager']>, context: NodeContext): string {
   return manager.raftId === context.leaderId ? 'reachable' : (manager.reachability ?? 'unknown');
 }

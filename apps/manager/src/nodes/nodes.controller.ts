@@ -1,4 +1,4 @@
-/** `/nodes`. */
+/** Docker's `/nodes` routes. */
 import {
   anyValue,
   findNode,
@@ -103,7 +103,7 @@ export class NodesController {
         `rpc error: code = FailedPrecondition desc = node ${node.id} is not down and can't be removed`,
       );
     }
-    // The leader's loops find the node's tasks lost, and replace them.
+    // The leader's loops then treat the node's tasks as lost, and replace them.
     const changes: Change[] = [{ op: 'delete', table: 'nodes', id: node.id }];
     await this.store.propose(changes);
   }
@@ -113,7 +113,7 @@ export class NodesController {
   }
 }
 
-/** Swarm's words for what would leave the cluster without managers that can decide. */
+/** Throws Swarm's error if removing this manager would leave the cluster without a quorum. */
 function requireRemovable(view: ClusterView, node: Readonly<Node>): void {
   const refusal = removalRefusal(view.managers(), node.id);
   if (refusal === undefined) return;

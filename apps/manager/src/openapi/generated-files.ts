@@ -1,7 +1,7 @@
 /** The files that `npm run generate:api` writes: the OpenAPI document, and the client's types derived from it. Pure. */
 import { streamType, type OpenApiDocument, type OpenApiOperation, type Schema } from './document.js';
 
-/** Contents by path from the repository's root. */
+/** Returns each file's contents, keyed by its path from the repository's root. */
 export function generatedFiles(document: OpenApiDocument): Record<string, string> {
   return {
     'libs/api-client/src/generated/openapi.json': `${JSON.stringify(document, undefined, 2)}\n`,

@@ -1,6 +1,6 @@
 /**
- * Runs the scheduler on a copy of the store in which some services have new specs. It checks the end state: a start-first update
- * also needs room for its extra tasks on the way there. Pure.
+ * Runs the scheduler on a copy of the store in which some services have new specs. Checks only the final state,
+ * although a start-first update also needs room for its temporary extra tasks. Pure.
  */
 import {
   invalidArgument,

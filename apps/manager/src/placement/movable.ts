@@ -1,4 +1,4 @@
-/** Which services rebalancing may touch. Pure. */
+/** Selects the services whose tasks rebalancing may move. Pure. */
 import { isJob, isTerminal, isWanted, type ClusterView, type Service, type Task } from '#libs/model';
 import { isScheduled, isWriter, localVolumesOf } from '#libs/orchestrator';
 import type { Movable } from '#libs/scheduler';

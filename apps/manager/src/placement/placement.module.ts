@@ -1,4 +1,4 @@
-/** Checks whether tasks would fit, and rebalances those that run. `libs/scheduler` places new ones. */
+/** Checks whether tasks would fit, and rebalances running tasks. `libs/scheduler` places new ones. */
 import { Module } from '@nestjs/common';
 import { FitController } from './fit.controller.js';
 import { RebalanceController } from './rebalance.controller.js';

@@ -1,6 +1,7 @@
 /**
- * The leader's next step of rebalancing: one task moves at a time, and each move is chosen when the one before has ended. This only
- * creates the new task on its node. The orchestrator stops the old one once the new one runs (`moves.ts`). Pure.
+ * Plans the leader's next rebalancing step. One task moves at a time, and each move is chosen after the previous one
+ * has ended. This only creates the new task on its node. The orchestrator stops the old task once the new one runs
+ * (`moves.ts`). Pure.
  */
 import {
   isTerminal,
@@ -19,9 +20,12 @@ import { changeState, movesIn, rebalanceState, taskMoves, type TaskMove } from '
 
 /** Automatic rebalancing gives tasks only to nodes that have not changed for this long. */
 export const steadyMs = 5 * 60_000;
-/** A search looks at the whole cluster. */
+/** Automatic searches are rate-limited, because each one scans the whole cluster. */
 const searchPeriodMs = 30_000;
-/** Automatic rebalancing remembers a failed move for this long, a requested one until it is done. */
+/**
+ * Automatic rebalancing remembers a failed move for this long. A requested rebalance remembers it until the rebalance
+ * ends.
+ */
 const failureMemoryMs = 3_600_000;
 const failuresPerNodeMax = 3;
 const movesKeptMax = 100;
@@ -36,7 +40,7 @@ export interface RebalanceInput {
 
 export interface RebalancePlan {
   changes: Change[];
-  /** The search found nothing, so the next automatic one can wait. */
+  /** Set if the search found nothing. The next automatic search waits until this time. */
   restUntilMs?: number | undefined;
   /** When to plan again even if nothing changes. */
   wakeAtMs?: number;
@@ -90,7 +94,7 @@ function beginMove(
   const { slot } = task;
   const newTask = newId<TaskId>();
   return [
-    // The empty patch refuses the transaction if an update of the service has come in between.
+    // The empty patch fails the transaction if the service was updated meanwhile.
     { op: 'patch', table: 'services', id: serviceId, fields: {}, ifVersion: version },
     taskMoves.put({
       id: String(number).padStart(12, '0'),

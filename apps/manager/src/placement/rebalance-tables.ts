@@ -11,9 +11,9 @@ import {
 
 export interface RebalanceState extends ObjectMeta {
   id: 'state';
-  /** Writer: user. */
+  /** Set by the user. */
   auto: boolean;
-  /** Writer: user; the leader removes it when nothing is left to move. The number of the last move before the request. */
+  /** The number of the last move before the user's request. The leader clears it when nothing is left to move. */
   requestedAfter?: number | undefined;
 }
 
@@ -38,7 +38,7 @@ export function changeState(
 
 export const moveStates = ['moving', 'done', 'failed'] as const;
 
-/** Writer: the leader, in one transaction with the new task. Only the last move can be `moving`. */
+/** Written by the leader, in the same transaction as the new task. Only the last move can be `moving`. */
 export interface TaskMove extends ObjectMeta {
   /** The number, padded so that rows are in order. */
   id: string;

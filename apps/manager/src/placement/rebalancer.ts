@@ -1,4 +1,4 @@
-/** Carries out `plan-rebalance.ts` on the leader. */
+/** Executes the plans of `plan-rebalance.ts` on the leader. */
 import type { Log } from '#libs/log';
 import type { ClusterStore, IdSource } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
@@ -8,7 +8,7 @@ import { LeaderLoop } from '../leader-loop.js';
 import { planRebalance } from './plan-rebalance.js';
 import { rebalanceState } from './rebalance-tables.js';
 
-/** Between two plans, however often the store changes. */
+/** The minimum pause between two plans, however often the store changes. */
 const pauseMs = 50;
 
 @Injectable()

@@ -1,6 +1,6 @@
 /**
- * The gateways' reports that have not been counted yet. Errors of a new version count only once its nodes have shown that they are alive.
- * If one turns out to be lost, the reports of that time are dropped, for both versions alike.
+ * The gateways' reports that have not been counted yet. A new version's errors count only once its nodes have been
+ * confirmed alive. If one of them turns out to be lost, the reports from that period are dropped for both versions.
  */
 import {
   heartbeatPeriodDefault,
@@ -19,11 +19,17 @@ interface Batch {
   /** The version that was on trial. */
   revisionId: RevisionId;
   reports: ServiceTraffic['revisions'][];
-  /** The nodes that may explain the batch's errors. Absent until the first error. */
+  /**
+   * The nodes that have not been confirmed alive, and whose loss could explain the batch's errors. Absent until the
+   * first error.
+   */
   unheard?: Set<NodeId>;
 }
 
-/** A node that has not been declared down after this many heartbeat periods is alive, even if it answers nothing else. */
+/**
+ * A node that has not been declared down after this many heartbeat periods counts as alive, even if it does not answer
+ * pings.
+ */
 const heartbeatsMax = 5;
 
 export class PendingReports {

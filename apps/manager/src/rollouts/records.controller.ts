@@ -40,7 +40,7 @@ export class RolloutRecordsController {
     return presentRecord(view, rollout);
   }
 
-  /** Resolves when the service changes or the time is over. */
+  /** Resolves when the service changes or the timeout expires. */
   #changeOf(serviceId: string, timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
       const finish = (): void => {

@@ -1,4 +1,7 @@
-/** Stores what the gateways report about services in a canary or blue-green rollout. The leader's planner judges the stored counts. */
+/**
+ * Stores the gateways' request counts for services in a canary or blue-green rollout. The leader's planner evaluates
+ * the stored counts.
+ */
 import type { Log } from '#libs/log';
 import type { ClusterStore, NodeId, TrafficReport } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
@@ -15,7 +18,7 @@ const pingWaitMs = 3_000;
 
 @Injectable()
 export class RequestRecorder extends LeaderLoop {
-  /** A write that fails loses its reports, for both versions alike. */
+  /** A failed write loses its reports, which affects both versions equally. */
   #pending = new PendingReports();
   readonly #pinged = new Set<NodeId>();
 

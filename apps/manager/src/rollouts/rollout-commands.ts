@@ -1,4 +1,4 @@
-/** What `promote`, `abort` and `undo` do to a service, or why they cannot. Pure. */
+/** Plans the effect of `promote`, `abort` and `undo` on a service, or throws if the command does not apply. Pure. */
 import { findNetwork } from '#libs/docker-api';
 import {
   bridgeNetwork,
@@ -21,7 +21,10 @@ import {
 } from '#libs/orchestrator';
 import type { Restoration } from '../services/service-changes.js';
 
-/** Somebody who has tested one version must not release or stop another. */
+/**
+ * Throws if `id` is given and is not the latest rollout. A user who has tested one version must not release or stop
+ * another.
+ */
 export function requireLatest(view: ClusterView, service: Readonly<Service>, id: string | undefined): void {
   const latest = latestRollout(view, service);
   if (id === undefined || id === latest.id) return;

@@ -89,7 +89,7 @@ export class RolloutsController {
     return this.#answer(access, reference, written);
   }
 
-  /** Another write may have followed already, but the record is the caller's own. */
+  /** Returns the record of the caller's own rollout, even if another write has already followed it. */
   #answer(access: Access, reference: string, { warnings, rolloutId }: Written): RolloutDto {
     const view = this.store.view();
     const record = presentRecord(view, findRollout(view, rolloutId)!);

@@ -1,4 +1,7 @@
-/** The routes of `enxame rollout`, and the requests that rollouts are judged by. `libs/orchestrator` decides how a rollout proceeds. */
+/**
+ * The routes of `enxame rollout`, and the recording of the request counts that decide a rollout. `libs/orchestrator`
+ * decides how a rollout proceeds.
+ */
 import { Module } from '@nestjs/common';
 import { ServicesModule } from '../services/services.module.js';
 import { ArchiveTrimmer } from './archive-trimmer.js';

@@ -81,7 +81,7 @@ export function presentRecord(view: ClusterView, rollout: Readonly<Rollout>): Ro
   };
 }
 
-/** Older clients wait for ever on a state that they do not know, so every outcome maps to one of theirs. */
+/** Older clients wait forever on an unknown state, so every outcome maps to a state that they know. */
 function stateOf(
   { updateStatus, rollout }: Readonly<Service>,
   { state: outcome, stage, reason }: Readonly<Rollout>,

@@ -1,10 +1,10 @@
 /**
- * The replacement of the cluster's root, as it stands: who is to get a certificate next, and whether it is over. All of
- * it is in the store, so a new leader goes on where the last one was. Pure.
+ * Plans a root CA rotation: which nodes renew their certificates next, and whether the rotation is complete. All of its
+ * state is in the store, so a new leader continues it. Pure.
  *
- * While it lasts nodes trust the old root, and new certificates lead to it over the new root's key, certified by the
- * old one; so everybody verifies everybody, in whatever order they renew. A node that is down keeps it going until it
- * comes back or is removed: afterwards it could not be told from a stranger.
+ * During the rotation, nodes trust the old root, and new certificates chain to it through a cross-signed certificate of
+ * the new root. So all nodes can verify each other, in whatever order they renew. A node that is down blocks completion
+ * until it returns or is removed, because its old certificate would no longer be trusted afterwards.
  */
 import type { Cluster, HeldTls, Node, NodeId } from '#libs/model';
 import { hasIssuer, wantedTls } from '#libs/pki';
@@ -14,12 +14,12 @@ export interface RotationView {
   nodes: Iterable<Pick<Node, 'id' | 'manager' | 'tls' | 'managerTls'>>;
 }
 
-/** At once, as SwarmKit's: the certificates of a large cluster are signed without holding up its managers. */
+/** The same limit as SwarmKit's. It lets a large cluster's certificates be signed without stalling its managers. */
 export const renewalsAtOnceMax = 30;
-/** After this time a node that hangs no longer keeps others from their turn. */
+/** After this time, a node that has not renewed no longer counts against `renewalsAtOnceMax`. */
 export const renewalTurnMsMax = 15_000;
 
-/** True when nothing in the cluster is certified by the old root any more. */
+/** True once no certificate in the cluster is issued by the old root. */
 export function isRotationComplete({ cluster, nodes }: RotationView): boolean {
   if (cluster.rootRotation === undefined) return false;
   const wanted = wantedTls(cluster);
@@ -28,8 +28,8 @@ export function isRotationComplete({ cluster, nodes }: RotationView): boolean {
 }
 
 /**
- * Of the nodes that can be told, those that are to renew their certificate now. `connected` says of each how long ago
- * it was told so, in ms; undefined where it was not.
+ * Returns the connected nodes that should renew their certificates now. `connected` maps each node to the milliseconds
+ * since it was asked to renew, or to undefined if it has not been asked.
  */
 export function nextRenewals(
   view: RotationView,
@@ -54,8 +54,8 @@ export function nextRenewals(
 }
 
 /**
- * TLS state shown for a node: on managers agent and manager have a certificate each, and the one that is behind in the
- * rotation counts.
+ * Returns the TLS state to show for a node. On a manager node, the agent and the manager each have a certificate, and
+ * the one that is behind in the rotation is shown.
  */
 export function shownTls(node: RotationNode, wanted: HeldTls): HeldTls | undefined {
   if (node.manager === undefined || node.managerTls === undefined) return node.tls;

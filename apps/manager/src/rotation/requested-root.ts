@@ -1,4 +1,4 @@
-/** Root that the user's settings ask for (`docker swarm ca --rotate`, `--external-ca`). */
+/** Works out the root CA that the user's settings request (`docker swarm ca --rotate`, `--external-ca`). */
 import { describeError, EnxameError, type Cluster, type ExternalCa, type SwarmSpec } from '#libs/model';
 import {
   acceptCrossSigned,
@@ -14,7 +14,7 @@ import {
 } from '#libs/pki';
 import { isDeepStrictEqual } from 'node:util';
 
-/** Docker's CAConfig as it is sent; certificate and key are never kept in the spec, nor shown. */
+/** Docker's CAConfig as the client sends it. The certificate and the key are never stored in the spec or returned. */
 export interface SentCaConfig {
   NodeCertExpiry?: number;
   ExternalCAs?: ExternalCa[] | null;
@@ -23,7 +23,7 @@ export interface SentCaConfig {
   ForceRotate?: number;
 }
 
-/** Fields of the cluster that change: none, the root's key, or a rotation that begins or is taken back. */
+/** The cluster fields to change: none, the root's key, or a rotation that starts or is cancelled. */
 export type RootChange = { rootCa?: RootCa; rootRotation?: Cluster['rootRotation'] };
 
 type CurrentCa = Pick<Cluster, 'spec' | 'rootCa' | 'rootRotation'>;
@@ -33,7 +33,7 @@ export interface RootSources {
   nowMs: number;
 }
 
-/** `invalid-argument` names the field. */
+/** Throws `invalid-argument` with the name of the offending field. */
 export async function requestedRoot(
   sent: SentCaConfig | undefined,
   cluster: CurrentCa,
@@ -74,7 +74,7 @@ export async function requestedRoot(
 
 type NextCas = Pick<Cluster, 'rootCa' | 'spec'>;
 
-/** Nodes that trust the present root alone find their way to the next one by a certificate of it. */
+/** Starts a rotation. The new root is cross-signed, so that nodes that trust only the current root can verify it. */
 async function rotateTo(
   root: RootCa,
   next: NextCas,
@@ -106,7 +106,7 @@ async function rotateTo(
   }
 }
 
-/** A root whose key the managers do not have is of use only with somebody who has it, and answers. */
+/** Throws if the managers lack the root's key and no external CA for that root is reachable. */
 async function requireSigner(root: RootCa, next: NextCas, { signer }: RootSources): Promise<void> {
   if (root.keyPem !== '') return;
   const external = externalCasOf(root, next);
@@ -128,7 +128,8 @@ function checkExternalCas(list: readonly ExternalCa[]): void {
   for (const [position, { Protocol, URL: url, CACert }] of list.entries()) {
     const field = `ExternalCAs[${position}]`;
     if (Protocol.toLowerCase() !== 'cfssl') throw invalid(`${field}.Protocol: must be cfssl`);
-    // Signers must authenticate their clients: whoever can ask one can become any node.
+    // Require TLS, because a signer must authenticate its clients. Anyone who can use the signer can impersonate any
+    // node.
     if (!URL.canParse(url) || new URL(url).protocol !== 'https:')
       throw invalid(`${field}.URL: must be an https URL`);
     try {
@@ -144,8 +145,9 @@ function invalid(words: string): EnxameError {
 }
 
 /**
- * The settings as they are stored: the key is in the cluster's root, and whoever reads settings may send them back.
- * An external CA that belongs to the present root is named by it before that is another one.
+ * Returns the spec to store. The signing certificate and key are stripped: they are kept in the cluster's root, and
+ * clients send back the settings that they read. When a rotation starts, an external CA without `CACert` is tied to the
+ * current root before that root is replaced.
  */
 export function storedSpec(
   spec: SwarmSpec & { CAConfig?: SentCaConfig },

@@ -1,4 +1,4 @@
-/** On the leader: ends the replacement of the root once every certificate in the cluster comes from the new one. */
+/** On the leader: completes a root CA rotation once every certificate in the cluster is issued by the new root. */
 import type { Log } from '#libs/log';
 import type { Change, ClusterStore } from '#libs/model';
 import { makeJoinToken } from '#libs/pki';
@@ -42,7 +42,10 @@ export class RotationReconciler extends LeaderLoop {
     log('info', 'root CA rotation complete; the old root certificate is no longer trusted');
   }
 
-  /** The tokens of before name the old root, by which nobody would recognise the cluster any more. */
+  /**
+   * Returns the change that completes the rotation. It also replaces the join tokens, because the old ones identify the
+   * cluster by its old root.
+   */
   #end(): Change | undefined {
     const { store, random } = this.#options;
     const { cluster, nodes } = store.view();

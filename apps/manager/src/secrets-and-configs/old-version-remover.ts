@@ -15,7 +15,10 @@ const restMs = 1_000;
 
 @Injectable()
 export class OldVersionRemover extends LeaderLoop {
-  /** For each old version, a service that referred to it at the last run. Asking that one first saves a search of all services. */
+  /**
+   * For each old version, a service that referred to it at the last run. Checking that service first avoids a search of
+   * all services.
+   */
   #users = new Map<string, ServiceId>();
 
   constructor(

@@ -1,4 +1,6 @@
-/** Validates secrets and configs, in SwarmKit's words (`manager/controlapi/secret.go`, `config.go`). Pure. */
+/**
+ * Validates secrets and configs, with SwarmKit's error messages (`manager/controlapi/secret.go`, `config.go`). Pure.
+ */
 import { EnxameError, type PayloadSpec } from '#libs/model';
 
 export type PayloadNoun = 'secret' | 'config';
@@ -38,7 +40,9 @@ export function checkPayloadName(name: string): void {
   }
 }
 
-/** Tasks may hold what was there before: nothing but labels changes. A stack's objects get new versions instead. */
+/**
+ * Only labels may change, because running tasks may hold the old content. A stack's objects get new versions instead.
+ */
 export function checkPayloadUpdate(before: PayloadSpec, after: PayloadSpec): void {
   const changesData = after.Data !== undefined && after.Data !== '' && after.Data !== before.Data;
   if (after.Name !== before.Name || changesData) throw invalid('only updates to Labels are allowed');

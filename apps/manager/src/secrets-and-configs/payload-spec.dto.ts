@@ -13,7 +13,7 @@ export class PayloadSpecDto {
   @OptionalMap() Labels?: Record<string, string>;
   /** Base64. */
   @OptionalString() Data?: string;
-  /** Secrets that a plugin holds. */
+  /** For secrets that a plugin stores. Declared only so that it can be rejected. */
   @Allow() Driver?: unknown;
   @IsOptional() @IsObject() @ValidateNested() @Type(() => DriverDto) Templating?: DriverDto;
 }

@@ -1,4 +1,4 @@
-/** `/secrets` and `/configs`: both nouns have the same routes; only a config's data is ever shown. */
+/** The `/secrets` and `/configs` routes, which are the same for both. Only a config's data is ever returned. */
 import { anyValue, findPayload, labelsMatch, parseFilters, parseObjectVersion } from '#libs/docker-api';
 import {
   type ClusterStore,
@@ -106,7 +106,7 @@ function payloadRoutes(noun: PayloadNoun): Type {
       return present(access, noun, this.#find(access, reference));
     }
 
-    /** The store refuses it while a service refers to it. */
+    /** The store rejects the deletion while a service refers to the object. */
     @Delete(':id')
     @Permission('deployer', { scoped: true })
     @HttpCode(204)

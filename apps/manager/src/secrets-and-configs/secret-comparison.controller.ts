@@ -17,7 +17,9 @@ export class SecretComparisonDto {
 export class SecretComparisonController {
   constructor(@Inject(storeToken) private readonly store: ClusterStore) {}
 
-  /** The answer confirms a guess, so it needs the role that could also mount the secret and read it. */
+  /**
+   * The response confirms a guess of the secret, so this needs the role that could also mount the secret and read it.
+   */
   @Post(':name/compare')
   @HttpCode(200)
   @Permission('deployer', { scoped: true })

@@ -1,6 +1,6 @@
 /**
- * Validates a service's mounts as far as SwarmKit's managers do. The node that makes the container judges the rest: a task
- * that cannot have its mounts is rejected with the reason.
+ * Validates a service's mounts as far as SwarmKit's managers do. The node that creates the container checks the rest,
+ * and rejects the task with a reason if a mount is not possible.
  */
 import { EnxameError, type Mount } from '#libs/model';
 import { posix } from 'node:path';

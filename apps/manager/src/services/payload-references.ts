@@ -1,6 +1,6 @@
 /**
- * The secrets and configs that a service names: SwarmKit's rules (`validateSecretRefsSpec`, `checkSecretExistence`)
- * in its words. Pure.
+ * Validates a service's references to secrets and configs, with SwarmKit's rules and error messages
+ * (`validateSecretRefsSpec`, `checkSecretExistence`). Pure.
  */
 import {
   EnxameError,
@@ -35,7 +35,10 @@ export function checkPayloadReferences(view: ClusterView, container: Partial<Con
   );
 }
 
-/** Changes that change nothing and are refused when what the service names is gone by then. */
+/**
+ * Returns empty patches that fail the transaction if one of the service's secrets or configs has been removed
+ * meanwhile.
+ */
 export function payloadGuards(container: Partial<ContainerSpec> | undefined): Change[] {
   if (container === undefined) return [];
   return [
@@ -48,7 +51,10 @@ export function payloadGuards(container: Partial<ContainerSpec> | undefined): Ch
   ];
 }
 
-/** The store itself refuses to delete what a current spec names. It cannot check more, because older managers must come to the same result. */
+/**
+ * Throws if a rollback of an unfinished update would need the object. The store itself only refuses to delete what a
+ * current spec refers to. It cannot check more, because older managers must reach the same result.
+ */
 export function requireNotHeld(
   view: ClusterView,
   noun: string,

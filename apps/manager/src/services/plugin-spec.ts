@@ -1,6 +1,6 @@
 /**
- * `TaskTemplate.PluginSpec`: a service of the runtime `plugin` installs a plugin on its nodes. Docker's Go clients write its members in small
- * letters, its documentation in capitals; both are read.
+ * `TaskTemplate.PluginSpec`: a service with the runtime `plugin` installs a plugin on its nodes. Docker's Go clients
+ * send its field names in lower case, and its documentation capitalizes them. Both are accepted.
  */
 import { parseReference } from '#libs/images/reference';
 import { describeError, invalidArgument, type PluginSpec, type ServiceSpec } from '#libs/model';
@@ -8,7 +8,10 @@ import { describeError, invalidArgument, type PluginSpec, type ServiceSpec } fro
 export const pluginRuntime = 'plugin';
 const at = 'TaskTemplate.PluginSpec';
 
-/** The spec as it is stored, with the one mode that a service of plugins has. Throws `invalid-argument` by field. */
+/**
+ * Returns the spec to store, in global mode, which is the only mode for plugin services. Throws `invalid-argument` with
+ * the name of the offending field.
+ */
 export function withPluginSpec(spec: ServiceSpec): ServiceSpec {
   const { Runtime: runtime, PluginSpec: sent, ContainerSpec: container } = spec.TaskTemplate;
   if (runtime !== pluginRuntime) {
@@ -60,7 +63,7 @@ function privilegeOf(sent: unknown, index: number): NonNullable<PluginSpec['priv
   };
 }
 
-/** By their names in small letters, without those that are null. */
+/** Returns the non-null members, keyed by lower-case name. */
 function membersOf(value: unknown, place: string): Map<string, unknown> {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw invalidArgument(`invalid ${place}: must be an object`);

@@ -1,4 +1,4 @@
-/** A name for a service that was given none: an adjective and a living thing. */
+/** Generates a name for an unnamed service from an adjective and a living thing. */
 const adjectives = [
   'brave',
   'bright',
@@ -52,7 +52,7 @@ const beings = [
   'wasp',
 ];
 
-/** `random` has two bytes or more; with `attempt` a number follows, for when the name is taken. */
+/** `random` must have at least two bytes. A non-zero `attempt` is appended, for when the name is taken. */
 export function randomName(random: Uint8Array, attempt = 0): string {
   const [a = 0, b = 0] = random;
   const name = `${adjectives[a % adjectives.length]}_${beings[b % beings.length]}`;

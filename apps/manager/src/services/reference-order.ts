@@ -1,10 +1,13 @@
 /**
- * `docker stack deploy` sends several references to one secret or config in another order each time, and
- * `docker service update` sorts the mounts. The order means nothing, so it must not replace tasks.
+ * `docker stack deploy` sends several references to one secret or config in a different order each time, and `docker
+ * service update` sorts the mounts. The order has no meaning, so a change of order must not replace tasks.
  */
 import type { ServiceSpec } from '#libs/model';
 
-/** The spec, with its secrets, configs and mounts as `before` has them where they are the same ones. */
+/**
+ * Returns the spec with the order of secrets, configs and mounts from `before`, for each list whose items are
+ * unchanged.
+ */
 export function withOrderOf(before: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { ContainerSpec: container } = spec.TaskTemplate;
   const had = before.TaskTemplate.ContainerSpec;

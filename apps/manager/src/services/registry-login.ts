@@ -1,8 +1,11 @@
-/** A revision's login was given for the registry of that revision's image, and never passes to an image from another one. Pure. */
+/**
+ * A revision's login is for the registry of that revision's image, and is never reused for an image from another
+ * registry. Pure.
+ */
 import { parseReference } from '#libs/images/reference';
 import type { ClusterView, RegistryAuth, RevisionId, TaskSpec } from '#libs/model';
 
-/** The login that `template` takes over from the first of these revisions that has the same registry. */
+/** Returns the login that `template` inherits from the first of these revisions that uses the same registry. */
 export function inheritedLogin(
   view: ClusterView,
   template: TaskSpec,

@@ -1,4 +1,4 @@
-/** The filter `runtime` of services and tasks: without it Docker shows those of containers alone. */
+/** The `runtime` filter of services and tasks. Without it, Docker lists only those with the container runtime. */
 import type { Filters } from '#libs/docker-api';
 import type { TaskSpec } from '#libs/model';
 

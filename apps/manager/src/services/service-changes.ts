@@ -1,6 +1,6 @@
 /**
- * Changes of services as transactions. A service and the revision that holds its template are written together; the
- * rest (tasks, addresses, rollouts) follows from them in the leader's loops. Pure.
+ * Plans changes to services as transactions. A service and the revision that holds its template are written together.
+ * The leader's loops derive the rest (tasks, addresses, rollouts). Pure.
  */
 import {
   EnxameError,
@@ -39,13 +39,16 @@ import { claimChanges } from './admission/held-claims.js';
 import { countWarnings, isScaleCommand } from './count-warnings.js';
 import { inheritedLogin } from './registry-login.js';
 
-/** Tasks changed in one transaction: a log entry has a size limit, and the leader's loops do the rest. */
+/**
+ * Limits the tasks changed in one transaction, because a log entry has a size limit. The leader's loops handle the
+ * rest.
+ */
 const tasksPerTransactionMax = 2_000;
 
 /** An earlier spec to go back to. */
 export interface Restoration {
   spec: ServiceSpec;
-  /** For the history: `aborted`. The caller's name is added. */
+  /** The verb for the history, such as `aborted`. The caller's name is appended. */
   action: string;
   auth?: RegistryAuth;
 }
@@ -55,11 +58,14 @@ export interface WriteContext {
   access: Access;
   nowMs: number;
   newId: IdSource;
-  /** For the history, if the leader writes for somebody. Absent: the caller. */
+  /** The author in the history, when the leader writes on a user's behalf. Defaults to the caller. */
   author?: string;
 }
 
-/** The writer proposes the changes, and the dry run applies them to a copy of the store. A refused spec has none. */
+/**
+ * `ServiceWriter` proposes the changes, and the dry run applies them to a copy of the store. A rejected spec has no
+ * changes.
+ */
 export interface ServiceWrite extends Admission {
   changes: Change[];
   /** The rollout that the write began or joined. */
@@ -69,9 +75,9 @@ export interface ServiceWrite extends Admission {
 export interface UpdateOptions {
   /** The version of the service that the caller has read. */
   version: number;
-  /** Without a login of its own, an update keeps that of the spec it replaces. */
+  /** If absent, the update keeps the login of the spec that it replaces. */
   auth?: RegistryAuth;
-  /** Keep the login of the spec before that one instead. */
+  /** Keep the login of the previous spec, instead of that of the current one. */
   isAuthFromPrevious?: boolean;
 }
 
@@ -107,7 +113,7 @@ export function planUpdate(
   return writeSpec(context, service, sent, intent);
 }
 
-/** Where `docker service rollback` goes. */
+/** Returns the spec that `docker service rollback` restores. */
 export function rollbackTarget(
   _view: ClusterView,
   { id, spec, previousSpec }: Readonly<Service>,
@@ -126,7 +132,7 @@ export function planRestore(
   return writeSpec(context, service, spec, { auth, rollback: { reason, isAutomatic: false } });
 }
 
-/** The leader's answer to a failed update. */
+/** Plans the leader's automatic rollback of a failed update. */
 export function planAutomaticRollback(
   context: Omit<WriteContext, 'access' | 'author'>,
   service: Readonly<Service>,
@@ -142,7 +148,7 @@ export function planAutomaticRollback(
   );
 }
 
-/** Begins a rollout that judges the service as it is. It writes no spec, so a job does not run again. */
+/** Starts a rollout that checks the service as it is. It writes no spec, so a job does not run again. */
 export function planCheck(context: WriteContext, service: Readonly<Service>): ServiceWrite {
   const { spec } = service;
   requireInScope(context.access, 'service', spec);
@@ -150,7 +156,10 @@ export function planCheck(context: WriteContext, service: Readonly<Service>): Se
   return { spec, settings: settingsOf(spec), refusals: [], warnings: [], ...write };
 }
 
-/** The one writer of a stored service's spec: every update and every kind of rollback ends here, and so passes admission. */
+/**
+ * The only writer of a stored service's spec. Every update and every kind of rollback goes through here, and therefore
+ * through admission.
+ */
 function writeSpec(
   context: WriteContext,
   service: Readonly<Service>,
@@ -183,7 +192,7 @@ function writeSpec(
   return { ...admission, ...write, warnings: [...admission.warnings, ...revision.warnings] };
 }
 
-/** A rollback returns to the previous revision, so that the tasks which still run it stay. */
+/** A rollback reuses the previous revision, so that the tasks that still run it are not replaced. */
 function chooseRevision(
   context: WriteContext,
   service: Readonly<Service>,
@@ -215,7 +224,7 @@ function stampOf({ author, access, nowMs }: WriteContext): Pick<SpecChange, 'aut
   return { author: author ?? authorOf(access), atMs: nowMs };
 }
 
-/** The service is gone at once and its name free; its tasks are told to go in the same transaction. */
+/** Deletes the service at once, which frees its name, and marks its tasks for removal in the same transaction. */
 export function planRemoval({ view, access, nowMs }: WriteContext, service: Readonly<Service>): Change[] {
   requireInScope(access, 'service', service.spec);
   const tasks = view.tasksOfService(service.id).filter((task) => task.desiredState !== 'remove');

@@ -1,8 +1,8 @@
 /**
  * Validates a service spec beyond the types of its fields. Pure: the view says which names and ports are taken. Every
- * refusal names the field and the rule; features of Docker that this version lacks are refused as `not-implemented`.
- * What SwarmKit's managers leave to the node is left to it here, too: it rejects the tasks and says why, and the other
- * services of a stack come up.
+ * error names the field and the rule. Docker features that this version lacks are rejected as `not-implemented`. Checks
+ * that SwarmKit's managers leave to the node are left to it here too: the node rejects the tasks with a reason, and the
+ * stack's other services still start.
  * Source: SwarmKit `manager/controlapi/service.go`.
  */
 import { parseReference } from '#libs/images/reference';
@@ -37,7 +37,7 @@ import { checkPayloadReferences } from './payload-references.js';
 const specBytesMax = 1024 * 1024;
 const healthDurationMin = 1_000_000;
 
-/** Fields as they come from the wire, beyond what the stored spec knows. */
+/** Fields that a client may send, but that the stored spec does not have. */
 type UncheckedTask = TaskSpec & {
   NetworkAttachmentSpec?: unknown;
 };
@@ -121,7 +121,7 @@ function checkContainer(container: NonNullable<TaskSpec['ContainerSpec']>): void
   checkMounts(container.Mounts ?? []);
 }
 
-/** A typo in a placeholder is told to who made it, not to every task. */
+/** Rejects a typo in a placeholder when the spec is submitted, instead of letting every task fail. */
 function checkTemplates({ Env = [], Hostname = '', Mounts = [] }: ContainerSpec): void {
   const texts: [string, string][] = [
     ['Hostname', Hostname],
@@ -173,7 +173,7 @@ function checkResources(resources: ResourceRequirements): void {
   }
 }
 
-/** Warns of constraints that are valid but surely not meant so. */
+/** Warns about constraints that are valid but almost certainly a mistake. */
 export function constraintRule({ spec }: RuleInput): Objections {
   return (spec.TaskTemplate.Placement?.Constraints ?? []).flatMap((text) => constraintWarning(text) ?? []);
 }

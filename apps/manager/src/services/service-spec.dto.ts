@@ -1,7 +1,7 @@
 /**
- * The body of `POST /services/create` and `/services/{id}/update`: types, ranges and words that a value may be.
- * Rules between fields are in service-rules.ts. Fields that Docker has and this version does not are declared, so
- * that they are refused by name instead of ignored.
+ * The body of `POST /services/create` and `/services/{id}/update`: each field's type, range and allowed values. Rules
+ * that involve several fields are in service-rules.ts. Docker fields that this version does not support are declared
+ * too, so that they are rejected by name instead of ignored.
  */
 import { Type } from 'class-transformer';
 import {
@@ -36,7 +36,7 @@ export class NetworkAttachmentDto {
 class LimitsDto {
   @OptionalInteger() NanoCPUs?: number;
   @OptionalInteger() MemoryBytes?: number;
-  /** -1 is unlimited, as 0 is. */
+  /** Both -1 and 0 mean unlimited. */
   @OptionalInteger(-1) Pids?: number;
 }
 
@@ -129,12 +129,12 @@ export class TaskSpecDto {
   @Type(() => NetworkAttachmentDto)
   Networks?: NetworkAttachmentDto[];
   @IsOptional() @IsObject() @ValidateNested() @Type(() => LogDriverDto) LogDriver?: LogDriverDto;
-  /** Programs send the time as a number, beyond what JavaScript keeps exact. */
+  /** Some clients send a timestamp here, which can exceed JavaScript's safe integer range. */
   @OptionalInteger(0, 2 ** 64 - 2048) ForceUpdate?: number;
   @OptionalString() Runtime?: string;
 }
 
-/** More tasks than this in one service is a slip of the keyboard. */
+/** A higher count for one service is assumed to be a typo. */
 export const replicasMax = 50_000;
 
 class ReplicatedDto {
@@ -185,7 +185,7 @@ export class ServiceSpecDto {
   @IsObject() @ValidateNested() @Type(() => TaskSpecDto) TaskTemplate!: TaskSpecDto;
   @IsOptional() @IsObject() @ValidateNested() @Type(() => ModeDto) Mode?: ModeDto;
   @IsOptional() @IsObject() @ValidateNested() @Type(() => UpdateConfigDto) UpdateConfig?: UpdateConfigDto;
-  /** A rollback that fails has nothing left to roll back to: its action `rollback` is a pause. */
+  /** A failed rollback cannot be rolled back, so the failure action `rollback` means `pause` here. */
   @IsOptional() @IsObject() @ValidateNested() @Type(() => UpdateConfigDto) RollbackConfig?: UpdateConfigDto;
   @IsOptional() @IsObject() @ValidateNested() @Type(() => EndpointDto) EndpointSpec?: EndpointDto;
   @IsOptional()

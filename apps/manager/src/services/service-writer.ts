@@ -1,4 +1,4 @@
-/** Stores changes of services. Each method throws the first refusal, or returns what the caller is to be told. */
+/** Stores changes to services. Each method throws the first admission error, or returns the result for the caller. */
 import { findService } from '#libs/docker-api';
 import {
   EnxameError,
@@ -67,7 +67,7 @@ export class ServiceWriter {
     });
   }
 
-  /** `docker service rollback`: the two specs change places, and the rollout goes by the rollback rules. */
+  /** `docker service rollback`: swaps the current and previous specs, and rolls out with the rollback settings. */
   rollBack(access: Access, reference: string, version: number): Promise<Written> {
     return this.restore(access, reference, (view, service) => {
       requireSpecOf(service, version);
@@ -75,7 +75,7 @@ export class ServiceWriter {
     });
   }
 
-  /** Rolls back to the spec that `choose` returns. It is called again if the service changes meanwhile. */
+  /** Rolls back to the spec that `choose` returns. `choose` is called again if the service changes meanwhile. */
   restore(
     access: Access,
     reference: string,

@@ -99,7 +99,7 @@ function presentEndpoint(view: ClusterView, service: Readonly<Service>): Record<
   };
 }
 
-/** An address on a network with the length of the prefix, and that of IPv6 where it has one. */
+/** Returns the address with its prefix length, followed by the matching IPv6 address if the network has IPv6. */
 export function shownAddresses(view: ClusterView, networkId: string, address: string): string[] {
   const network = view.networks.get(networkId);
   if (network?.subnet === undefined) return [`${address}/32`];
@@ -135,8 +135,9 @@ interface ServiceStatus {
 }
 
 /**
- * Docker counts running tasks on nodes that are up, and wants as many as the spec says, or as a global one has. Of a
- * job it counts the present run, and wants as many as may run at once. A scheduled service wants only the tasks that its runs have.
+ * Like Docker, counts the running tasks on nodes that are up. The desired count is the spec's replicas, or a global
+ * service's wanted tasks. For a job, only the current run counts, and the desired count is its concurrency limit. For a
+ * scheduled service, it is the number of wanted tasks in its runs.
  */
 export function serviceStatus(view: ClusterView, service: Readonly<Service>): ServiceStatus {
   const all = view.tasksOfService(service.id);

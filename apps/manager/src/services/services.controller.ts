@@ -1,4 +1,4 @@
-/** `/services`. Their logs are in logs/. */
+/** Docker's `/services` routes. The log routes are in logs/. */
 import {
   anyValue,
   findService,
@@ -124,7 +124,7 @@ export class ServicesController {
   }
 }
 
-/** The body is Docker's, with null where there is nothing to say. */
+/** Returns Docker's response body, which has null instead of an empty list of warnings. */
 function answer(reply: FastifyReply, { warnings, rolloutId }: Written): { Warnings: string[] | null } {
   void reply.header(rolloutHeader, rolloutId);
   return { Warnings: warnings.length > 0 ? warnings : null };

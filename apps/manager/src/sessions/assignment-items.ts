@@ -1,6 +1,6 @@
 /**
- * Assignment items of nodes, computed from a view of the store alone. Peers, networks and how services are balanced are the
- * same for every node that needs them; tasks and their revisions are the node's own.
+ * Builds the nodes' assignment items purely from a view of the store. Peers, networks and load balancing items are the
+ * same for every node that needs them. Tasks and their revisions are specific to a node.
  */
 import {
   canLink,
@@ -60,10 +60,13 @@ export function keyOf(item: { kind: AssignmentKind; id: string }): ItemKey {
   return `${item.kind}:${item.id}`;
 }
 
-/** Decides what desired state a task's own node is told: see the removal gate. */
+/** Returns the desired state that is sent to a task's own node. See the removal gate. */
 export type ShownDesiredState = (task: Readonly<Task>) => DesiredState;
 
-/** True for a task that may take new connections. One without an address in the cluster is reached by no balancer and no name. */
+/**
+ * True for a task that may accept new connections. A task without a cluster address is not reachable by load balancing
+ * or DNS.
+ */
 export function isEndpoint(task: Readonly<Task>, node: Readonly<Node> | undefined): boolean {
   return (
     task.networks.length > 0 &&
@@ -78,7 +81,7 @@ export function mayBalanceTo(node: Readonly<Node> | undefined): boolean {
   return node !== undefined && node.status.state !== 'down';
 }
 
-/** True for a task that has its addresses, and is to become an endpoint. */
+/** True for a task that has its addresses and is about to become an endpoint. */
 export function isComing(task: Readonly<Task>): boolean {
   return (
     task.networks.length > 0 &&
@@ -88,7 +91,10 @@ export function isComing(task: Readonly<Task>): boolean {
   );
 }
 
-/** A draining task still has connections. One that is coming keeps nodes from removing its network between two tasks. */
+/**
+ * Returns the draining tasks, which still have connections. If there is no endpoint, also returns one starting task,
+ * which keeps nodes from removing the network between two tasks.
+ */
 function inactiveTasks(
   view: ClusterView,
   tasks: readonly Readonly<Task>[],
@@ -102,7 +108,7 @@ function inactiveTasks(
     );
 }
 
-/** Undefined for a service with nothing to balance and nothing to name. */
+/** Undefined for a service that needs neither load balancing nor DNS names. */
 export function balanceItem(view: ClusterView, service: Readonly<Service>): BalanceItem | undefined {
   if (!service.endpoint) return undefined;
   const endpoints: EndpointItem[] = [];
@@ -171,7 +177,7 @@ export function peerItem(node: Readonly<Node>): PeerItem | undefined {
     ...(dataPathAddress === undefined ? {} : { advertisedAddress: address }),
     ...(ipv4Address === undefined ? {} : { ipv4Address }),
     ...(dataPathMtu === undefined ? {} : { mtu: dataPathMtu }),
-    // The same number as of the engine port, which is TCP.
+    // The link uses the same port number as the engine port. They do not conflict, because the engine port is TCP.
     ...(linkKey === undefined || enginePort === undefined ? {} : { linkKey, linkPort: enginePort }),
     ...(linksNodes ? { linksNodes } : {}),
     ...(managerPort > 0 ? { managerPort } : {}),
@@ -180,7 +186,7 @@ export function peerItem(node: Readonly<Node>): PeerItem | undefined {
   };
 }
 
-/** Checked when the network was made. */
+/** The option was validated when the network was created. */
 function mtuOf({ Options }: NetworkSpec): Pick<NetworkItem, 'mtu'> {
   const mtu = Number(Options?.['com.docker.network.driver.mtu'] || 0);
   return mtu > 0 ? { mtu } : {};
@@ -210,7 +216,7 @@ export function networkItem(view: ClusterView, id: string): NetworkItem | undefi
   };
 }
 
-/** Undefined until its address is decided. */
+/** Undefined until the attachment has an address or an error. */
 export function attachmentItem(view: ClusterView, id: string): AttachmentItem | undefined {
   const attachment = view.attachments.get(id);
   if (attachment === undefined) return undefined;
@@ -250,7 +256,10 @@ export function settingsItem(view: ClusterView): SettingsItem | undefined {
   };
 }
 
-/** All nodes have to agree on one, and every one of them reaches its managers. */
+/**
+ * Chooses the relay among the managers, because all nodes must agree on one relay and every node can reach the
+ * managers.
+ */
 function relayOf(view: Pick<ClusterView, 'managers'>): NodeId | undefined {
   const managers = view
     .managers()
@@ -258,7 +267,7 @@ function relayOf(view: Pick<ClusterView, 'managers'>): NodeId | undefined {
   return managers.toSorted((a, b) => a.index - b.index)[0]?.id;
 }
 
-/** What a node needs to reach the managers by encrypted links. Empty where none are wanted. */
+/** Returns the items that a node needs to reach the managers over encrypted links. Empty if encryption is off. */
 export function managerLinks(view: ClusterView, node: Readonly<Node>): AssignmentItem[] {
   const settings = trafficEncryptionOf(view.cluster) === 'off' ? undefined : settingsItem(view);
   if (settings === undefined) return [];
@@ -266,7 +275,10 @@ export function managerLinks(view: ClusterView, node: Readonly<Node>): Assignmen
   return [settings, ...[...nodes.values()].flatMap((each) => peerItem(each) ?? [])];
 }
 
-/** True for a task that its node is told of. A global one has its node from birth; it is the node's once the scheduler agrees. */
+/**
+ * True if the task is sent to its node. A global task has a node from its creation, but is sent only once the scheduler
+ * has confirmed it.
+ */
 export function isTold({ nodeId, status }: Readonly<Task>): boolean {
   return (
     nodeId !== undefined &&
@@ -275,7 +287,10 @@ export function isTold({ nodeId, status }: Readonly<Task>): boolean {
   );
 }
 
-/** True for a task on its node's own network, which may ask for any service; and for one without networks whose revision is gone. */
+/**
+ * True for a task on the host network, which may connect to any service. Also true for a task that has no networks and
+ * whose revision is gone.
+ */
 export function isUnconfined(view: ClusterView, { networks, revisionId }: Readonly<Task>): boolean {
   if (networks.length > 0) return false;
   const template = view.revisions.get(revisionId)?.taskTemplate;
@@ -283,8 +298,8 @@ export function isUnconfined(view: ClusterView, { networks, revisionId }: Readon
 }
 
 /**
- * A task as its node is told of it, the revision that it refers to, and the secrets and configs that this names. Nothing for a task that no
- * node is told of.
+ * Returns the items for a task: the task itself, its revision, and the revision's secrets and configs. Empty if the
+ * task is not sent to any node.
  */
 export function itemsOfTask(
   view: ClusterView,
@@ -318,7 +333,7 @@ export function itemsOfTask(
     : [item, revisionItem(view, revision), ...payloadsOf(view, revision)];
 }
 
-/** One object for all nodes that run the revision: it is in memory once, and encoded once. */
+/** All nodes that run the revision share one object, so it is held in memory and encoded only once. */
 const sharedTemplateItem = remembered(templateItem);
 
 function revisionItem(view: ClusterView, revision: Readonly<Revision>): RevisionItem {

@@ -1,4 +1,4 @@
-/** What the leader grants of a node's claims for containers outside services. Pure. */
+/** Decides which of a node's attachment claims for standalone containers the leader grants. Pure. */
 import { settingsOf, type AttachmentClaim, type ClusterView, type Network } from '#libs/model';
 
 /** The `.SLOT.TASK` or `.NODE.TASK` of a task's name. */
@@ -8,7 +8,10 @@ export function isAttachable(network: Readonly<Network> | undefined): network is
   return network?.spec.Attachable === true && network.spec.Ingress !== true;
 }
 
-/** Only attachable networks, and none of the names of a service there: DNS would send some of its clients to the container. */
+/**
+ * Grants claims only on attachable networks. Drops names that a service on the network uses, because DNS would send
+ * some of that service's clients to the container.
+ */
 export function grantedClaims(view: ClusterView, claims: readonly AttachmentClaim[]): AttachmentClaim[] {
   const reserved = new Map<string, ReadonlySet<string>>();
   return claims.flatMap((claim) => {
@@ -35,7 +38,10 @@ function serviceNamesOn(view: ClusterView, { id, spec }: Readonly<Network>): Set
   return new Set(names.map((name) => name.toLowerCase()));
 }
 
-/** The service that DNS may take a name for: `web`, `tasks.web` and `web.1.TASK`, each also with `.NETWORK` after it. */
+/**
+ * Returns the service names that DNS may resolve this name as. DNS accepts `web`, `tasks.web` and `web.1.TASK`, each
+ * with an optional `.NETWORK` suffix.
+ */
 function readingsOf(name: string, { spec }: Readonly<Network>): string[] {
   const lower = name.toLowerCase();
   const suffix = `.${spec.Name.toLowerCase()}`;

@@ -1,6 +1,6 @@
 /**
- * Keeps the store's attachments equal to what the connected nodes claim for their running containers. Each node tells
- * its whole list after every change, so nothing is lost with a message, an agent or a leader.
+ * Keeps the store's attachments equal to what the connected nodes claim for their running containers. Each node sends
+ * its whole list after every change, so losing a message, an agent or a leader loses no state.
  */
 import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
@@ -23,9 +23,9 @@ export type Claims = ReadonlyMap<NodeId, readonly AttachmentClaim[]>;
 const retryMs = { first: 500, max: 500 };
 
 /**
- * A node that is silent keeps what it has until it is down or gone: then its addresses are free. Should it come back
- * with the containers still running, it claims them anew, and they move to others where somebody has theirs by then.
- * `only`: the nodes to look at; absent: all.
+ * A disconnected node keeps its attachments until it is down or removed, which frees their addresses. If it returns
+ * with the containers still running, it claims them again, and they get new addresses if theirs were taken meanwhile.
+ * `only` limits the nodes to check, and defaults to all.
  */
 export function planAttachments(view: ClusterView, claims: Claims, only?: readonly NodeId[]): Change[] {
   const changes: Change[] = [];
@@ -50,7 +50,7 @@ export function planAttachments(view: ClusterView, claims: Claims, only?: readon
   for (const [nodeId, list] of claimed) {
     if (view.nodes.get(nodeId) === undefined) continue;
     for (const claim of list.values()) {
-      // An attachment of another node is skipped, too: no node takes over what is not its own.
+      // This also skips an attachment of another node: a node must never take over another node's attachment.
       if (view.attachments.get(claim.id) !== undefined || made.has(claim.id)) continue;
       made.add(claim.id);
       changes.push({ op: 'put', table: 'attachments', object: { ...claim, nodeId } });
@@ -62,9 +62,9 @@ export function planAttachments(view: ClusterView, claims: Claims, only?: readon
 export class AttachmentWriter {
   readonly #store: ClusterStore;
   readonly #claims = new Map<NodeId, readonly AttachmentClaim[]>();
-  /** Nodes to look at next. Undefined: all, as a new leader does, and after a failed write. */
+  /** The nodes to check next. Undefined means all nodes, as on a new leader or after a failed write. */
   #due: Set<NodeId> | undefined;
-  /** Nodes with a claim that the store did not give them: another node may give it up. */
+  /** Nodes with a claim that has not been granted. Another node may still release that attachment. */
   readonly #unserved = new Set<NodeId>();
   readonly reconciler: Reconciler;
   #unwatch: (() => void) | undefined;
@@ -84,7 +84,7 @@ export class AttachmentWriter {
     });
   }
 
-  /** Begins to lead. */
+  /** Called when this manager becomes the leader. */
   start(): void {
     this.#due = undefined;
     this.#unwatch = this.#store.watch(({ changes }) => {
@@ -102,13 +102,13 @@ export class AttachmentWriter {
     void this.reconciler.stop();
   }
 
-  /** Takes over all claims of a node. */
+  /** Replaces all claims of a node. */
   set(nodeId: NodeId, claims: readonly AttachmentClaim[]): void {
     this.#claims.set(nodeId, claims);
     this.#lookAt(nodeId, 'node claims');
   }
 
-  /** The node's session is over; its containers may run on. */
+  /** Called when the node's session ends. Its containers may still be running. */
   delete(nodeId: NodeId): void {
     this.#claims.delete(nodeId);
     this.#unserved.delete(nodeId);
@@ -120,10 +120,13 @@ export class AttachmentWriter {
     this.reconciler.kick(cause);
   }
 
-  /** Attachments end with their node or network, and one that ends may be claimed by another node. */
+  /**
+   * Returns the nodes that a change affects. Attachments are deleted with their node or network, and a deleted one may
+   * be claimed by another node.
+   */
   #concernedBy({ table, id, before, after }: AppliedChange): Iterable<NodeId> {
     if (table === 'nodes') return before?.status.state === after?.status.state ? [] : [id];
-    // A service takes its names from containers, and leaves them when it goes.
+    // A service's names take precedence over those of containers, and become available again when it is removed.
     if (table === 'services')
       return before?.revisionId === after?.revisionId
         ? []

@@ -1,4 +1,4 @@
-/** The nodes that receive the items of one feature's kind, kept up to date change by change. */
+/** The nodes that receive the items of one feature's kind, updated incrementally with each change. */
 import type { Node, NodeId } from '#libs/model';
 import type { ItemKind } from './item-kinds.js';
 
@@ -15,7 +15,7 @@ export class Audience {
     return this.#eligible.has(id) && (this.#preferred.size === 0 || this.#preferred.has(id));
   }
 
-  /** `node` is undefined for a removed one. Returns the nodes that may have entered or left. */
+  /** `node` is undefined if the node was removed. Returns the nodes that may have entered or left the audience. */
   update(id: NodeId, node: Readonly<Node> | undefined): NodeId[] {
     const wasOpen = this.#preferred.size === 0;
     if (node && this.#kind.audience?.(node)) this.#eligible.add(id);

@@ -7,7 +7,7 @@ import { commonDirectives, unlockKeyFor, type CommonDirectives, type ToldSession
 
 export interface DirectedSession extends ToldSession {
   stream: Pick<SessionStream, 'send'>;
-  /** The node's directives as last sent. */
+  /** The directives that were last sent to the node. */
   directives: string;
 }
 
@@ -19,7 +19,7 @@ export interface DirectiveSenderOptions {
 
 export class DirectiveSender {
   readonly #options: DirectiveSenderOptions;
-  /** Holds until a manager comes or goes, the cluster's settings change, or the next look. */
+  /** Cached until a manager is added or removed, the cluster's settings change, or `timePassed` finds waiting nodes. */
   #common: CommonDirectives | undefined;
 
   /** Nodes whose turn to renew their certificate has not come. */

@@ -8,14 +8,14 @@ export interface CommonDirectives {
   managers: ManagerPeer[];
   roster: ManagerRoster;
   wanted: HeldTls | undefined;
-  /** A node whose certificate is to be another one, and whose turn has not come. */
+  /** True if the node needs a new certificate, but its turn to renew has not come. */
   isToWait(node: Pick<Node, 'id' | 'tls'>): boolean;
-  /** Text of `managers` and `roster`, to compare with what a node was told last. */
+  /** `managers` and `roster` as a string, for comparison with what was last sent to a node. */
   managersText: string;
   wantedText: string;
 }
 
-/** A session, and when it was told to have its node's certificate of this issuer. */
+/** Records when a session's node was asked to get a certificate from this issuer. */
 export interface ToldSession {
   toldIssuer?: { publicKey: string; atMs: number };
 }
@@ -36,7 +36,7 @@ export function commonDirectives(
   const wanted = wantedTls(cluster);
   let turn: ReadonlySet<NodeId> | undefined;
   const isInTurn = (id: NodeId): boolean => {
-    // Computed on demand: nearly always nobody asks.
+    // Computed lazily, because it is rarely needed.
     turn ??= nextRenewals({ cluster, nodes: view.nodes.all() }, toldAgo(connected, wanted, nowMs));
     return turn.has(id);
   };
@@ -63,8 +63,9 @@ function toldAgo(
 }
 
 /**
- * The key that a node seals its private key with: empty for none, undefined to leave it as it is. A new manager may have to
- * start again before it has the cluster's settings, and nobody would unlock it then.
+ * Returns the key with which a node seals its private key: empty for no sealing, or undefined to leave it unchanged. A
+ * new manager gets no key until it is a voter, because it may restart before it has the cluster's settings, and nobody
+ * would unlock it then.
  */
 export function unlockKeyFor(
   { manager, spec }: Pick<Node, 'manager' | 'spec'>,

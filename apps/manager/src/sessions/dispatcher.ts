@@ -1,7 +1,7 @@
 /**
- * Keeps every connected node's assignment set equal to what it needs of the store. The first change is told at once, those that
- * follow in rounds; a node's own tasks wait for no round. A node that reads slowly gets the newest state of what it missed, never a
- * backlog.
+ * Keeps every connected node's assignments in sync with the store. The first change is sent at once, and later ones are
+ * batched into rounds. Changes to a node's own tasks do not wait for a round. A node that reads slowly gets the latest
+ * state of what it missed, never a backlog.
  */
 import type { Log } from '#libs/log';
 import {
@@ -38,12 +38,12 @@ import { SharedItems } from './shared-items.js';
 import { TaskNews } from './task-news.js';
 import { Topics } from './topics.js';
 
-/** A round takes the event loop for so long at a time. */
+/** The longest that a round may block the event loop at a time. */
 const sliceMsMax = 10;
 
 /**
- * Generations of one leader are above all those of earlier ones, however many each of them made: the term is their
- * upper part. Both parts fit a double's 53 bits.
+ * The Raft term forms the high bits of a generation, so a leader's generations exceed those of all earlier leaders.
+ * Both parts fit into a double's 53 bits.
  */
 const generationsPerTerm = 2 ** 32;
 const termMax = 2 ** 21 - 1;
@@ -55,10 +55,12 @@ export function firstGeneration(term: number): number {
   return term * generationsPerTerm;
 }
 
-/** A connected node, to its session. */
+/** The session's handle to a connected node's feed. */
 export type Feed = Pick<NodeFeed, 'nodeId' | 'acknowledged' | 'generationOffset'>;
 
-/** True when the node would be told the same as before: most changes of a task are its own reports. */
+/**
+ * True if the change does not alter the task's assignment item. Most task changes are the node's own status reports.
+ */
 function isShownAlike(
   before: Readonly<Task> | undefined,
   after: Readonly<Task> | undefined,
@@ -76,7 +78,7 @@ function isShownAlike(
   );
 }
 
-/** Its service is short of a task until it runs. */
+/** True for a replacement that is not running yet, so its service is one task short. */
 function isAwaitedReplacement({ cause, status }: Readonly<Task>): boolean {
   return (cause === 'restart' || cause === 'drain') && compareTaskStates(status.state, 'running') < 0;
 }
@@ -86,9 +88,9 @@ export interface DispatcherOptions {
   clock: Clock;
   log: Log;
   gateWaitMsMax: () => number;
-  /** Features' kinds of items. Read each time this manager becomes the leader. */
+  /** The item kinds of features. Read each time this manager becomes the leader. */
   featureKinds?: readonly ItemKind[];
-  /** Smaller ones are for tests. */
+  /** Overrides for tests, which use smaller limits. */
   limits?: {
     /** How many nodes on each side are a node's neighbours. */
     reach?: number;
@@ -103,14 +105,14 @@ export class Dispatcher {
   readonly #gate: RemovalGate;
   readonly #limits: NonNullable<DispatcherOptions['limits']>;
   readonly #feeds = new Map<NodeId, NodeFeed>();
-  /** Feeds that the next round is for. */
+  /** The feeds to update in the next round. */
   readonly #due = new Set<NodeFeed>();
-  /** Those with news of the node's own tasks, which wait for no round. */
+  /** Feeds with changes to the node's own tasks, which do not wait for a round. */
   readonly #taskNews = new TaskNews<NodeFeed>();
   #taskTimer: NodeJS.Timeout | undefined;
-  /** What is left of the round that is under way. */
+  /** The feeds that remain in the current round. */
   #round: NodeFeed[] = [];
-  /** Topics with something new. */
+  /** Topics with unsent changes. */
   readonly #dueTopics = new Set<Topic>();
   readonly #dirtyShared = new Map<ItemKey, { of: ItemKind; id: string }>();
   readonly #featureKinds: readonly ItemKind[];
@@ -141,8 +143,8 @@ export class Dispatcher {
   }
 
   /**
-   * `term` is that of this leadership: no other leader ever has it, and later ones have higher ones. No node may be attached before this
-   * has resolved, and none at all if `lost` ended it.
+   * `term` is this leader's Raft term, which is unique and lower than that of any later leader. Do not attach nodes
+   * before this resolves, or at all if `lost` aborted it.
    */
   async start(term: number, lost: AbortSignal): Promise<void> {
     this.#generation = firstGeneration(term);
@@ -164,7 +166,7 @@ export class Dispatcher {
       follow: (event, view) => this.#note(event, view),
     };
     this.#unwatch = await deriveInParts(this.#store, derivation, lost);
-    // No node has been told anything that could have changed.
+    // No node is attached yet, so there are no changes to send.
     this.#dueTopics.clear();
     this.#schedule();
   }
@@ -175,7 +177,7 @@ export class Dispatcher {
     for (const network of view.networks.all()) yield needs.network(undefined, network);
     for (const task of view.tasks.all()) {
       needs.task(undefined, task, view);
-      // An earlier leader may have been in the middle of a removal: begin it again.
+      // An earlier leader may have been in the middle of a removal, so start it again.
       if (mustLeaveFirst(task)) this.#leaving.add(task.id);
       yield;
     }
@@ -183,7 +185,7 @@ export class Dispatcher {
     for (const { of } of this.#kinds) for (const id of of.ids(view)) yield void this.#build(view, of, id);
   }
 
-  /** False: the item is as it was. */
+  /** Rebuilds a shared item. Returns false if it is unchanged. */
   #build(view: ClusterView, of: ItemKind, id: string): boolean {
     const { needs, items } = this.#sources;
     const { kind } = of;
@@ -218,7 +220,7 @@ export class Dispatcher {
     this.#sources = this.#newSources();
   }
 
-  /** A node has connected: it gets its whole set. An earlier feed of the same node gets nothing more. */
+  /** Called when a node connects. Sends it all its assignments, and replaces any earlier feed of the same node. */
   attach(nodeId: NodeId, options: FeedOptions & { appliedGeneration: number }): Feed {
     const feed = new NodeFeed(nodeId, options);
     this.#refreshShared(this.#store.view(), isNeededByTasks);
@@ -235,7 +237,10 @@ export class Dispatcher {
     this.#busyTasks.delete(feed.nodeId);
   }
 
-  /** The node's kernel and gateway have a generation. The same one comes again when `busyTaskIds` has changed. */
+  /**
+   * Called when the node's kernel and gateway have applied a generation. The same generation is acknowledged again when
+   * `busyTaskIds` changes.
+   */
   acknowledge(feed: Feed, applied: number, busyTaskIds: readonly string[] = []): void {
     const generation = applied - feed.generationOffset;
     if (generation > this.#generation || generation < feed.acknowledged) return;
@@ -245,7 +250,7 @@ export class Dispatcher {
     this.#check(this.#gate.waitingFor(feed.nodeId));
   }
 
-  /** The node's stream takes messages again. */
+  /** Called when the node's stream can accept messages again. */
   drained(feed: Feed): void {
     const state = this.#feeds.get(feed.nodeId);
     if (state !== feed || !state.congested) return;
@@ -254,7 +259,7 @@ export class Dispatcher {
     this.#schedule();
   }
 
-  /** Called when node states or the time have moved on. */
+  /** Called when node states have changed or time has passed. */
   checkGates(): void {
     this.#check(this.#gate.waiting());
   }
@@ -406,7 +411,7 @@ export class Dispatcher {
     this.#pace.began(this.#round.length, performance.now());
   }
 
-  /** Sends what a turn of the event loop has time for. */
+  /** Sends as much of the current round as fits into one turn of the event loop. */
   #goOn(): void {
     const untilMs = performance.now() + sliceMsMax;
     while (this.#round.length > 0 && performance.now() < untilMs) this.#update(this.#round.pop()!);
@@ -416,12 +421,12 @@ export class Dispatcher {
     this.#restTimer = setTimeout(() => this.#schedule(), this.#restMs());
   }
 
-  /** Until the next round. A stopping task waits for it. */
+  /** Returns the time until the next round. It is shorter while a stopping task waits for that round. */
   #restMs(): number {
     return this.#pace.waitMs(performance.now(), this.#leaving.size > 0);
   }
 
-  /** The sets of this generation are without the tasks that leave; every node that had them has to say so. */
+  /** This generation is the first without the leaving tasks. Every node that had them must acknowledge it. */
   #exclude(): void {
     const services = new Set<ServiceId>();
     for (const taskId of this.#leaving) {
@@ -443,7 +448,10 @@ export class Dispatcher {
     }
   }
 
-  /** Brings shared items up to date and notes for the nodes that need them what changed. `isWanted`: those that cannot wait. */
+  /**
+   * Rebuilds the dirty shared items, and queues the changes for the nodes that need them. `isWanted` limits this to the
+   * kinds that cannot wait.
+   */
   #refreshShared(view: ClusterView, isWanted?: (of: ItemKind) => boolean): void {
     const { needs } = this.#sources;
     for (const [key, { of, id }] of this.#dirtyShared) {
@@ -481,8 +489,9 @@ export class Dispatcher {
 }
 
 /**
- * A task's network must be there with it. How services are balanced, which changes with every task, is told in rounds. So are the
- * gateways' endpoints: the networks that lead to them follow from the balance items.
+ * True for items that must arrive with a task, such as its network. Load balancing items change with every task, so
+ * they are sent in rounds. So are the gateways' endpoints, because the networks that lead to them follow from the load
+ * balancing items.
  */
 function isNeededByTasks({ kind, reaches }: ItemKind): boolean {
   return kind !== 'balance' && reaches === undefined;

@@ -1,12 +1,12 @@
-/** Names of a task on its networks besides the task's own name. Pure. */
+/** A task's additional DNS names on its networks, besides the task's own name. Pure. */
 import { taskNameOf, type ClusterView, type Task } from '#libs/model';
 import { expandTemplate } from '#libs/template';
 
 const shortIdCharacters = 12;
 
 /**
- * The short id of the task's container, its default hostname, and the hostname that the service gives it. Programs announce
- * themselves to each other by their hostname.
+ * Returns the short ID of the task's container, which is its default hostname, and the hostname from the service's
+ * spec. They must resolve because programs announce themselves to each other by hostname.
  */
 export function hostnamesOf(view: ClusterView, task: Readonly<Task>): string[] {
   const shortId = task.status.container?.id.slice(0, shortIdCharacters);

@@ -1,4 +1,7 @@
-/** The leader's answers about images: who has one, what its tag means there, and who may fetch it. */
+/**
+ * Answers the nodes' image queries on the leader: which nodes have an image, what its tag resolves to on them, and
+ * which nodes may fetch it.
+ */
 import type { BuiltImage, ClusterStore, ClusterView, NodeId, Task } from '#libs/model';
 import type { session } from '#libs/rpc';
 import { deployments } from '../deployments/deployment-table.js';
@@ -10,7 +13,7 @@ import { removableImages } from './removable-images.js';
 
 export interface ImageDirectoryOptions {
   store: Pick<ClusterStore, 'view'>;
-  /** Engine port of a node that has a session. */
+  /** Returns the engine port of a connected node. */
   engineOf(nodeId: NodeId): { host: string; port: number } | undefined;
 }
 
@@ -50,7 +53,8 @@ export class ImageDirectory {
       .managers()
       .filter(({ status }) => status.state !== 'down');
     const managerIds = managers.map(({ id }) => id);
-    // Nodes before 0.3.0 believe the first holder that answers, and have to be asked directly what their tags mean.
+    // List these managers first. Nodes before 0.3.0 trust the first holder that responds, and must be asked directly
+    // what their tags resolve to.
     const first = managerIds.filter(
       (id) => !(this.#tags.has(id) && this.#tags.has(asker)) && this.#locations.holds(id, reference),
     );
@@ -102,7 +106,7 @@ export class ImageDirectory {
   }
 }
 
-/** The image of a task and those that it mounts; none once the task is to stop. */
+/** Returns the task's image and the images that it mounts. Empty once the task is meant to stop. */
 function imagesOf(view: ClusterView, { desiredState, revisionId }: Readonly<Task>): string[] {
   if (desiredState === 'shutdown' || desiredState === 'remove') return [];
   const { Image = '', Mounts = [] } = view.revisions.get(revisionId)?.taskTemplate.ContainerSpec ?? {};

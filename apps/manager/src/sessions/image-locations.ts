@@ -1,4 +1,7 @@
-/** Which nodes hold which images, from the lists their agents send. In memory only: every session begins with one. */
+/**
+ * Tracks which nodes hold which images, from the lists that their agents send. Kept only in memory, because every
+ * session starts with a full list.
+ */
 import type { NodeId } from '#libs/model';
 
 export interface HeldImage {
@@ -7,8 +10,8 @@ export interface HeldImage {
 }
 
 /**
- * Short form of an image reference: Docker Hub's own prefixes go, a missing tag is `latest`, and of a reference
- * with a digest only the digest counts.
+ * Normalizes an image reference for comparison: strips Docker Hub's prefixes, defaults the tag to `latest`, and reduces
+ * a reference with a digest to the digest.
  */
 export function comparableReference(reference: string): string {
   const digestAt = reference.indexOf('@');
@@ -19,7 +22,7 @@ export function comparableReference(reference: string): string {
   return lastPart.includes(':') ? familiar : `${familiar}:latest`;
 }
 
-/** A node asks them one after the other, and the first one nearly always answers. */
+/** The number of holders in one answer. A node tries them in order, and the first nearly always responds. */
 export const holdersToldMax = 16;
 
 export class ImageLocations {
@@ -59,7 +62,10 @@ export class ImageLocations {
     return this.#byName.get(comparableReference(reference)) ?? [];
   }
 
-  /** Nodes that hold the image, in ascending order of id. Where many do they take turns: else one would serve the whole cluster. */
+  /**
+   * Returns nodes that hold the image, in ascending order of ID. If there are many, successive calls rotate through
+   * them, so that one node does not serve the whole cluster.
+   */
   holders(reference: string): NodeId[] {
     const holders = this.#byName.get(comparableReference(reference)) ?? new Set<NodeId>();
     const told: NodeId[] = [];

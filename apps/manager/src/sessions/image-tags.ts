@@ -1,9 +1,9 @@
-/** What tags mean on each node, from the lists that agents send. In memory only. */
+/** Tracks what each image tag resolves to on each node, from the lists that agents send. Kept only in memory. */
 import type { NodeId } from '#libs/model';
 import type { session } from '#libs/rpc';
 import { comparableReference } from './image-locations.js';
 
-/** A node uses one of them; a few more let it prefer its own architecture and a better source. */
+/** A node uses only one result. Sending a few more lets it prefer its own architecture and a better source. */
 export const workerMeaningsMax = 16;
 
 /** Nodes that agree on a tag, with the newest of their claims. */
@@ -16,9 +16,9 @@ const keyOf = ({ digest, source, architecture }: session.ImageTag): string =>
   `${digest} ${source} ${architecture}`;
 
 export class ImageTags {
-  /** Outlives a node's session: a manager whose agent restarts still decides what its tags mean. */
+  /** Outlives a node's session, so that a manager's tags stay authoritative while its agent restarts. */
   readonly #byNode = new Map<NodeId, ReadonlyMap<string, session.ImageTag>>();
-  /** Only of connected nodes. Grouped, so that a query costs the same in a large cluster. */
+  /** Covers only connected nodes. Equal claims are grouped, so that a query's cost does not grow with the cluster. */
   readonly #byName = new Map<string, Map<string, Meaning>>();
 
   set(nodeId: NodeId, tags: readonly session.ImageTag[]): void {
@@ -53,7 +53,10 @@ export class ImageTags {
     return this.#byNode.has(nodeId);
   }
 
-  /** The claims of nodes other than `asker`. Only the store says who is a manager. */
+  /**
+   * Returns the claims of nodes other than `asker`. Only the store's list of `managers` determines which claims are a
+   * manager's.
+   */
   claims(reference: string, asker: NodeId, managers: readonly NodeId[]): session.ImageTag[] {
     const name = comparableReference(reference);
     const ofManagers = managers.flatMap((id) =>

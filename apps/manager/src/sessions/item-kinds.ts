@@ -29,15 +29,18 @@ export interface ItemKind {
   kind: AssignmentKind;
   /** Every id that may have an item. A new leader starts from these. */
   ids(view: ClusterView): Iterable<string>;
-  /** Undefined: there is no such item. */
+  /** Returns undefined if there is no such item. */
   build(view: ClusterView, id: string): AssignmentItem | undefined;
   /** Calls `rebuild` for each item that a change of the store may affect. Runs for every change, so it must be quick. */
   onChange?(change: AppliedChange, view: ClusterView, rebuild: (id: string) => void): void;
-  /** The same for sources outside the store. Returns a function that stops watching. */
+  /** Like `onChange`, for sources outside the store. Returns a function that stops watching. */
   watch?(rebuild: (id: string) => void): () => void;
-  /** The nodes that receive all items of the kind. Absent for Swarm's kinds, which follow the traffic: see `NodeNeeds`. */
+  /**
+   * Selects the nodes that receive all items of the kind. Absent for Swarm's kinds, which go to the nodes whose traffic
+   * needs them: see `NodeNeeds`.
+   */
   audience?(node: Readonly<Node>): boolean;
-  /** While this holds for any node, the audience has only such nodes. */
+  /** If this is true for any node, the audience is limited to such nodes. */
   prefers?(node: Readonly<Node>): boolean;
   /**
    * The services whose tasks the audience connects to because of this item. All nodes get the networks and peers that lead to them,

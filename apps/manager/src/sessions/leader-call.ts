@@ -1,14 +1,15 @@
 /**
- * A new leader calls the nodes that have not come to it. Theirs may be a leader that hangs or is cut off, which they
- * cannot tell from one that is only busy: by themselves they would wait for several heartbeats. Nodes that are down are
- * called now and then for as long as it leads: one that was off while its managers moved knows none of their addresses.
+ * A new leader calls the nodes that have not connected to it. They may still be connected to a leader that hangs or is
+ * partitioned. They cannot distinguish that from a busy leader, so on their own they would wait for several heartbeats.
+ * Nodes that are down are called periodically throughout the term, because a node that was off while its managers moved
+ * knows none of their addresses.
  */
 import type { Log } from '#libs/log';
 import type { ClusterStore, Node, NodeId } from '#libs/model';
 
 export interface LeaderCallOptions {
   store: Pick<ClusterStore, 'view'>;
-  /** Nodes that have come. */
+  /** Returns the nodes that have a session with this leader. */
   connected(): readonly NodeId[];
   /** Tells one node where its leader is. */
   call(nodeId: NodeId, signal: AbortSignal): Promise<unknown>;
@@ -17,7 +18,7 @@ export interface LeaderCallOptions {
   searchIntervalMs?: number;
 }
 
-/** Most nodes come by themselves within this time. */
+/** Most nodes connect on their own within this time. */
 const firstWaitMs = 400;
 const againMs = 1_500;
 const roundsMax = 10;
@@ -58,7 +59,7 @@ export class LeaderCall {
     }, delayMs);
   }
 
-  /** False when every node that lives has come. */
+  /** Returns false once every node that is not down has connected. */
   async #round(ending: AbortSignal): Promise<boolean> {
     const missing = this.#missing(({ status }) => status.state !== 'down');
     await this.#callAll(missing, ending);
@@ -91,7 +92,7 @@ export class LeaderCall {
         try {
           await call(id, AbortSignal.any([ending, AbortSignal.timeout(callWaitMs)]));
         } catch (error) {
-          // A node that is away comes by itself when it is back.
+          // An unreachable node connects on its own when it is back.
           log('debug', 'cannot tell a node which manager is the leader', { node: id, error });
         }
       }

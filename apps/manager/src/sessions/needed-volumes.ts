@@ -1,7 +1,7 @@
 /** Decides which of a node's unused volumes a prune must keep. Pure. */
 import type { ClusterView } from '#libs/model';
 
-/** No later task mounts a volume that is named after one task. */
+/** A volume that is named after one task is never mounted by a later task. */
 const perTask = /\{\{[^}]*\.Task\.(ID|Name)\b/;
 
 /** The volumes that any revision of a service mounts. Revisions include the one that a rollback would restore. */
@@ -20,7 +20,9 @@ export function neededVolumes(
   return names.filter((name) => sources.has(name) || templates.some((each) => mayExpandTo(each, name)));
 }
 
-/** Compares only the text before the first action and after the last, so in doubt the volume stays. */
+/**
+ * Compares only the text before the first template action and after the last, so in case of doubt the volume is kept.
+ */
 function mayExpandTo(template: string, name: string): boolean {
   const start = template.slice(0, template.indexOf('{{')).trim();
   const end = template.slice(template.lastIndexOf('}}') + 2).trim();

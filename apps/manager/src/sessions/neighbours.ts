@@ -1,6 +1,7 @@
 /**
- * The nodes of a cluster in a ring, by the numbers they got when they joined. Each knows the nearest ones whether it has
- * business with them or not: in a cluster of up to 33 nodes everybody knows everybody, and `enxame check` can try every way.
+ * Arranges the cluster's nodes in a ring, ordered by node index. Each node gets its nearest neighbours as peers, even
+ * if it has no traffic with them. In a cluster of up to 33 nodes, every node therefore knows every other, and `enxame
+ * check` can test every path.
  */
 import type { NodeId } from '#libs/model';
 
@@ -13,7 +14,7 @@ export class Neighbours {
   readonly #ring: { id: NodeId; index: number }[] = [];
   readonly #indexes = new Map<NodeId, number>();
 
-  /** `reach`: how many on each side are near. */
+  /** `reach` is the number of neighbours on each side. */
   constructor(reach = reachDefault) {
     this.#reach = reach;
   }
@@ -35,7 +36,7 @@ export class Neighbours {
     return place === undefined ? [] : this.#around(place, this.#reach).filter((other) => other !== id);
   }
 
-  /** `changed` is told of every two nodes that are near now and were not, or the other way round. */
+  /** Calls `changed` for every pair of nodes that may have become neighbours, or stopped being neighbours. */
   add(id: NodeId, index: number, changed: Pair): void {
     if (this.#indexes.has(id)) return;
     this.#indexes.set(id, index);
@@ -51,7 +52,7 @@ export class Neighbours {
     this.#indexes.delete(id);
   }
 
-  /** A node that comes or goes shifts the distance of all pairs around it by one. */
+  /** Adding or removing a node changes the distance of all pairs around it by one. */
   #tellAround(place: number, changed: Pair): void {
     const near = this.#around(place, this.#reach + 1);
     const own = this.#ring[place]?.id as NodeId;
@@ -78,7 +79,7 @@ export class Neighbours {
     return index === undefined ? undefined : this.#firstFrom(index);
   }
 
-  /** Place of the first node of this number or a higher one. */
+  /** Returns the position of the first node with this index or a higher one. */
   #firstFrom(index: number): number {
     let [from, to] = [0, this.#ring.length];
     while (from < to) {

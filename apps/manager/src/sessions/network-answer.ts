@@ -1,10 +1,10 @@
-/** Answer to an agent that asks for a network of the cluster. */
+/** Answers an agent's query for a cluster network. */
 import { findNetwork } from '#libs/docker-api';
 import { isEnxameError, type ClusterView, type Network } from '#libs/model';
 import type { session } from '#libs/rpc';
 import { nodeLocalItem } from './assignment-items.js';
 
-/** Without an id when there is no such network. */
+/** The answer's ID is empty if there is no such network. */
 export function networkAnswer(
   view: ClusterView,
   { queryId, reference }: session.NetworkQuery,

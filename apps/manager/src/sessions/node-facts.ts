@@ -1,4 +1,4 @@
-/** Messages in which a node changes what it said about itself when it registered. Pure. */
+/** Applies the messages in which a node updates its registration. Pure. */
 import type { NodeObservation, NodeRegistration } from './node-states.js';
 import type { AgentBody } from './session-stream.js';
 import { decodeDescription, decodeMachineStop, decodeTls, text } from './wire.js';

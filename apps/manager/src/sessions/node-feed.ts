@@ -1,4 +1,4 @@
-/** One connected node: how far it has read its topics, and what else it is to be told. */
+/** The feed of one connected node: how far it has read its topics, and which other items must be sent to it. */
 import type { AssignmentItem, NodeId, TaskId } from '#libs/model';
 import { assignmentFields, readyAssignment, type ReadyMessage, type session } from '#libs/rpc';
 import type { ItemKey } from './assignment-items.js';
@@ -11,7 +11,7 @@ import { itemField } from './wire.js';
 /** Keeps a message well under the transport's limit. */
 const messageBytesMax = 1024 * 1024;
 
-/** What all nodes' feeds are written from. */
+/** The shared state that all feeds are built from. */
 export interface Sources {
   readonly needs: NodeNeeds;
   readonly topics: Topics;
@@ -20,10 +20,13 @@ export interface Sources {
 
 export interface Moment {
   generation: number;
-  /** For acknowledgements: every message is to have one. */
+  /** True while a stopping task waits for acknowledgements. Every message must then be acknowledged. */
   isAnyoneWaiting: boolean;
   tasksOf(nodeId: NodeId): Iterable<{ id: TaskId }>;
-  /** A task with what it refers to, as it is now; nothing for one that the node is not told of. */
+  /**
+   * Returns the current items of a task and of the objects that it refers to. Empty if the task is not sent to the
+   * node.
+   */
   itemsOf(taskId: TaskId): readonly AssignmentItem[];
 }
 
@@ -33,7 +36,7 @@ interface News {
 }
 
 export interface FeedOptions extends Reading {
-  /** False: the stream is full; nothing is sent until it has drained. */
+  /** Returns false if the stream is full. Nothing more is sent until it has drained. */
   send: (message: ReadyMessage) => boolean;
 }
 
@@ -41,27 +44,27 @@ export class NodeFeed {
   readonly nodeId: NodeId;
   readonly #options: FeedOptions;
   readonly #places = new Map<Topic, number>();
-  /** Topics that may have something for it: a node with hundreds of them looks at no other. */
+  /** The topics that may have unsent changes, so that a node with hundreds of topics need not check them all. */
   readonly #dueTopics = new Set<Topic>();
-  /** By network: the node's own blocks, as they were told with a task last. */
+  /** The node's own address blocks as last sent with a task, by network. */
   readonly #toldBlocks = new Map<string, string>();
-  /** Items that the node may need for itself alone, or need no more. */
+  /** Items that the node may have started or stopped needing individually, outside any topic. */
   readonly #singles = new Set<ItemKey>();
-  /** Items that the node has and may need no more. */
+  /** Items that the node has, but may no longer need. */
   readonly #checks = new Set<ItemKey>();
   #own = new OwnItems();
-  /** Tasks of the node that it is told of next. */
+  /** The node's own tasks to include in the next message. */
   readonly #tasks = new Set<TaskId>();
-  /** The node is told its whole set next. */
+  /** True if the next message must contain the node's full assignments. */
   #isNew = true;
-  /** Newest generation the node has acknowledged in this session. */
+  /** The newest generation that the node has acknowledged in this session. */
   acknowledged = 0;
   /**
-   * Added to every generation that the node is sent, where it is ahead of the leader, as after a restore. It is per node, so that
-   * no node can use up the generations of all others.
+   * Added to every generation sent to a node that is ahead of the leader, as after a restore. It is per node, so that
+   * one node cannot use up the generations of all others.
    */
   generationOffset = 0;
-  /** A generation the node has to acknowledge though nothing in its set changes. */
+  /** True if the node must acknowledge a new generation even though its assignments are unchanged. */
   announce = false;
   congested = false;
 
@@ -86,7 +89,7 @@ export class NodeFeed {
     this.#checks.add(key);
   }
 
-  /** The node is a member of the topic no more. What it has not read of it may concern it for another reason. */
+  /** Called when the node leaves the topic. It may still need the topic's unread items for another reason. */
   left(topic: Topic, { needs, topics, items }: Sources): void {
     this.#toldBlocks.delete(topic);
     const place = this.#places.get(topic);
@@ -99,11 +102,12 @@ export class NodeFeed {
   }
 
   /**
-   * Tells the node what it does not know yet. `isForTasks`: what its own tasks need is enough, the next round brings the rest. False:
-   * there was nothing to tell.
+   * Sends the node its pending changes. With `isForTasks`, sends only what its own tasks need, and leaves the rest to
+   * the next round. Returns false if there was nothing to send.
    */
   update(now: Moment, sources: Sources, isForTasks = false): boolean {
-    // An acknowledgement that somebody waits for says that the node knows everything.
+    // Never send a partial update while an acknowledgement is awaited, because that acknowledgement means that the node
+    // has everything.
     const isPart = isForTasks && !this.#isNew && !this.announce && !now.isAnyoneWaiting;
     const complete = this.#isNew;
     if (complete) this.#noteAll(now, sources);
@@ -144,7 +148,7 @@ export class NodeFeed {
     this.#isNew = true;
   }
 
-  /** Undefined: the node has read too little to go on from there. */
+  /** Returns undefined if the node is too far behind a topic to continue incrementally. */
   #readTopics(wanted: Iterable<Topic>, { needs, topics }: Sources): News | undefined {
     const news: News = { puts: [], removes: [] };
     for (const topic of wanted) {
@@ -176,7 +180,10 @@ export class NodeFeed {
     this.#checks.clear();
   }
 
-  /** A task's network may have a new part for its node, and be told to everyone in rounds. */
+  /**
+   * Sends a task's network at once if it has a new address block for this node. A network that goes to all nodes is
+   * otherwise sent only in rounds.
+   */
   #readNetworks(networks: Iterable<NetworkKey>, { needs, items }: Sources, news: News): void {
     for (const key of networks) {
       const item = items.get(key);
@@ -198,7 +205,7 @@ export class NodeFeed {
       parts.at(-1)?.push(put);
       partBytes += put.length;
     }
-    // Agents of earlier versions read in the last part alone what is to be removed.
+    // Older agents read removals only from the last part.
     parts.at(-1)?.push(...removes);
     parts.forEach((fields, index) => {
       const more = index < parts.length - 1;
@@ -208,7 +215,7 @@ export class NodeFeed {
   }
 }
 
-/** Key of a network's item, and its topic. */
+/** The key of a network's item, which is also the name of its topic. */
 type NetworkKey = `network:${string}`;
 
 function networksOf(items: readonly AssignmentItem[]): Set<NetworkKey> {

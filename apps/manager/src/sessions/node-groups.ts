@@ -1,4 +1,4 @@
-/** Named groups of nodes. A node is in a group as often as it was entered; the first time and the last count. */
+/** Named groups of nodes, with reference counting. A node is a member until it has left as many times as it entered. */
 import type { NodeId } from '#libs/model';
 
 export class NodeGroups {
@@ -17,7 +17,7 @@ export class NodeGroups {
     return this.#groups.get(nodeId) ?? [];
   }
 
-  /** True: the node was not in the group. */
+  /** Returns true if the node was not in the group before. */
   enter(group: string, nodeId: NodeId): boolean {
     let members = this.#members.get(group);
     if (members === undefined) this.#members.set(group, (members = new Map()));
@@ -30,7 +30,7 @@ export class NodeGroups {
     return true;
   }
 
-  /** True: the node is in the group no more. */
+  /** Returns true if the node is no longer in the group. */
   leave(group: string, nodeId: NodeId): boolean {
     const members = this.#members.get(group);
     const count = members?.get(nodeId);

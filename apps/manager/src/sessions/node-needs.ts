@@ -1,7 +1,7 @@
 /**
- * Which of the items that nodes share each node needs: networks it has tasks on, services there, ports published on every node,
- * and the nodes it exchanges packets with. Nearly all of it is told by topic, the same to all members; the rest to single nodes.
- * Kept up to date change by change.
+ * Tracks which shared items each node needs: the networks that it has tasks on, the services on them, the ports that
+ * are published on every node, and the nodes that it exchanges packets with. Nearly all items are sent by topic,
+ * identically to all members. The rest go to individual nodes. Updated incrementally with each change.
  */
 import {
   publishedPortsOf,
@@ -24,14 +24,17 @@ import type { Neighbours } from './neighbours.js';
 import { NodeGroups } from './node-groups.js';
 
 /**
- * What every node needs; all peers, which nodes with published tasks need; all there is, for nodes with tasks on their own network,
- * since those may ask for any service; what the nodes of one network need; and the items of one feature's kind. No other topic has what is told to everyone.
+ * `everyone`: the items that every node needs. No other topic repeats them.
+ * `published:`: all peers, for nodes with published tasks.
+ * `unconfined:`: all items, for nodes with tasks on the host network, which may connect to any service.
+ * `network:ID`: the items that the nodes on one network need.
+ * `kind:KIND`: the items of one feature's kind.
  */
 export type Topic = 'everyone' | 'published:' | 'unconfined:' | `network:${string}` | `kind:${string}`;
 
-/** Nodes that all others meet: managers, and those with tasks whose ports are published on every node. */
+/** Nodes that are peers of all others: managers, and nodes with tasks whose ports are published on every node. */
 const published = 'published:';
-/** Nodes with tasks on the node's own network. */
+/** Nodes with tasks on the host network. */
 const unconfined = 'unconfined:';
 const onNetwork = (id: string): `network:${string}` => `network:${id}`;
 const audienceOf = (kind: string): `kind:${string}` => `kind:${kind}`;
@@ -44,22 +47,25 @@ function isTopic(group: string): group is Topic {
 /** Where a service can be reached. */
 interface Reach {
   networks: ReadonlySet<NetworkId>;
-  /** Networks that lead from the published ports of every node to its tasks. Empty: no port is published on every node. */
+  /**
+   * The networks that carry traffic from every node's published ports to the service's tasks. Empty if no port is
+   * published on every node.
+   */
   entries: ReadonlySet<NetworkId>;
   isPublished: boolean;
 }
 
 const nowhere: Reach = { networks: new Set(), entries: new Set(), isPublished: false };
 
-/** Hears what the change of an item alone does not show. */
+/** Receives changes in which nodes need which items, as opposed to changes of the items themselves. */
 export interface NeedsListener {
-  /** An item is one of the topic's now. */
+  /** Called when an item is added to the topic. */
   gained(topic: Topic, key: ItemKey): void;
-  /** An item is the topic's no more: its members may need it for another reason, or not. */
+  /** Called when an item is removed from the topic. Its members may still need the item for another reason. */
   lost(topic: Topic, key: ItemKey): void;
   joined(nodeId: NodeId, topic: Topic): void;
   left(nodeId: NodeId, topic: Topic): void;
-  /** A node may need an item for itself alone, or need it no more. */
+  /** Called when a node may have started or stopped needing an item individually. */
   single(nodeId: NodeId, key: ItemKey): void;
 }
 
@@ -70,7 +76,9 @@ export class NodeNeeds {
   readonly #reaches = new Map<ServiceId, Reach>();
   readonly #servicesOn = new Map<NetworkId, Set<ServiceId>>();
   readonly #publishedServices = new Set<ServiceId>();
-  /** Remembered, as a task may go together with the revision that says so. */
+  /**
+   * The tasks on the host network. Remembered because a task may be deleted together with the revision that says so.
+   */
   readonly #unconfinedTasks = new Set<TaskId>();
   readonly #attachments = new Map<string, NetworkId>();
   readonly #attachmentsOn = new Map<NetworkId, Set<string>>();
@@ -142,7 +150,7 @@ export class NodeNeeds {
     }
   }
 
-  /** Keys of a topic's items; undefined: all that are not told to everyone. */
+  /** Returns the keys of a topic's items. Undefined means all items that are not in `everyone`. */
   contentsOf(topic: Topic): ItemKey[] | undefined {
     if (topic === unconfined) return undefined;
     if (topic.startsWith('kind:')) return [...(this.#featureItems.get(splitKey(topic).id) ?? [])];
@@ -187,7 +195,10 @@ export class NodeNeeds {
     }
   }
 
-  /** Nodes that need an item for themselves: the neighbours of a node, and those that run a service which is not reached yet. */
+  /**
+   * Returns the nodes that need an item individually: a node and its neighbours, or the nodes that run a service but do
+   * not get it through a network's topic yet.
+   */
   singlesWith(key: ItemKey): NodeId[] {
     const { kind, id } = splitKey(key);
     if (this.#isForAll(kind, id)) return [];
@@ -208,7 +219,7 @@ export class NodeNeeds {
     return this.#notForAll(keys);
   }
 
-  /** Nodes that need an item. Some may come twice. */
+  /** Yields the nodes that need an item, possibly with duplicates. */
   *nodesWith(key: ItemKey): Iterable<NodeId> {
     for (const topic of this.topicsWith(key)) yield* this.membersOf(topic);
     yield* this.singlesWith(key);
@@ -240,7 +251,10 @@ export class NodeNeeds {
     else keys?.delete(`${kind}:${id}`);
   }
 
-  /** The network of services that name none is on every node, so that no task waits for it to be made. */
+  /**
+   * The ingress network, the default for services that name none, goes to every node, so that no task waits for it to
+   * be created.
+   */
   network(before: Readonly<Network> | undefined, after: Readonly<Network> | undefined): void {
     if (after?.spec.Ingress === true && before?.spec.Ingress !== true) this.#countEntry(after.id, 1);
     if (before?.spec.Ingress === true && after?.spec.Ingress !== true) this.#countEntry(before.id, -1);
@@ -251,7 +265,7 @@ export class NodeNeeds {
     const is = after && isTold(after) ? after : undefined;
     if (was?.nodeId === is?.nodeId && was?.networks === is?.networks) return;
     const left = was === undefined ? [] : groupsOf(was, this.#unconfinedTasks.delete(was.id));
-    // Enter before leaving: a group that the task keeps must not end in between.
+    // Enter before leaving, so that the node does not briefly drop out of a group that it stays in.
     if (is !== undefined) {
       const isOnHost = isUnconfined(view, is);
       if (isOnHost) this.#unconfinedTasks.add(is.id);
@@ -279,8 +293,8 @@ export class NodeNeeds {
   }
 
   /**
-   * `item`: what nodes are told of the service now; undefined: there is nothing to tell. `isRouted`: gateways connect to its tasks,
-   * so it is reached from every node, like one with a published port.
+   * `item` is the service's current load balancing item, or undefined if it has none. `isRouted` means that gateways
+   * connect to its tasks, so it is reachable from every node, like a service with a published port.
    */
   service(id: ServiceId, item: BalanceItem | undefined, isRouted = false): void {
     const key: ItemKey = `balance:${id}`;
@@ -333,7 +347,10 @@ export class NodeNeeds {
     return kind === 'peer' && this.#groups.has(published, id as NodeId);
   }
 
-  /** Published ports lead from every node to those with the tasks, and the answers back. */
+  /**
+   * Returns true if `one` needs `other` as a peer. Traffic to published ports flows between every node and the nodes
+   * that run the tasks.
+   */
   #meets(one: NodeId, other: NodeId): boolean {
     if (one === other || this.#groups.has(published, one) || this.#neighbours.areNear(one, other))
       return true;
@@ -349,7 +366,10 @@ export class NodeNeeds {
     if (count === (by === 1 ? 1 : 0)) this.#turned(`network:${network}`, by === 1);
   }
 
-  /** An item is told to everyone now, or no more: then to those who still need it, who may have missed what everyone was told last. */
+  /**
+   * Called when an item enters or leaves `everyone`. On leaving, it is sent again to the nodes that still need it,
+   * because they may have missed its last update in `everyone`.
+   */
   #turned(key: ItemKey, isForAll: boolean): void {
     if (isForAll) {
       this.#listener.gained('everyone', key);
@@ -360,7 +380,10 @@ export class NodeNeeds {
     for (const nodeId of this.singlesWith(key)) this.#listener.single(nodeId, key);
   }
 
-  /** Where the group is that of a service's nodes: one has come or gone. Returns where the service is reached. */
+  /**
+   * Called when a node enters or leaves a group. For a service's group, notifies the listener and returns where the
+   * service is reachable.
+   */
   #noteRunner(group: string, nodeId: NodeId): Reach {
     const { kind, id } = splitKey(group);
     const reach = kind === 'service' ? this.#reaches.get(id as ServiceId) : undefined;

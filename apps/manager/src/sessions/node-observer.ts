@@ -1,4 +1,4 @@
-/** Writes what the leader's sessions show of the nodes (states, addresses, descriptions) to the store. */
+/** Writes the nodes' states, addresses and descriptions to the store, as observed in the leader's sessions. */
 import type { Log } from '#libs/log';
 import type { ClusterStore, NodeId } from '#libs/model';
 import type { Clock } from '../clock.js';
@@ -19,14 +19,16 @@ export interface NodeObserverOptions {
 export class NodeObserver {
   readonly #options: NodeObserverOptions;
   readonly #observations = new Map<NodeId, NodeObservation>();
-  /** Nodes whose observation changed since the store heard of it. */
+  /** Nodes whose observation has changed since it was last stored. */
   readonly #changed = new Set<NodeId>();
-  /** Set when all nodes are to be looked at: this manager begins to lead, a link key has its turn, or a write has failed. */
+  /**
+   * Set when all nodes must be checked: at the start of a term, when a link key may change, or after a failed write.
+   */
   #isLookDue = false;
   #leading = false;
   #startedAtMs = 0;
   #writing = false;
-  /** Or when this manager began to lead. */
+  /** When a link key last changed, or else when this manager became the leader. */
   #linkKeyChangedAtMs = 0;
 
   constructor(options: NodeObserverOptions) {
@@ -51,7 +53,7 @@ export class NodeObserver {
     this.#observations.set(nodeId, { connected: true, hungUp: false, lastHeardMs, registration });
   }
 
-  /** To be changed in place; call `reconcile` when the store is to hear of it. */
+  /** Returns the observation, which the caller may modify. Call `reconcile` afterwards to store it. */
   of(nodeId: NodeId): NodeObservation | undefined {
     return this.#observations.get(nodeId);
   }
@@ -60,7 +62,10 @@ export class NodeObserver {
     this.#observations.delete(nodeId);
   }
 
-  /** The longer a node is silent, the worse it looks. Time alone changes nothing for one with a session, unless its new link key waits. */
+  /**
+   * Re-evaluates disconnected nodes, whose state worsens the longer they are silent. For a connected node, time matters
+   * only if its new link key is pending.
+   */
   async timePassed(): Promise<void> {
     const view = this.#options.store.view();
     let isKeyWaiting = false;
@@ -75,7 +80,7 @@ export class NodeObserver {
     await this.#write();
   }
 
-  /** Writes what is known of a node. One write at a time; a failed one is tried again with the next. */
+  /** Stores a node's observed state. Writes run one at a time, and a failed write is retried with the next one. */
   async reconcile(nodeId: NodeId): Promise<void> {
     this.#changed.add(nodeId);
     await this.#write();

@@ -1,4 +1,4 @@
-/** Passes the reports that features send from the nodes to their readers on the leader. Reports are never stored or repeated. */
+/** Passes features' reports from the nodes to their subscribers on the leader. Reports are never stored or resent. */
 import { invalidArgument, type NodeId, type ReportKind } from '#libs/model';
 
 /** `body` is whatever the node sent, so check it. An error that the listener throws ends the node's session. */

@@ -1,4 +1,4 @@
-/** The state of each node for the store, from what its session shows. */
+/** Derives each node's stored state from its session. */
 import type {
   Change,
   ClusterView,
@@ -19,61 +19,63 @@ export interface NodeRegistration {
   tls?: HeldTls;
   dataPathAddress?: string;
   dataPathMtu?: number;
-  /** Of its encrypted links. */
+  /** The node's WireGuard public key. */
   linkKey?: string;
   linksNodes?: true;
-  /** If overlay traffic goes by IPv6. */
+  /** Set if overlay traffic uses IPv6. */
   ipv4Address?: string;
-  /** The router that hides it, where its session shows one. */
+  /** The router that the node is behind, if its session reveals one. */
   site?: string;
-  /** Its machine is shutting down. */
+  /** Set if the node's machine is shutting down. */
   stopping?: MachineStop;
 }
 
 export interface NodeObservation {
   connected: boolean;
-  /** The session was ended by the node's side, not by this manager for its silence. */
+  /** True if the node closed the session, rather than this manager timing it out. */
   hungUp: boolean;
-  /** The node said that it does not come back. */
+  /** The node announced that it is not coming back. */
   left?: boolean;
   /** The agent said that it is being restarted. */
   restarting?: boolean;
-  /** Why it cannot start containers now. */
+  /** Why the node cannot start containers at the moment. */
   startFault?: string;
-  /** Time of the last message of any session of this manager's life. */
+  /** When this leader last received a message from the node, in any session. */
   lastHeardMs: number;
   registration: NodeRegistration;
 }
 
 export interface NodeTimes {
   nowMs: number;
-  /** When this manager began to lead. */
+  /** When this manager became the leader. */
   startedAtMs: number;
   heartbeatPeriodMs: number;
-  /** The node whose new key for encrypted links counts now: see `nextLinkKeyChange`. */
+  /** The node whose new link key may be stored now. See `nextLinkKeyChange`. */
   linkKeyTurn?: NodeId | undefined;
 }
 
-/** Long enough for all nodes to hear of a key before the next one changes. */
+/** Long enough for all nodes to receive one key before the next one changes. */
 export const linkKeyPauseMs = 20_000;
 
 /** A node is down after this many periods without a message. */
 export const missedPeriodsMax = 3;
-/** Nodes that have not come back to a new leader get longer. */
+/** The longer limit for nodes that have not connected to a new leader yet. */
 export const graceMissedPeriodsMax = 6;
 /**
- * A node that hung up lives: its kernel closed the connection, its containers and balancer work on, and its agent is
- * most likely being started again. That takes seconds on a busy machine, however short the heartbeat period is.
+ * A node that closed its session is alive: its kernel closed the connection, its containers and load balancer keep
+ * working, and its agent is probably restarting. That takes seconds on a busy machine, however short the heartbeat
+ * period is.
  */
 export const restartGraceMs = 10_000;
-/** The same for an agent that announced its restart, which an upgrade on a slow machine prolongs. */
+/** The grace period for an agent that announced its restart. An upgrade on a slow machine takes longer. */
 export const announcedRestartGraceMs = 60_000;
-/** How long a machine that reboots is expected back. Tasks whose volumes are on it wait for it that long. */
+/** How long to wait for a rebooting machine. Tasks whose volumes are on it wait that long too. */
 export const rebootWaitMs = 5 * 60_000;
 
 /**
- * The node whose new link key the others hear of now. Nodes hear of keys by the very links that these make: one that missed
- * the keys of several others at once might find nobody. So keys change one after the other, while everybody listens.
+ * Returns the node whose new link key may be distributed now. Keys are distributed over the links that they secure, so
+ * a node that missed several key changes at once might be unable to reach any other. Keys therefore change one at a
+ * time, and only while all live nodes are connected.
  */
 export function nextLinkKeyChange(
   view: Pick<ClusterView, 'nodes'>,
@@ -97,7 +99,10 @@ export function nextLinkKeyChange(
   return [...view.nodes.all()].every(listens) ? waiting[0] : undefined;
 }
 
-/** Patches for the nodes whose stored state differs from what is observed. `only`: nodes that may; absent: all. */
+/**
+ * Returns patches for the nodes whose stored state differs from the observed one. `only` limits the nodes to check, and
+ * defaults to all.
+ */
 export function planNodeStates(
   view: Pick<ClusterView, 'nodes'>,
   observations: ReadonlyMap<NodeId, NodeObservation>,
@@ -133,7 +138,8 @@ function observedStatus(
     observation?.registration ?? node.status;
   const linkKey =
     told.linkKey && node.id !== times.linkKeyTurn ? (node.status.linkKey ?? told.linkKey) : told.linkKey;
-  // A session by an encrypted link shows the node's own address, whatever is in between.
+  // Keep the stored site: a session over an encrypted link shows the node's own address, even if a router is in
+  // between.
   const site =
     observation?.registration.site ?? (address === node.status.address ? node.status.site : undefined);
   const silentMs = times.nowMs - (observation?.lastHeardMs ?? Math.max(times.startedAtMs, node.createdAtMs));

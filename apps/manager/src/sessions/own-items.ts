@@ -1,6 +1,6 @@
 /**
- * What a node is told for itself alone: its tasks, and what they refer to as long as one of them does. A change of a task costs the same
- * however many others there are.
+ * The items that are specific to one node: its tasks, and the objects that at least one of them refers to. The cost of
+ * a task change does not depend on the number of other tasks.
  */
 import type { AssignmentItem, TaskId } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
@@ -9,19 +9,19 @@ import { keyOf, type ItemKey } from './assignment-items.js';
 /** A revision, a secret or a config. */
 interface ReferredItem {
   source: AssignmentItem;
-  /** How many of the node's tasks need it. */
+  /** How many of the node's tasks need the item. */
   users: number;
 }
 
 export class OwnItems {
-  /** By id, which no two objects of a cluster share. */
+  /** Keyed by ID, which is unique across all objects of a cluster. */
   readonly #referred = new Map<string, ReferredItem>();
-  /** The tasks themselves are not kept: the leader would have millions of them twice. */
+  /** The task items themselves are not kept, because that would duplicate millions of tasks in the leader's memory. */
   readonly #tasks = new Map<TaskId, readonly ReferredItem[]>();
 
   /**
-   * Brings changed tasks up to date. `itemsOf`: a task, then what it refers to; nothing for one that is the node's no more. Returns what the node
-   * is to be told, and what it needs no more.
+   * Updates the changed tasks. `itemsOf` returns a task's item followed by the items that it refers to, or nothing if
+   * the task is no longer on the node. Returns the items to send, and the keys of the items to remove.
    */
   change(
     tasks: Iterable<TaskId>,
@@ -42,7 +42,7 @@ export class OwnItems {
       const used = referred.map((source) => this.#use(source, told));
       this.#tasks.set(taskId, used);
     }
-    // At the end: what one task needs no more another may need now.
+    // Release items last, because another task may now need what one task no longer does.
     for (const item of left) {
       if (--item.users > 0) continue;
       this.#referred.delete(item.source.id);
@@ -54,7 +54,8 @@ export class OwnItems {
   #use(source: AssignmentItem, told: AssignmentItem[]): ReferredItem {
     let item = this.#referred.get(source.id);
     if (item === undefined) this.#referred.set(source.id, (item = { source, users: 0 }));
-    // Most of it is the store's own objects, which are the same as long as nothing changes.
+    // The comparison is cheap, because most of an item consists of store objects, which keep their identity while
+    // unchanged.
     if (item.users === 0 || !isDeepStrictEqual(item.source, source)) told.push(source);
     item.source = source;
     item.users++;

@@ -1,4 +1,4 @@
-/** How a manager that is not the leader answers an agent's session. */
+/** Redirects an agent's session from a manager that is not the leader. */
 import { historyOf, type ClusterStore, type ClusterView } from '#libs/model';
 import type { session } from '#libs/rpc';
 import type { ServerDuplexStream } from '@grpc/grpc-js';
@@ -10,7 +10,7 @@ import { encodeItem } from './wire.js';
 
 type Call = ServerDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
-/** Shorter than an agent waits for the first message. */
+/** Shorter than an agent's timeout for the first message. */
 const redirectWaitMsMax = 3_000;
 
 export function historyMessage({ cluster }: ClusterView): session.History {
@@ -18,7 +18,7 @@ export function historyMessage({ cluster }: ClusterView): session.History {
   return { restoredAtMs: atMs, takesOver };
 }
 
-/** Holds the agent for a moment if there is no leader: an election takes less time than trying the other managers. */
+/** Waits briefly if there is no leader, because an election takes less time than trying the other managers. */
 export async function redirectToLeader(
   call: Call,
   { leaders, store }: { leaders: Pick<Leaders, 'whenKnown'>; store: Pick<ClusterStore, 'view'> },
@@ -30,7 +30,7 @@ export async function redirectToLeader(
   const leaderAddress = await leaders.whenKnown({ waitMs: redirectWaitMsMax, signal: gone.signal });
   if (gone.signal.aborted) return;
   const view = store.view();
-  // Without a leader this manager's list may be outdated, and the agent would try no other managers.
+  // Without a leader, send no list of managers. It may be outdated, and the agent would then try no others.
   const redirect =
     leaderAddress === undefined
       ? { leaderAddress: '', managers: [], links: [] }
@@ -44,7 +44,7 @@ export async function redirectToLeader(
   call.end();
 }
 
-/** Only nodes of the cluster get keys. One that has just joined may not be known here yet. */
+/** Only nodes of the cluster get link keys. A node that has just joined may not be in this manager's store yet. */
 function linksFor(view: ClusterView, call: Call): session.Item[] {
   const caller = certifiedCaller(call);
   const node = caller?.clusterId === view.cluster?.id ? view.nodes.get(caller?.nodeId ?? '') : undefined;

@@ -1,13 +1,15 @@
 /**
- * Removal before the stop signal: a running task that is to stop first leaves the balancers of all nodes; only when
- * each node has acknowledged a generation without it is the task's own node told to stop it.
+ * Delays a task's stop signal until the task has left all load balancers. A running task that must stop is first
+ * removed from the load balancers of all nodes. Its own node is told to stop it only when each node has acknowledged a
+ * generation without it.
  *
- * Waited for are all nodes that may still send it connections: every node that is not down. A node whose session
- * broke still balances with what its kernel has, so it is waited for until it comes back and acknowledges, or is
- * declared down. A node holds up a stop for `waitMsMax` at most. While its agent restarts, that time does not begin to run.
+ * The gate waits for every node that is not down, because any of them may still send connections to the task. A node
+ * whose session broke keeps balancing with the rules in its kernel, so the gate waits until it reconnects and
+ * acknowledges, or is declared down. A node delays a stop for at most `waitMsMax`. That time does not start while its
+ * agent is restarting.
  *
- * HTTP gateways also report the removed tasks that still have requests in flight. Such a task waits until those have ended, for its
- * stop grace period at most.
+ * HTTP gateways also report the removed tasks that still have requests in flight. Such a task waits until those have
+ * ended, for at most its stop grace period.
  */
 import type { NodeId, Task, TaskId } from '#libs/model';
 import { announcedRestartGraceMs } from './node-states.js';
@@ -15,13 +17,16 @@ import { announcedRestartGraceMs } from './node-states.js';
 export interface GateNodes {
   /** Every node that may have the task in its balancer. */
   all(): Iterable<NodeId>;
-  /** True: the node still sends connections by an older set than that of this generation. */
+  /** True if the node still balances with assignments older than this generation. */
   isBehind(nodeId: NodeId, generation: number): boolean;
-  /** True: the node's agent is expected back, and the node keeps sending connections to the task meanwhile. */
+  /** True if the node's agent is expected back. The node keeps sending connections to the task meanwhile. */
   isRestarting?(nodeId: NodeId): boolean;
   /** A node whose gateway still has a request in flight to the task, and how long the task may wait for it. */
   requestsTo?(taskId: TaskId): { nodeId: NodeId; graceMs: number } | undefined;
-  /** What a look at all of them gave, by generation: a hundred tasks of a service leave together, and ask in one go. */
+  /**
+   * Caches the first lagging node by generation, because many tasks of a service often leave together and are checked
+   * in one batch.
+   */
   found?: Map<number, NodeId | undefined>;
 }
 
@@ -30,13 +35,13 @@ export type GateVerdict = { open: true } | { open: false; waitingFor?: NodeId; u
 interface Exclusion {
   generation: number;
   atMs: number;
-  /** When it last waited for an agent that restarts. */
+  /** When the gate last waited for a restarting agent. */
   restartAtMs?: number;
-  /** A node that was behind at the last look: while it is, nobody else has to be looked at. */
+  /** A node that was behind at the last check. As long as it still is, no other node needs to be checked. */
   waitingFor?: NodeId | undefined;
 }
 
-/** True when a task could be in a balancer and is to leave it. */
+/** True if the task may be in a load balancer, and must be removed from it before it stops. */
 export function mustLeaveFirst(task: Readonly<Task>): boolean {
   return (
     task.status.state === 'running' && (task.desiredState === 'shutdown' || task.desiredState === 'remove')
@@ -45,9 +50,12 @@ export function mustLeaveFirst(task: Readonly<Task>): boolean {
 
 export class RemovalGate {
   readonly #waitMsMax: () => number;
-  /** First generation without each task, and when it was sent. */
+  /** For each task, the first generation without it, and when that generation was sent. */
   readonly #excluded = new Map<TaskId, Exclusion>();
-  /** The same tasks by the node that each was last seen waiting for; undefined: nobody has looked yet. */
+  /**
+   * The same tasks, keyed by the node that each was last waiting for. The key is undefined for tasks that have not been
+   * checked yet.
+   */
   readonly #behind = new Map<NodeId | undefined, Set<TaskId>>();
   /** How long each task that may stop has waited. */
   readonly #opened = new Map<TaskId, number>();
@@ -56,12 +64,14 @@ export class RemovalGate {
     this.#waitMsMax = options.waitMsMax;
   }
 
-  /** Tasks that are out of the sent sets but not yet allowed to stop. */
+  /** Returns the tasks that are excluded from the sent assignments, but may not stop yet. */
   waiting(): TaskId[] {
     return [...this.#excluded.keys()];
   }
 
-  /** Those that nothing opens as long as this node is behind. Undefined: those not looked at yet. */
+  /**
+   * Returns the tasks that are waiting for this node. For undefined, returns the tasks that have not been checked yet.
+   */
   waitingFor(nodeId: NodeId | undefined): TaskId[] {
     return [...(this.#behind.get(nodeId) ?? [])];
   }
@@ -70,7 +80,7 @@ export class RemovalGate {
     return this.#excluded.size > 0;
   }
 
-  /** Notes the generation that first left a task out. Later calls for the same task change nothing. */
+  /** Records the first generation that excludes a task. Later calls for the same task have no effect. */
   exclude(taskId: TaskId, options: { generation: number; nowMs: number }): void {
     if (this.#opened.has(taskId) || this.#excluded.has(taskId)) return;
     const exclusion = { generation: options.generation, atMs: options.nowMs };
@@ -91,7 +101,7 @@ export class RemovalGate {
     return this.#opened.get(taskId);
   }
 
-  /** Asks again for one task. An opened gate stays open. */
+  /** Re-evaluates the gate for one task. Once open, a gate stays open. */
   check(taskId: TaskId, nodes: GateNodes, nowMs: number): GateVerdict {
     if (this.#opened.has(taskId)) return { open: true };
     const excluded = this.#excluded.get(taskId);
@@ -115,7 +125,7 @@ export class RemovalGate {
     return { open: true };
   }
 
-  /** The task has ended or is gone. */
+  /** Call when the task has ended or was deleted. */
   forget(taskId: TaskId): void {
     this.#end(taskId);
     this.#opened.delete(taskId);

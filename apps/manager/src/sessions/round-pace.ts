@@ -1,19 +1,24 @@
 /**
- * When the next round of messages may begin. A change of a service may concern thousands of nodes: each round is followed by a rest that
- * grows with the number of its messages, and doubles while changes go on. Nodes hear of several changes at once then,
- * and the leader has time to plan and to answer.
+ * Decides when the next round of messages may begin. One change of a service may affect thousands of nodes, so each
+ * round is followed by a pause that grows with its number of messages, and doubles while changes continue. Nodes then
+ * receive several changes at once, and the leader has time to plan and to serve requests.
  */
 const restMsPerMessage = 0.4;
-/** How many times as long it becomes at most, which bounds it in small clusters. */
+/** The largest factor by which the pause grows. This is the effective bound in small clusters. */
 const growthMax = 8;
-/** It grows no further, and nobody who waits for the next round waits longer. Messages to many thousands of nodes alone may ask for more. */
+/**
+ * The limit for the grown pause, and for the wait for an urgent round. Only a round to many thousands of nodes causes a
+ * longer pause.
+ */
 const grownMsMax = 1_000;
-/** Changes go on when the next round begins so soon after a rest. */
+/** Changes count as continuing if the next round begins within this time after a pause. */
 const burstGapMsMax = 500;
 
 export class RoundPace {
   #beganMs = Number.NEGATIVE_INFINITY;
-  /** The rest by the last round's messages alone, and as it is while changes go on. */
+  /**
+   * `#restMs` is the pause for the last round's messages alone. `#grownMs` includes the growth for continuing changes.
+   */
   #restMs = 0;
   #grownMs = 0;
   #growth = 1;
@@ -27,7 +32,7 @@ export class RoundPace {
     this.#beganMs = nowMs;
   }
 
-  /** `isUrgent`: somebody waits for what the next round tells, and the rest does not grow. */
+  /** `isUrgent` means that something is waiting for the next round, so the pause is not grown. */
   waitMs(nowMs: number, isUrgent: boolean): number {
     return Math.max(0, this.#beganMs + (isUrgent ? this.#restMs : this.#grownMs) - nowMs);
   }

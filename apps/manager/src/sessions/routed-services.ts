@@ -1,4 +1,4 @@
-/** The services that gateways connect to, as the items of features say: see `ItemKind.reaches`. */
+/** The services that gateways connect to, according to the features' items. See `ItemKind.reaches`. */
 import type { ClusterView, ServiceId } from '#libs/model';
 import type { ItemKey } from './assignment-items.js';
 

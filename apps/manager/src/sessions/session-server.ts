@@ -1,6 +1,6 @@
 /**
- * The leader's side of every agent's session: who is connected, what each node is told and what it reports. Nothing
- * here is durable; a new leader builds all of it from the store and from the agents that register again.
+ * The leader's side of every agent's session: which nodes are connected, what is sent to them and what they report.
+ * Nothing here is persistent. A new leader rebuilds it from the store and from the agents that register again.
  */
 import type { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
@@ -74,7 +74,7 @@ interface LiveSession extends DirectedSession, Claimant {
   /** Address of the node's engine port. */
   engine: { host: string; port: number };
   lastHeardMs: number;
-  /** Between heartbeats, as the agent was told last. */
+  /** The heartbeat period that was last sent to the agent. */
   periodMs: number;
 }
 
@@ -82,7 +82,10 @@ type Call = ServerDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
 const registerTimeoutMs = 5_000;
 const checkIntervalMsMax = 1_000;
-/** In clusters so large that more would come, nodes are asked for them more rarely: these alone cost a seventh of a processor. */
+/**
+ * In a cluster large enough to exceed this rate, the heartbeat period is lengthened. At this rate, heartbeats alone
+ * cost a seventh of a CPU core.
+ */
 export const heartbeatsPerSecondMax = 1_000;
 
 export class SessionServer {
@@ -127,7 +130,10 @@ export class SessionServer {
     return [this.#statuses.reconciler, this.#attachments.reconciler];
   }
 
-  /** Service for the cluster port of every manager: one that does not lead sends agents to the one that does. */
+  /**
+   * Returns the gRPC service for every manager's cluster port. A manager that is not the leader redirects agents to the
+   * leader.
+   */
   service(): RpcService {
     return {
       definition: readyAgentSessionService,
@@ -143,7 +149,10 @@ export class SessionServer {
     };
   }
 
-  /** Begins to lead in this term; the store has caught up. Agents are taken, and their time to come begins, when all can be told. */
+  /**
+   * Called at the start of a term, once the store has caught up. Sessions are accepted, and the agents' time to
+   * reconnect starts, only when the dispatcher is ready.
+   */
   async start(term: number, lost: AbortSignal): Promise<void> {
     const { clock, store } = this.#options;
     await this.#dispatcher.start(term, lost);
@@ -171,7 +180,7 @@ export class SessionServer {
     this.#dispatcher.checkGates();
   }
 
-  /** Leads no more: every agent is to look for the next leader. */
+  /** Called when leadership is lost. Ends all sessions, so that the agents look for the next leader. */
   stop(): void {
     this.#leading = false;
     clearTimeout(this.#timer);
@@ -195,12 +204,12 @@ export class SessionServer {
   heartbeatPeriodMs(): number {
     const { cluster, nodes } = this.#options.store.view();
     const period = cluster?.spec.Dispatcher?.HeartbeatPeriod || heartbeatPeriodDefault;
-    // In whole seconds: each new period is told to every node.
+    // Rounded to whole seconds, because each new period must be sent to every node.
     const shortestMs = Math.floor(nodes.size / heartbeatsPerSecondMax) * 1_000;
     return Math.max(period / nanosecondsPerMillisecond, shortestMs);
   }
 
-  /** The answer to every heartbeat. */
+  /** Returns the reply to a heartbeat, which is encoded once per period value. */
   #heartbeat(periodMs: number): ReadyMessage {
     if (this.#answer?.periodMs !== periodMs) {
       const message = readyMessage({ body: { $case: 'heartbeat', heartbeat: { periodMs } } });
@@ -395,7 +404,7 @@ export class SessionServer {
 
   #ended(live: LiveSession, reason: string, by: 'agent' | 'manager'): void {
     this.#dispatcher.detach(live.feed);
-    // A session that was replaced says nothing about its node.
+    // The end of a replaced session does not affect its node's state.
     if (this.#sessions.get(live.nodeId) !== live) return;
     this.#sessions.delete(live.nodeId);
     this.#images.disconnect(live.nodeId);
@@ -431,10 +440,10 @@ export class SessionServer {
     const nowMs = this.#options.clock.nowMs();
     const lateMs = nowMs - this.#lastCheckMs - intervalMs;
     this.#lastCheckMs = nowMs;
-    // When this process itself was held up, heartbeats wait unread: silence proves nothing yet.
+    // If this process itself was stalled, heartbeats may be waiting unread, so do not time out any node yet.
     if (lateMs > this.heartbeatPeriodMs()) return;
     for (const live of this.#sessions.values()) {
-      // One that was told a longer period may not have heard of the present one.
+      // Use the period that was last sent to this node, which may not know the current one yet.
       if (nowMs - live.lastHeardMs < missedPeriodsMax * live.periodMs) continue;
       live.stream.end(new EnxameError('unavailable', 'heartbeat failure'));
     }

@@ -1,4 +1,4 @@
-/** An agent's stream as messages in and out: a bounded wait for the first message, and one end, told once. */
+/** Wraps an agent's gRPC stream as incoming and outgoing messages, and reports its end exactly once. */
 import { EnxameError } from '#libs/model';
 import { toServiceError, type ReadyMessage, type session } from '#libs/rpc';
 import type { ServerDuplexStream } from '@grpc/grpc-js';
@@ -10,7 +10,7 @@ export type LeaderBody = NonNullable<session.LeaderMessage['body']>;
 export interface SessionHandlers {
   message(body: AgentBody): void;
   drained(): void;
-  /** Called once, whoever ended it. */
+  /** Called once, whichever side ended the session. */
   ended(reason: string, by: 'agent' | 'manager'): void;
 }
 
@@ -48,13 +48,16 @@ export class SessionStream {
     });
   }
 
-  /** False when the stream is full: the message is queued all the same, `drained` tells when to go on. */
+  /**
+   * Returns false if the stream is full. The message is still queued, and `drained` is called when sending may
+   * continue.
+   */
   send(body: LeaderBody): boolean {
     if (this.#ended) return false;
     return this.#call.write({ body });
   }
 
-  /** The same with a message that is encoded already. */
+  /** Like `send`, for a message that is already encoded. */
   sendReady(message: ReadyMessage): boolean {
     if (this.#ended) return false;
     return this.#call.write(message);

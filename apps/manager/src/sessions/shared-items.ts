@@ -1,4 +1,4 @@
-/** The items that nodes share, each encoded once, when it is first asked for, with what changed of it last. */
+/** The items that nodes share, with their recent changes. Each item is encoded once, on first use. */
 import { changeOf, type AssignmentItem } from '#libs/model';
 import { assignmentFields } from '#libs/rpc';
 import type { ItemKey } from './assignment-items.js';
@@ -6,15 +6,15 @@ import { itemField } from './wire.js';
 
 export interface SharedItem {
   readonly source: AssignmentItem;
-  /** The item as a field of an assignment. */
+  /** The item, encoded as a field of an assignment. */
   readonly put: Buffer;
-  /** Its latest changes, oldest first, as far as each can be told without the whole item. */
+  /** The item's latest changes, oldest first, as far back as each can be sent as a delta. */
   readonly changes: readonly Buffer[];
 }
 
 const changesMax = 8;
 
-/** A new leader begins with all items of the cluster at once: it has no time to encode them then. */
+/** Encodes lazily, because a new leader builds all items of the cluster at once and has no time to encode them then. */
 class EncodedLater implements SharedItem {
   readonly changes = [];
   #put: Buffer | undefined;
@@ -37,7 +37,7 @@ export class SharedItems {
     return this.#items.keys();
   }
 
-  /** `item`: undefined when there is none any more. False: that is what was known. */
+  /** `item` is undefined if it no longer exists. Returns false if nothing changed. */
   set(key: ItemKey, item: AssignmentItem | undefined): boolean {
     const before = this.#items.get(key);
     if (item === undefined) return this.#items.delete(key);

@@ -1,6 +1,6 @@
 /**
- * Statuses that agents report become proposals: immediately when none is under way, else together with whatever
- * arrives meanwhile. The newest status of a task wins, until the task has ended.
+ * Writes the task statuses that agents report to the store. A status is proposed at once if no write is in progress,
+ * and otherwise batched with those that arrive meanwhile. A task's newest status wins, until the task has ended.
  */
 import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
@@ -25,14 +25,17 @@ export interface ReportedStatus extends TaskStatusReport {
 
 export interface AcceptedReports {
   changes: Change[];
-  /** Tasks the cluster does not know, or that belong to another node: the reporter is to remove what it runs. */
+  /** Tasks that the cluster does not know, or that belong to another node. The reporting node must remove them. */
   unknown: { nodeId: NodeId; taskId: TaskId }[];
 }
 
 const changesPerProposalMax = 2000;
 const retryMs = { first: 50, max: 2_000 };
 
-/** Which reports the store is to hear of: of known tasks, from the task's own node, forward. */
+/**
+ * Accepts a report only if the task is known, the report comes from the task's own node, and it moves the status
+ * forward.
+ */
 export function acceptReports(
   view: Pick<ClusterView, 'tasks' | 'managers'>,
   reports: Iterable<ReportedStatus>,
@@ -64,7 +67,7 @@ function storable(view: Pick<ClusterView, 'managers'>, status: TaskStatus): Task
   return rest;
 }
 
-/** By node as well: a report about another node's task must not displace that node's own. */
+/** The key includes the node, so that a report about another node's task cannot displace that node's own report. */
 function keyOf({ nodeId, taskId }: ReportedStatus): string {
   return `${nodeId} ${taskId}`;
 }
@@ -122,7 +125,8 @@ export class StatusWriter {
       } catch (error) {
         for (const report of batch)
           if (!this.#pending.has(keyOf(report))) this.#pending.set(keyOf(report), report);
-        // A task deleted meanwhile refuses the whole batch: the next round sees the newer picture and leaves it out.
+        // A task that was deleted meanwhile fails the whole batch. The next attempt uses a newer view, and skips that
+        // task.
         if (!isEnxameError(error) || error.code !== 'not-found') throw error;
       }
     }

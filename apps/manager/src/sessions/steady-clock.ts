@@ -1,8 +1,10 @@
 /**
- * For how long something is silent or waited for. The machine's clock may be set at any moment: by it every node would
- * have been silent for as long as the step is, and its tasks would be given to others.
+ * A monotonic clock for timeouts. The system clock may be stepped at any moment. Every node would then seem to have
+ * been silent for the length of the step, and its tasks would be moved.
  */
 import type { Clock } from '../clock.js';
 
-/** Begins where the machine's clock was at the start of this process, since nodes have their times by that one. */
+/**
+ * Starts from the system time at which this process started, because the nodes' stored timestamps use the system clock.
+ */
 export const steadyClock: Clock = { nowMs: () => performance.timeOrigin + performance.now() };

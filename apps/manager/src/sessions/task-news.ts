@@ -1,11 +1,12 @@
 /**
- * Nodes that are to hear of their own tasks, and whose turn it is. A message and its answer cost the leader more than a placement: while
- * tasks change by the thousands, nodes wait in line, and each hears of several tasks at once.
+ * Queues and rate-limits the nodes that must be sent changes to their own tasks. A message and its reply cost the
+ * leader more than a placement. So while thousands of tasks are changing, nodes wait in a queue, and each receives
+ * several tasks at once.
  */
 const messagesPerMs = 1;
-/** So many go out without a wait. */
+/** This many messages are sent without waiting. */
 const burstMax = 500;
-/** After so long without a changed task there is nothing more to gather. */
+/** After this long without a task change, there is nothing more to batch, so the limit is lifted. */
 const quietMs = 200;
 const turnMs = 20;
 
@@ -16,13 +17,13 @@ export class TaskNews<Node> {
   #countedMs = Number.NEGATIVE_INFINITY;
   #changedMs = Number.NEGATIVE_INFINITY;
 
-  /** `isUrgent`: the node waits for nobody. */
+  /** An urgent node skips the queue. */
   add(node: Node, { isUrgent, nowMs }: { isUrgent: boolean; nowMs: number }): void {
     (isUrgent ? this.#urgent : this.#line).add(node);
     this.#changedMs = nowMs;
   }
 
-  /** The node has heard of its tasks, in its turn or with something else. */
+  /** Call when the node has been sent its tasks, either from this queue or as part of another message. */
   told(node: Node): void {
     this.#urgent.delete(node);
     this.#line.delete(node);
@@ -33,7 +34,7 @@ export class TaskNews<Node> {
     this.#line.clear();
   }
 
-  /** Nodes whose turn it is. Each is taken out as it is given. */
+  /** Yields the nodes whose turn it is, and removes each from the queue. */
   *due(nowMs: number): Generator<Node, void> {
     this.#allowance = Math.min(burstMax, this.#allowance + (nowMs - this.#countedMs) * messagesPerMs);
     this.#countedMs = nowMs;
@@ -49,7 +50,7 @@ export class TaskNews<Node> {
     }
   }
 
-  /** Until `due` is to be asked again. Undefined: no node waits. */
+  /** Returns the time until `due` should be called again, or undefined if no node is waiting. */
   waitMs(nowMs: number): number | undefined {
     if (this.#urgent.size > 0) return 0;
     if (this.#line.size === 0) return undefined;

@@ -1,19 +1,20 @@
 /**
- * What the members of each topic are told. A topic keeps which of its items changed, in order; a node has read it up to a place and
- * is told the rest. Nodes that have read as far as each other get the same bytes, made once.
+ * Builds the messages for the members of each topic. A topic logs which of its items changed, in order. A node has read
+ * the log up to some position, and is sent the rest. Nodes at the same position get the same bytes, which are encoded
+ * once.
  */
 import { assignmentFields, packedFields } from '#libs/rpc';
 import { splitKey, type ItemKey } from './assignment-items.js';
 import type { NodeNeeds, Topic } from './node-needs.js';
 import type { SharedItem, SharedItems } from './shared-items.js';
 
-/** Fields of an assignment. */
+/** Encoded fields of an assignment. */
 export interface Fragment {
   readonly puts: readonly Buffer[];
   readonly removes: readonly Buffer[];
 }
 
-/** What a node understands beside whole items. */
+/** The encodings that a node supports in addition to whole items. */
 export interface Reading {
   readsChanges: boolean;
   unpacks: boolean;
@@ -21,26 +22,26 @@ export interface Reading {
 
 interface CachedFragment {
   plain: Fragment;
-  /** Made for the second reader: packing for one alone costs more than it saves. */
+  /** Created for the second reader, because packing for a single reader costs more than it saves. */
   packed?: Fragment;
 }
 
 interface Entry {
   key: ItemKey;
-  /** The item itself changed, and it was the topic's before. */
+  /** True if the item was already in the topic and has changed, rather than being newly added. */
   isChange: boolean;
 }
 
 interface TopicLog {
-  /** Place of the first entry. */
+  /** The position of the first entry. */
   from: number;
   entries: Entry[];
-  /** By where the reader stands. Empty again after every entry. */
+  /** Cached by the reader's position. Cleared by every new entry. */
   fragments: Map<string, CachedFragment>;
 }
 
 const entriesMaxDefault = 32 * 1024;
-/** Small enough to make messages of a bounded size of them. */
+/** Small enough that messages built from these fields have a bounded size. */
 const fieldBytesMax = 256 * 1024;
 const packedBytesMin = 512;
 
@@ -50,14 +51,17 @@ export class Topics {
   readonly #entriesMax: number;
   readonly #logs = new Map<Topic, TopicLog>();
 
-  /** `entriesMax`: how many each topic keeps; half of them go when there are more. */
+  /** `entriesMax` is the number of entries that each topic keeps. When it is exceeded, the older half is dropped. */
   constructor(needs: NodeNeeds, items: SharedItems, entriesMax = entriesMaxDefault) {
     this.#needs = needs;
     this.#items = items;
     this.#entriesMax = entriesMax;
   }
 
-  /** Notes what members are to be told. A topic that nobody has read keeps nothing: who begins is told all of it. */
+  /**
+   * Logs a change for the topic's members. A topic that has no reader yet logs nothing, because a new reader gets all
+   * its items.
+   */
   note(topic: Topic, entry: Entry): void {
     const log = this.#logs.get(topic);
     if (log === undefined) return;
@@ -69,7 +73,7 @@ export class Topics {
     log.entries = log.entries.slice(forgotten);
   }
 
-  /** An item is the topic's no more. */
+  /** Call when an item is removed from the topic. */
   lost(topic: Topic): void {
     this.#logs.get(topic)?.fragments.clear();
   }
@@ -79,19 +83,19 @@ export class Topics {
     this.#logs.delete(topic);
   }
 
-  /** The place behind all that there is to read. */
+  /** Returns the position after the topic's last entry. */
   endOf(topic: Topic): number {
     const log = this.#logOf(topic);
     return log.from + log.entries.length;
   }
 
-  /** Keys noted since a reader's place; undefined when they are forgotten. */
+  /** Returns the keys logged since a reader's position, or undefined if those entries have been dropped. */
   unread(topic: Topic, place: number): ItemKey[] | undefined {
     const { from, entries } = this.#logOf(topic);
     return place < from ? undefined : entries.slice(place - from).map(({ key }) => key);
   }
 
-  /** `place`: undefined for who has read nothing. Returns undefined for who has read too little to go on. */
+  /** `place` is undefined for a new reader. Returns undefined if the reader is too far behind to continue. */
   read(topic: Topic, place: number | undefined, { readsChanges, unpacks }: Reading): Fragment | undefined {
     const log = this.#logOf(topic);
     if (place !== undefined && place < log.from) return undefined;
@@ -128,7 +132,8 @@ export class Topics {
       changes.set(key, isChange ? (changes.get(key) ?? 0) + 1 : Number.POSITIVE_INFINITY);
     for (const [key, count] of changes) {
       const item = this.#items.get(key);
-      // What nobody has any more. What the topic alone has lost is each member's own affair.
+      // Send a removal only for an item that no longer exists. If it merely left the topic, each member's feed decides
+      // whether to remove it.
       if (item === undefined) removes.push(removal(key));
       else if (this.#needs.isIn(topic, key))
         puts.push(...(readsChanges ? shortest(item, count) : [item.put]));
@@ -141,7 +146,10 @@ export function removal(key: ItemKey): Buffer {
   return assignmentFields({ remove: [splitKey(key)] });
 }
 
-/** `count`: how many of the item's changes the reader has not heard of. */
+/**
+ * Returns the item's deltas or the whole item, whichever is smaller. `count` is the number of changes that the reader
+ * has missed.
+ */
 function shortest({ put, changes }: SharedItem, count: number): readonly Buffer[] {
   if (count > changes.length) return [put];
   const latest = changes.slice(-count);

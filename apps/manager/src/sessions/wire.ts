@@ -1,7 +1,4 @@
-/**
- * Translates between the model's objects and the session's messages. Messages of a node are checked before they are
- * believed.
- */
+/** Translates between the model's objects and the session's messages. Messages from nodes are validated before use. */
 import {
   EnxameError,
   failureKinds,
@@ -27,7 +24,9 @@ export function encodeItem(item: AssignmentItem): session.Item {
 
 const revisionFields = new WeakMap<AssignmentItem, Buffer>();
 
-/** The item as a field of an assignment. A revision goes to every node with a task of it, and is encoded for the first. */
+/**
+ * Encodes the item as a field of an assignment. A revision goes to every node that runs it, so its encoding is cached.
+ */
 export function itemField(item: AssignmentItem): Buffer {
   const { kind, id } = item;
   const field = revisionFields.get(item) ?? putField({ kind, id, json: JSON.stringify(item) });
@@ -35,7 +34,7 @@ export function itemField(item: AssignmentItem): Buffer {
   return field;
 }
 
-/** What nodes say goes into the replicated log and the managers' memory. */
+/** Limits on what nodes send, because it ends up in the Raft log and in the managers' memory. */
 const gatewayEntriesMax = 8;
 const documentBytesMax = 256 * 1024;
 
@@ -71,7 +70,7 @@ function labels(value: unknown): Record<string, string> {
   );
 }
 
-/** Kinds of generic resources of a node, and named pieces of one. */
+/** The limit on a node's kinds of generic resources, and on the named resources of one kind. */
 const resourcesMax = 1_000;
 
 function genericResources(value: unknown): Pick<NodeDescription['resources'], 'generic'> {
@@ -95,7 +94,7 @@ function decodeFeatures(names: unknown[]): string[] {
   return names.slice(0, featuresMax).map(text);
 }
 
-/** Roots with long RSA keys, in base64. */
+/** Large enough for root certificates with long RSA keys, in base64. */
 const tlsLengthMax = 16 * 1024;
 
 export function decodeTls(tls: session.HeldTls | undefined): HeldTls | undefined {
@@ -170,7 +169,7 @@ function decodeGateway({ ports, errors }: Record<string, unknown>): NonNullable<
 const exposedPortsMax = 8;
 const isPort = (port: number): boolean => Number.isInteger(port) && port > 0 && port < 65_536;
 
-/** A status as an agent may report it: a state that agents own, and words of bounded length. */
+/** Decodes a task status. Accepts only states that agents may set, and truncates long strings. */
 export function decodeReport(bytes: Buffer): TaskStatusReport {
   const value = parse(bytes, 'task status');
   const status = value['status'] as Partial<TaskStatusReport['status']> | undefined;
@@ -237,9 +236,9 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
 
 const namesMax = 256;
 const idLengthMax = 128;
-/** Of a DNS name. */
+/** The maximum length of a DNS name. */
 const nameLengthMax = 253;
-/** Of all claims of one node: they may be written in one transaction. */
+/** The limit for all claims of one node, because they may be written in one transaction. */
 const claimsBytesMax = 2 * 1024 * 1024;
 
 export function decodeClaims(claims: readonly Buffer[]): AttachmentClaim[] {

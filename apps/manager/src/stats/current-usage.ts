@@ -1,4 +1,7 @@
-/** The newest report of every node, and their sums per service. A report costs as much as it is long. Pure. */
+/**
+ * Keeps the newest usage report of every node, and the sums per service. Processing a report takes time proportional to
+ * its size. Pure.
+ */
 import { addUsage, noUsage, type NodeId, type StatsReport, type Usage } from '#libs/model';
 
 export type Subject = 'node' | 'service' | 'task';
@@ -41,7 +44,7 @@ export class CurrentUsage {
     this.#nodes.set(nodeId, { atMs, node: report.node, services, shares, tasks: Object.keys(report.tasks) });
   }
 
-  /** Forgets the nodes whose last report is older. */
+  /** Forgets the nodes whose last report is older than `beforeMs`. */
   expire(beforeMs: number): void {
     for (const [nodeId, kept] of this.#nodes) {
       if (kept.atMs >= beforeMs) continue;
@@ -55,7 +58,7 @@ export class CurrentUsage {
     return subject === 'node' ? this.#nodes.get(id)?.node : this.#services.get(id)?.usage;
   }
 
-  /** Services first: when there are more subjects than histories, theirs matter most. */
+  /** Yields services first, because their histories matter most if there is no room for all subjects. */
   *all(): Iterable<[subject: `${Subject}/${string}`, usage: Readonly<Usage>]> {
     for (const { id, usage } of this.#services.values()) yield [`service/${id}`, usage];
     for (const [id, { node }] of this.#nodes) yield [`node/${id}`, node];

@@ -123,7 +123,7 @@ export class StatsCollector {
     return this.#rates.ofCluster(traffic.latestReports(), clock.nowMs());
   }
 
-  /** Asks the nodes for the service's single tasks. True if they were not sending those already. */
+  /** Asks the nodes to report the service's individual tasks. Returns true if they were not already doing so. */
   watch(id: ServiceId): boolean {
     const isNew = !this.#watched.delete(id);
     this.#watched.set(id, this.#options.clock.nowMs());

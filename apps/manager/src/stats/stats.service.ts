@@ -22,7 +22,7 @@ import { parts, ratesOfPoint, trafficSubject, type Rates } from './traffic-rates
 
 /** Nodes answer a new watch at once, with their last measurement. */
 const firstReportWait = { pollMs: 50, pollsMax: 20 };
-/** Of one service's routes, and of its revisions, only the first ones come with their history. */
+/** Only this many of a service's routes, and of its revisions, are returned with their history. */
 const partHistoriesMax = 20;
 
 type Row = Pick<StatsDto, 'id' | 'name'>;

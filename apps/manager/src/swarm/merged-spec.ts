@@ -1,7 +1,10 @@
-/** `POST /swarm/update` changes what it is told and keeps the rest, as Docker does: a zero is "not told" where it means nothing. */
+/**
+ * Merges the spec of `POST /swarm/update` into the current one, as Docker does. Omitted fields keep their values, and
+ * zero counts as omitted where it has no meaning.
+ */
 import type { SwarmSpec } from '#libs/model';
 
-/** Zero is a wish of its own here: no history, no old snapshots. */
+/** For these fields zero is a real value, such as no task history or no old snapshots. */
 const zeroCounts = new Set(['TaskHistoryRetentionLimit', 'KeepOldSnapshots', 'ForceRotate']);
 
 export function mergedSpec(present: Readonly<SwarmSpec>, sent: Readonly<SwarmSpec>): SwarmSpec {

@@ -42,7 +42,7 @@ class ExternalCaDto {
 }
 
 class CaConfigDto {
-  /** 0: as it is. */
+  /** 0 keeps the current value. */
   @ValidateIf((config: CaConfigDto) => (config.NodeCertExpiry ?? 0) !== 0)
   @IsInt()
   @Min(certificateLifeMin, { message: 'minimum certificate expiry time is: 1h0m0s' })

@@ -1,4 +1,4 @@
-/** `/swarm` where this node is a manager. The agent handles init, join and leave. */
+/** Docker's `/swarm` routes on a manager. The agent handles init, join and leave. */
 import { logLimitsOf, parseObjectVersion, queryFlag } from '#libs/docker-api';
 import {
   EnxameError,
@@ -35,7 +35,7 @@ export class SwarmController {
   @Permission('viewer', { scoped: true })
   inspect(@Caller() access: Access): unknown {
     const view = this.store.view();
-    // A join token makes its holder a node.
+    // Only admins see the join tokens, because a token lets its holder add a node.
     return hasRole(access, 'admin') ? presentSwarm(view) : presentClusterInfo(view);
   }
 
@@ -46,7 +46,7 @@ export class SwarmController {
     return { UnlockKey: requireCluster(this.store.view()).unlockKey ?? '' };
   }
 
-  /** Only an unlocked manager comes here; a locked one answers in `lock/storage-keys.ts`. */
+  /** Only an unlocked manager serves this route. A locked one serves it from `lock/storage-keys.ts`. */
   @Post('unlock')
   @Permission('admin')
   unlock(): never {

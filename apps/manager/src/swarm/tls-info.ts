@@ -1,4 +1,4 @@
-/** Docker's TLSInfo: a trusted root certificate, and who issues, by subject and public key. */
+/** Docker's TLSInfo: the trusted root certificate, and the issuer's subject and public key. */
 import type { HeldTls } from '#libs/model';
 
 export function presentTls(tls: HeldTls | undefined): Record<string, unknown> {

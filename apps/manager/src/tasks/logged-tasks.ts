@@ -35,7 +35,9 @@ export class LoggedTasks {
     this.#tasks.set(logged.task.id, { ...logged, untilMs: nowMs + keptMs });
   }
 
-  /** Call for a task that the store does not have. It is shown as ended, whatever it did when its log was read. */
+  /**
+   * Call for a task that the store does not have. It is shown as ended, whatever its state was when its log was read.
+   */
   deleted(id: string): LoggedTask | undefined {
     const logged = this.#tasks.get(id);
     if (logged === undefined || logged.untilMs <= this.clock.nowMs()) return undefined;

@@ -19,7 +19,7 @@ export function selectTasks(
   }
   const upToDate = filters.get('_up-to-date')?.some((value) => value === 'true' || value === '1') ?? false;
   const templates = new TemplateComparison(view);
-  // A service or node that is not there is an error, as in Docker: programs wait for it after a removal.
+  // An unknown service or node is an error, as in Docker. Clients wait for that error after a removal.
   const nodes = filters.get('node')?.map((reference) => findNode(view, reference, self));
   const matches = (task: Readonly<Task>): boolean =>
     anyValue(filters, 'id', (value) => task.id.startsWith(value)) &&
@@ -29,7 +29,7 @@ export function selectTasks(
     hasRuntime(filters, view.revisions.get(task.revisionId)?.taskTemplate) &&
     (!filters.has('label') || labelsMatch(filters, 'label', labelsOf(view, task))) &&
     (!upToDate || isUpToDate(view, task, templates));
-  // With a service's or a node's filter its own tasks are enough: the docker CLI asks five times a second.
+  // With a service or node filter, scan only the matching tasks, because the docker CLI polls five times a second.
   const services = filters.get('service')?.map((reference) => findService(view, reference));
   const candidates =
     (services && [...new Set(services)].flatMap(({ id }) => view.tasksOfService(id))) ??
@@ -38,7 +38,7 @@ export function selectTasks(
   return { candidates, matches, upToDate };
 }
 
-/** Docker lets tasks be found by their service's labels, which is how stacks are told apart. */
+/** Docker lets tasks be filtered by their service's labels, which is how a stack's tasks are found. */
 function labelsOf(view: ClusterView, task: Readonly<Task>): Record<string, string> {
   const revision = view.revisions.get(task.revisionId);
   return {
@@ -47,7 +47,10 @@ function labelsOf(view: ClusterView, task: Readonly<Task>): Record<string, strin
   };
 }
 
-/** The rollout's own notion: what it would replace is not up to date, and the CLI's progress bars wait for the rest. */
+/**
+ * Uses the rollout's definition: a task is out of date if the rollout would replace it. The CLI's progress bars count
+ * the other tasks.
+ */
 function isUpToDate(view: ClusterView, task: Readonly<Task>, templates: TemplateComparison): boolean {
   const service = view.services.get(task.serviceId);
   if (service === undefined) return false;

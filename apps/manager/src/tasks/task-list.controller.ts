@@ -53,7 +53,7 @@ export class TaskListController {
     const { offset, limit = limitDefault } = query;
     if (offset === undefined)
       return { ...(await pageOf(candidates, query, { matches, present })), position: view.index };
-    // Sorting all tasks of a large cluster would hold up the manager.
+    // Sorting all tasks of a large cluster would block the manager.
     if ((serviceId ?? nodeId) === undefined)
       throw invalidArgument('the "offset" parameter requires "service" or "node"');
     const found = [...candidates].filter(matches).sort((a, b) => compareForPeople(view, a, b));

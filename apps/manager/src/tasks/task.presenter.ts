@@ -17,7 +17,7 @@ import { presentMeta } from '../api/edge/present.js';
 import { presentNetwork } from '../networks/network.presenter.js';
 import { shownAddresses } from '../services/service.presenter.js';
 
-/** `forProgress`: for the progress bars of `docker service update`. */
+/** Set `forProgress` for the progress bars of `docker service update`. */
 export function presentTask(
   view: ClusterView,
   task: Readonly<Task>,
@@ -74,7 +74,7 @@ function presentStatus(
   };
 }
 
-/** Ports of its own node that a running task holds; those of the whole cluster are its service's. */
+/** Returns the host-mode ports of a running task. Ingress ports are shown on its service. */
 function presentHostPorts(view: ClusterView, task: Readonly<Task>): Record<string, unknown> {
   // On the host network there is nothing to publish.
   if (task.status.state !== 'running' || task.networks.length === 0) return {};
@@ -94,7 +94,7 @@ function presentAttachments(view: ClusterView, task: Readonly<Task>): unknown[] 
   });
 }
 
-/** Objects of the store are never changed, only replaced, and every task of a list shows the same few of them. */
+/** A cache. Store objects are immutable, and the tasks of a list share only a few revisions. */
 const shownTemplates = new WeakMap<Readonly<Revision>, TaskSpec>();
 
 function shownTemplate(revision: Readonly<Revision>): TaskSpec {

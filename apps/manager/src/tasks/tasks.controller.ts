@@ -1,4 +1,4 @@
-/** `/tasks`. */
+/** Docker's `/tasks` routes. */
 import { findTask } from '#libs/docker-api';
 import type { ClusterStore, NodeId } from '#libs/model';
 import { Controller, Get, Inject, Param, Query } from '@nestjs/common';

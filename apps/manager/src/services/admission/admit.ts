@@ -54,7 +54,7 @@ export function admit(
   }
 }
 
-/** The spec with its defaults, as the caller's token may store it. */
+/** Returns the spec with its defaults filled in and the policy of the caller's token applied. */
 function permitted(
   view: ClusterView,
   { policy }: Access,

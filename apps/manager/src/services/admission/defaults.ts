@@ -12,12 +12,12 @@ import {
 import { withPluginSpec } from '../plugin-spec.js';
 
 /**
- * The spec with what Docker's daemon fills in: a mode, networks by id wherever they were named, the type of a mount, and
- * all tasks at once for an update that says how it goes but not in which steps.
+ * Fills in the same defaults as Docker's daemon: the mode, network IDs in place of names, mount types, and a
+ * parallelism of 0 (all tasks at once) for an update config that has none.
  */
 export function completed(view: ClusterView, sent: ServiceSpec): ServiceSpec {
   const { Networks: outer, ...rest } = withPluginSpec(sent);
-  // Before API 1.44 networks stood beside the task template.
+  // Before API 1.44, networks were a sibling of the task template.
   const inner = rest.TaskTemplate.Networks ?? [];
   const networks = inner.length > 0 ? inner : (outer ?? []);
   const container = rest.TaskTemplate.ContainerSpec;
@@ -68,7 +68,7 @@ function withId(view: ClusterView, attachment: NetworkAttachmentConfig): Network
   return { ...attachment, Target: network.id };
 }
 
-/** As Docker's filter names it. */
+/** Returns the service's mode as Docker's `mode` filter names it. */
 export function modeOf({ Mode: mode = {} }: ServiceSpec): string {
   if (mode.ReplicatedJob !== undefined) return 'replicated-job';
   if (mode.GlobalJob !== undefined) return 'global-job';

@@ -7,7 +7,7 @@ import { ServicePlanDto, ServicePlanRequestDto } from './dry-run.dto.js';
 import { dryRun } from './dry-run.js';
 
 const listLengthMax = 500;
-/** Each bound file of a Compose project is a config. */
+/** A higher limit, because each bind-mounted file of a Compose project becomes a config. */
 const configsMax = 2_000;
 
 @Controller('enxame/v1/services')

@@ -1,4 +1,4 @@
-/** Takes a deployment's steps on a copy of the store, with the functions that plan the real writes. Pure. */
+/** Runs a deployment's steps on a copy of the store, with the same functions that plan the real writes. Pure. */
 import {
   isEnxameError,
   settingsOf,
@@ -50,7 +50,7 @@ export function dryRun(context: WriteContext, request: ServicePlanRequestDto): S
     if (spec === undefined || refusals.length > 0) continue;
     specs.add(spec);
     warnings.push(...ignoredTraefikWarnings(spec, view));
-    // The copy of a new secret is empty, so the routes that take their passwords from it would look broken.
+    // A new secret is empty in the copy, so the routes that read their passwords from it would look broken.
     const { auth } = settingsOf(spec).http;
     if (!secrets.some(({ Name }) => Name === auth)) warnings.push(...routeWarnings(spec, view));
   }
@@ -128,7 +128,7 @@ class ClusterCopy {
         : planUpdate(this.context, before, sent, { version: before.version });
     if (write.refusals.length > 0) return write;
     this.#apply(write.changes);
-    // The leader would now free the ports that the service gave up.
+    // Simulate the leader, which would now free the ports that the service no longer publishes.
     if (before !== undefined && !isDeepStrictEqual(before.spec.EndpointSpec, write.spec.EndpointSpec))
       this.#apply([{ op: 'patch', table: 'services', id: before.id, fields: { endpoint: undefined } }]);
     return write;
@@ -140,7 +140,7 @@ class ClusterCopy {
     if (service !== undefined) this.#apply(planRemoval(this.context, service));
   }
 
-  /** An operator may call the dry run, but of the routes that it stands for, only the update. */
+  /** An operator may call the dry run, but of the routes that it simulates, an operator may call only the update. */
   #requireDeployer(route: string): void {
     requirePermission(this.context.access, { role: 'deployer', scoped: true }, route);
   }
@@ -152,7 +152,10 @@ class ClusterCopy {
   }
 }
 
-/** The client cannot know the ID of a secret or config that does not exist yet. */
+/**
+ * Resolves references to secrets and configs by name, because the client cannot know the ID of one that does not exist
+ * yet.
+ */
 export function withPayloadIds(view: ClusterView, spec: ServiceSpec): ServiceSpec {
   const copy = structuredClone(spec);
   const { Secrets = [], Configs = [] } = copy.TaskTemplate.ContainerSpec ?? {};

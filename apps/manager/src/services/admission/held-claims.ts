@@ -32,14 +32,17 @@ export function* heldClaimRule({ view, spec, before }: RuleInput): Objections {
       );
     const port = ports.find((one) => held.EndpointSpec?.Ports?.some((two) => collide(one, two)));
     if (port !== undefined) yield refusal(`port ${port.PublishedPort}`);
-    // The gateway's own rules decide about a route that the other service still has.
+    // If the other service still has the route, the gateway's own conflict rules apply.
     const kept = new Set(routesOf(view, other.spec));
     if (routesOf(view, held).some((claim) => routes.has(claim) && !kept.has(claim)))
       yield refusal('a host name or route of this service');
   }
 }
 
-/** Dates the routes that `spec` adds. Those that were held keep their age, unless another service of the stack has taken one over. */
+/**
+ * Records when the routes that `spec` adds were claimed. Routes that were reserved for a rollback keep their original
+ * time, unless another service of the stack has taken one over.
+ */
 export function claimChanges(
   view: ClusterView,
   service: Readonly<Service>,

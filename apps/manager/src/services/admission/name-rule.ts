@@ -28,7 +28,7 @@ export function* ambiguousNameRule({ view, spec, before }: RuleInput): Objection
       .filter((other) => !isSameStack(other, spec));
   for (const network of networksOf(spec)) {
     const known = namesOn(network, before?.spec);
-    // A service's own name is unique, so only its aliases are worth the search.
+    // A service's own name is unique, so only its aliases need to be checked.
     const added = namesOn(network, spec)
       .slice(1)
       .filter((name) => !known.includes(name));
@@ -40,7 +40,7 @@ export function* ambiguousNameRule({ view, spec, before }: RuleInput): Objection
       );
       for (const caller of callers) {
         const reached = networksOf(caller).flatMap((id) => owners.get(id) ?? []);
-        // A caller's own stack comes first, whatever other stacks call their services.
+        // A caller always resolves a name to its own stack's service first, so it is not affected.
         if (reached.length === 0 || reached.some((owner) => isSameStack(owner, caller))) continue;
         yield `the name ${name} becomes ambiguous on network ${view.networks.get(network)?.spec.Name}: for ${caller.Name}, it may now lead to ${spec.Name} instead of ${reached[0]!.Name}. Use the full service names there, or rename this service`;
         break;

@@ -1,4 +1,6 @@
-/** Refuses limits on ports that would not hold, and updates that make a private port public by accident. Pure. */
+/**
+ * Rejects port restrictions that could not be enforced, and updates that accidentally make a private port public. Pure.
+ */
 import {
   bindingKey,
   features,
@@ -42,7 +44,10 @@ export function* privatePortRule({ view, spec, before }: RuleInput): Objections 
     yield `node ${older.description.hostname} keeps private ports closed to everybody until it has Enxame ${features['private-ports']}. Run "enxame upgrade"`;
 }
 
-/** `docker stack deploy` silently removes labels and the addresses of ports. A warning would come when the port is already open. */
+/**
+ * Rejects an update that would open a private port, because `docker stack deploy` silently removes labels and port
+ * addresses. A warning would arrive after the port is open.
+ */
 function* openingRefusal(stored: ServiceSpec, spec: ServiceSpec): Objections {
   const [was, is] = [settingsOf(stored).ports, settingsOf(spec).ports];
   const keys = spec.EndpointSpec?.Ports?.map(bindingKey) ?? [];
@@ -56,7 +61,7 @@ function* openingRefusal(stored: ServiceSpec, spec: ServiceSpec): Objections {
       labels.allow,
       `${labels.allow.name}=${everybody.join()}`,
     );
-  // A list that was there before does not show that the addresses are meant to go.
+  // An allow list that was already there is no evidence that the user meant to remove the address bindings.
   const isMeant =
     is.bindings?.size === 0 ||
     (is.allow !== undefined &&

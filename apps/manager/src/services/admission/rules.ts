@@ -15,7 +15,7 @@ import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
 import { ambiguousNameRule } from './name-rule.js';
 import { privatePortRule } from './port-rule.js';
 
-/** About one service and the features that it combines. These never refuse a rollback. */
+/** Rules about a single service and the features that it combines. These never reject a rollback. */
 export const specRules: readonly ServiceRule[] = [
   ({ spec }) => labelErrors(spec),
   constraintRule,
@@ -32,7 +32,10 @@ export const specRules: readonly ServiceRule[] = [
   ambiguousNameRule,
 ];
 
-/** About what services share, such as ports, host names and volumes. These also refuse a rollback, because the cluster has changed since. */
+/**
+ * Rules about shared resources, such as ports, host names and volumes. These also reject a rollback, because the
+ * cluster may have changed since the spec was stored.
+ */
 export const claimRules: readonly ServiceRule[] = [
   labelFeatureRule,
   heldClaimRule,

@@ -2,7 +2,7 @@
 import { shownServiceSpec, type ServiceSpec } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 
-/** Also true for the same spec. */
+/** Also true if the spec is unchanged. */
 export function isOnlyScaled(before: ServiceSpec, sent: ServiceSpec): boolean {
   const [wanted, scaled] = [shownServiceSpec(sent), shownServiceSpec(scaledLike(before, sent))];
   return (
@@ -22,7 +22,7 @@ export function scaledLike(before: ServiceSpec, sent: ServiceSpec): ServiceSpec 
 
 const orderedLists = ['Command', 'Args', 'Test', 'Preferences', 'Nameservers', 'Search'];
 
-/** Leaves out what the docker CLI changes in a spec that it sends back: it adds empty members and sorts lists. */
+/** Normalizes a spec for comparison. When the docker CLI sends a spec back, it adds empty members and sorts lists. */
 export function essence(value: unknown, key = ''): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) {

@@ -1,4 +1,7 @@
-/** A small cluster whose nodes, services, tasks and attachments come and go by drawn numbers, and what each node needs of it. */
+/**
+ * A small cluster whose nodes, services, tasks and attachments are added and removed at random, and a reference model
+ * of the items that each node needs.
+ */
 import type { BalanceItem, Change, ClusterView, NodeId, ServiceId, TaskId } from '#libs/model';
 import { isTold, keyOf, type ItemKey } from '../assignment-items.js';
 import { plainNode, plainTask, sharedItems } from './example-cluster.js';
@@ -8,7 +11,7 @@ export const services = ['web', 'db', 'plain'];
 export const networks = ['front', 'back', 'own'];
 export const reach = 1;
 
-/** Maps numbers to a change of a cluster; none where the change would not be valid. */
+/** Maps random numbers to a change of the cluster. Returns no change if it would be invalid. */
 export function step(view: ClusterView, [verb, a, b, c]: readonly number[]): Change[] {
   const nodeId = nodes[a! % nodes.length]!;
   const serviceId = services[b! % services.length]! as ServiceId;
@@ -68,7 +71,7 @@ export function step(view: ClusterView, [verb, a, b, c]: readonly number[]): Cha
   }
 }
 
-/** The same rules, told of the whole cluster at once. */
+/** The rules of `NodeNeeds`, computed from the whole cluster at once. */
 export function neededBy(view: ClusterView, nodeId: NodeId): Set<ItemKey> {
   const items = [...sharedItems(view)];
   const tasks = [...view.tasks.all()].filter(isTold);
@@ -152,5 +155,5 @@ const firstRevisions: Change[] = ['host', 'bridge'].map((Target) => ({
   },
 }));
 
-/** What `step` reckons with. */
+/** The objects that `step` assumes to exist. */
 export const firstChanges = [...firstNetworks, ...firstRevisions];

@@ -106,7 +106,7 @@ export function exampleObjects(tasks: PlainObjects['tasks']): PlainObjects {
   };
 }
 
-/** What a node is told for itself alone, in the order of its tasks. */
+/** Returns the items that are specific to a node, in the order of its tasks. */
 export function ownItems(view: ClusterView, nodeId: NodeId, shown: ShownDesiredState): AssignmentItem[] {
   const items = view.tasksOfNode(nodeId).flatMap((task) => itemsOfTask(view, task, shown));
   return [...new Map(items.map((item) => [keyOf(item), item])).values()];

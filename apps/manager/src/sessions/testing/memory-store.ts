@@ -1,4 +1,4 @@
-/** A cluster store without a log, for tests: the real tables and the real `apply`, on this process's memory. */
+/** An in-memory cluster store for tests, with the real tables and the real `apply`, but no Raft log. */
 import type { Change, ClusterStore, ClusterView, StoreEvent } from '#libs/model';
 import { applyTransaction, decodeEntry, encodeChanges, encodeEntry, StoreState } from '#libs/store';
 import { EnxameError } from '#libs/model';
@@ -8,7 +8,7 @@ export class MemoryStore implements ClusterStore {
   #index = 0;
   readonly #listeners = new Set<(event: StoreEvent) => void>();
   readonly #nowMs: () => number;
-  /** Proposals so far. */
+  /** The number of proposals so far. */
   proposals = 0;
 
   constructor(nowMs: () => number) {
@@ -20,7 +20,7 @@ export class MemoryStore implements ClusterStore {
   }
 
   async propose(changes: Change[]): Promise<{ index: number }> {
-    // The answer comes in a later turn, as with a real log.
+    // Resolve in a later turn of the event loop, as a real log does.
     await new Promise<void>((resolve) => setImmediate(resolve));
     this.proposals += 1;
     const atMs = this.#nowMs();

@@ -19,7 +19,7 @@ import { auditTable, type AuditEntry } from './audit-table.js';
 /** Set on a request that the token gate passes to the agent, which may send it back to a manager's private socket. */
 export const recordedHeader = 'x-enxame-audited';
 
-/** While there is no quorum. The manager's log still has the entries beyond that. */
+/** The number of entries buffered while there is no quorum. Further entries are only in the manager's log. */
 const pendingMax = 1_000;
 /** Entries are written in batches, so that a busy client does not double the number of Raft entries. */
 const batchIntervalMs = 200;

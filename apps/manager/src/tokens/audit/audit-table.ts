@@ -16,7 +16,7 @@ export interface AuditEntry extends ObjectMeta {
   method: string;
   path: string;
   object?: string;
-  /** 0: the client left before the response. */
+  /** 0 if the client disconnected before the response. */
   status: number;
   refusal?: string;
 }

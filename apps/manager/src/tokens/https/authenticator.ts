@@ -40,7 +40,7 @@ export class Authenticator {
     this.#warn = throttled(log);
   }
 
-  /** Throws `unauthorized`. Afterwards the store shows every acknowledged write, so a removed token never passes. */
+  /** Throws `unauthorized`. Waits for the store to catch up first, so a removed token never passes. */
   async authenticate(exchange: Exchange, address: string): Promise<Readonly<Token>> {
     const secret = secretOf(exchange);
     if (secret === undefined)
@@ -106,7 +106,10 @@ export class Authenticator {
   }
 }
 
-/** From the header or, without one, from the certificate that `enxame login` put into a Docker context. */
+/**
+ * Returns the token from the Authorization header, or else from the client certificate that `enxame login` put into a
+ * Docker context.
+ */
 function secretOf({ request }: Exchange): string | undefined {
   const { authorization } = request.headers;
   if (authorization !== undefined) return /^Bearer +(\S+)$/i.exec(authorization)?.[1];

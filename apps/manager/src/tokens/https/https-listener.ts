@@ -16,7 +16,7 @@ import { TokenGate } from './token-gate.js';
 const checkIntervalMs = 1_000;
 /** Picks up new addresses of the machine and renewed certificate files. */
 const certificateRefreshMs = 10 * 60_000;
-/** Anybody can connect: keep file descriptors and memory for the rest of the manager. */
+/** Anybody can connect, so limit the file descriptors and memory that this port may use. */
 const limits = { maxConnections: 2_000, maxHeaderSize: 128 * 1024 };
 const handshakeWaitMs = 10_000;
 
@@ -24,7 +24,7 @@ interface OpenPort {
   api: ApiServer;
   server: Server;
   loopbackUrl?: string;
-  /** The CA certificates that the server's own was last made for, and when. */
+  /** The CA certificates that the server's certificate was last issued under, and when it was issued. */
   issuedFor: string;
   issuedAtMs: number;
 }
@@ -109,7 +109,7 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
       requestCert: true,
       rejectUnauthorized: false,
       handshakeTimeout: handshakeWaitMs,
-      // A client without input closes its side at once and still reads.
+      // A client without input closes its write side at once, but keeps reading.
       allowHalfOpen: true,
       keepAlive: true,
       keepAliveInitialDelay: keepAliveDelayMs,

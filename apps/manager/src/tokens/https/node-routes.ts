@@ -150,7 +150,8 @@ export class NodeRoutes {
     if (found === undefined) return false;
     const { method, path, permission, handling } = found.route;
     requirePermission(access, permission, `${method} ${path}`);
-    // The agent takes its socket's clients for root: only routes that end in a container get a raw connection to it.
+    // The agent treats its socket's clients as root, so only routes that end in a container may upgrade to a raw
+    // connection.
     if (exchange.upgrade && handling !== 'enterContainer' && handling !== 'useExec')
       throw new EnxameError('invalid-argument', `${method} ${path} does not support the HTTP Upgrade header`);
     await this.#handlers[handling]({ exchange, access, reference: Object.values(found.params)[0] ?? '' });

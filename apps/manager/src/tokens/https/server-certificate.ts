@@ -12,7 +12,8 @@ export async function tlsSettings(
 ): Promise<SecureContextOptions> {
   return {
     ...(await keyAndChain(config, cluster, nowMs)),
-    // Only its name matters: clients offer certificates of that issuer alone, so a browser does not prompt for one.
+    // Only this CA's name matters. Clients offer only certificates from that issuer, so a browser does not prompt for
+    // one.
     ca: (await createTokenCertificate('', nowMs)).certificatePem,
     // TLS 1.2 would send the client's certificate, and so its token, unencrypted.
     minVersion: 'TLSv1.3',

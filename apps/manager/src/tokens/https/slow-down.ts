@@ -1,4 +1,4 @@
-/** How long the answer to a wrong token is held back, by client address. Pure. */
+/** Computes how long to delay the response to an invalid token, by client address. Pure. */
 const freeAttempts = 5;
 const delayMs = { first: 250, max: 8_000 };
 const forgetAfterMs = 10 * 60_000;

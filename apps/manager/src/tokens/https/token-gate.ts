@@ -1,4 +1,6 @@
-/** Every request on the HTTPS port passes through here. What no route permits is for admins only. */
+/**
+ * Every request on the HTTPS port passes through here. A request that no route explicitly permits needs the admin role.
+ */
 import type { Exchange } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
@@ -31,7 +33,7 @@ export class TokenGate {
     if (!(await this.#interceptor?.(exchange))) await this.answerApi(exchange);
   }
 
-  /** Authenticates the request and has the audit log follow it. */
+  /** Authenticates the request, and registers it with the audit log. */
   async admit(exchange: Exchange): Promise<{ token: Readonly<Token>; access: Access }> {
     const { request } = exchange;
     const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:/, '');
@@ -46,14 +48,17 @@ export class TokenGate {
 
   async answerApi(exchange: Exchange): Promise<void> {
     const { access } = await this.admit(exchange);
-    // A client that has left would get its change made without an audit entry.
+    // If the client has already disconnected, its change would be made without an audit entry.
     if (exchange.signal.aborted) return;
     await (access.role === 'admin'
       ? this.#answerAdmin(exchange, access)
       : this.#answerOthers(exchange, access));
   }
 
-  /** An admin gets what the node's own socket gives: its private routes, and its local networks in `/networks`. */
+  /**
+   * An admin gets the same API as on the node's own socket, including the private routes and the node's local networks
+   * in `/networks`.
+   */
   async #answerAdmin(exchange: Exchange, access: Access): Promise<void> {
     const isOfNode = exchange.path.startsWith('/networks') || exchange.path.startsWith(privatePrefix);
     if (isOfNode || !(await this.router.answer(exchange, access))) await this.node.passToAgent(exchange);
