@@ -7,11 +7,11 @@ export interface Token extends ObjectMeta {
   /** The token itself is never stored. */
   hash: string;
   role: Role;
-  /** Absent: the whole cluster. */
+  /** If absent, the token covers the whole cluster. */
   stacks?: string[];
-  /** Absent: never. */
+  /** If absent, the token never expires. */
   expiresAtMs?: number;
-  /** Made for a dashboard login. It is deleted at logout, or once it has expired. */
+  /** Set for a dashboard login's token, which is deleted at logout or when it expires. */
   isSession?: true;
 }
 

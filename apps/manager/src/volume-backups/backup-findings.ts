@@ -1,4 +1,4 @@
-/** What `enxame status`, the alerts and the metrics say about volume backups. Pure. */
+/** Reports on volume backups for `enxame status`, the alerts and the metrics. Pure. */
 import {
   formatBytes,
   formatSpan,
@@ -231,7 +231,10 @@ function* ofDrill({ volume, record, schedule, faults }: BackupState, nowMs: numb
   yield ['drill-failed', { ...problem(what, again), details }];
 }
 
-/** Admission sees only the spec. Whether a volume is a device or a network share is known once a node has mounted it. */
+/**
+ * Reports backup labels that miss data. Admission cannot, because it sees only the spec: whether a volume is a device
+ * or a network share is known only once a node has mounted it.
+ */
 function* ofIdleLabels(view: ClusterView): Iterable<Identified> {
   for (const { id } of backupSchedules.rows(view).all()) {
     const service = view.services.get(id);

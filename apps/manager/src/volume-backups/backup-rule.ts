@@ -1,4 +1,4 @@
-/** Refuses a backup label that would save nothing, and warns of the data that it leaves out. Pure. */
+/** Rejects a backup label that would save nothing, and warns about the data that it leaves out. Pure. */
 import { isJob, scaleRangeOf, serviceLabels, settingsOf, type Objections, type RuleInput } from '#libs/model';
 import { fixedVolumesOf, homeOf, isPerNode, isScheduled, needsSeveralNodes } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';

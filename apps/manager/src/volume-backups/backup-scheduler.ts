@@ -1,4 +1,4 @@
-/** Requests the backups and drills that are due. `OperationRunner` carries them out. */
+/** Requests the backups and drills that are due. `OperationRunner` executes them. */
 import type { Log } from '#libs/log';
 import {
   managersWithout,
@@ -18,7 +18,7 @@ import { LeaderLoop } from '../leader-loop.js';
 import { planSchedule } from './schedule.js';
 import { backupRecords, backupSchedules } from './tables.js';
 
-/** Notices a clock that was set, and the end of an upgrade. */
+/** Wake at least this often, to notice a clock change or the end of an upgrade. */
 const sleepMsMax = 60_000;
 const { isSetOn } = serviceLabels.backup.schedule;
 

@@ -57,10 +57,10 @@ export function sharedVolumesOf(view: ClusterView, { id, spec }: Readonly<Servic
   return [...new Set([...reported, ...recorded])];
 }
 
-/** A replica that was scaled away leaves its volume, which may have writes that no backup has yet. */
+/** Also includes replicas that were scaled away, because their volumes may have writes that no backup has yet. */
 function slotsWithData(view: ClusterView, { id, spec, revisionId }: Readonly<Service>): number[] {
   const slots = view.tasksOfService(id).flatMap((task) => (isWanted(task) ? task.slot : []));
-  // A command needs a task to run in.
+  // A backup command needs a running task, so skip the slots that have none.
   const locations = settingsOf(spec).backup.command === undefined ? volumeLocations.rows(view).all() : [];
   for (const location of locations) {
     if (location.service !== spec.Name || fixedVolumesOf(spec.TaskTemplate).has(location.volume)) continue;
@@ -71,7 +71,10 @@ function slotsWithData(view: ClusterView, { id, spec, revisionId }: Readonly<Ser
   return [...new Set(slots)].sort((a, b) => a - b);
 }
 
-/** What a backup or drill of this volume covers. A service with a schedule is preferred, and then one that writes to the volume. */
+/**
+ * Returns the volumes and the service that a backup or drill of this volume covers. Prefers a service with a schedule,
+ * and then one that writes to the volume.
+ */
 export function setWith(view: ClusterView, volume: string): { volumes: string[]; service?: string } {
   const rank = ({ spec }: Readonly<Service>): number =>
     2 * Number(settingsOf(spec).backup.schedule !== undefined) +
@@ -83,7 +86,7 @@ export function setWith(view: ClusterView, volume: string): { volumes: string[];
   return { volumes: [volume] };
 }
 
-/** Continues "node NAME ...". Undefined if the node can take a job. */
+/** Returns the rest of the sentence "node NAME ...", or undefined if the node can take a job. */
 export function whyUnusable(node: Readonly<Node> | undefined): string | undefined {
   if (node === undefined) return 'has left the cluster';
   if (node.status.state === 'down') return 'is down';
@@ -105,8 +108,9 @@ export function runningTasksWith(
 }
 
 /**
- * The node to back the volumes up from. Throws unless its copy is the one in use: backups of an empty stand-in would push out the good
- * ones, and backups of an idle copy would hide that new data has none. `found` are the nodes that have a volume without records.
+ * Returns the node to back up the volumes from. Throws unless its copy is the one in use: backups of an empty stand-in
+ * would push out the good ones, and backups of an idle copy would hide that the new data has no backup. `found` lists
+ * the nodes that have a volume that the cluster has no record of.
  */
 export function sourceNodeOf(
   view: ClusterView,

@@ -17,19 +17,22 @@ import {
   type BackupSchedule,
 } from './tables.js';
 
-/** A backup is late one interval after its time, within these limits, plus twice the time that the last one took. */
+/**
+ * A backup is late once it is overdue by one interval (clamped to these limits) plus twice the duration of the last
+ * backup.
+ */
 const graceMs = { min: 60_000, max: 3_600_000 };
 
 export interface BackupState {
   volume: string;
   record?: Readonly<BackupRecord>;
-  /** Of several services that back the volume up, the one that does so next. */
+  /** If several services back up the volume, the schedule that is due next. */
   schedule?: { service: string; expression: string; nextAtMs: number };
   /** A service that had a schedule, and has lost the label. */
   dropped?: { service: string; expression: string };
   /** The most serious first. Empty for a volume without a schedule. */
   faults: Fault[];
-  /** The present data has no backup yet. */
+  /** True if the current data has no backup yet. */
   isPending: boolean;
   /** The cluster writes nothing to its target, which the status reports once for all volumes. */
   isReadOnly?: true;

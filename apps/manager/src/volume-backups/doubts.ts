@@ -1,4 +1,7 @@
-/** When a volume's backups come into doubt, and what settles that. Each function returns the fields of the record that change. Pure. */
+/**
+ * Decides when a volume's backups suggest a loss of data (a "doubt"), and what clears that. Each function returns the
+ * record's changed fields. Pure.
+ */
 import type { TransferFacts, VolumeBackup } from '#libs/model';
 import { latestOf, type BackupRecord, type KnownBackup } from '#libs/orchestrator';
 
@@ -6,7 +9,7 @@ export type Knowledge = Pick<BackupRecord, 'lastBackup' | 'listing' | 'doubt' | 
 
 /** Clocks of nodes may differ by this much before a time counts as the future. */
 const skewMsMax = 300_000;
-/** Small volumes often shrink by large factors, so below this loss only an empty one counts. */
+/** Small volumes often shrink by large factors, so a smaller loss than this counts only if the volume is now empty. */
 const lossBytesMin = 1_000_000;
 
 export const isFuture = (atMs: number, nowMs: number): boolean => atMs > nowMs + skewMsMax;
@@ -41,13 +44,18 @@ export function referenceOf(record: Knowledge | undefined): KnownBackup | undefi
   return (doubt?.kind === 'vanished' ? undefined : doubt?.good) ?? baseline ?? latestOf(record);
 }
 
-/** A backup that is smaller than this has collapsed: it has under a quarter of the reference's size, or is empty. */
+/**
+ * Returns the size below which a backup counts as collapsed: it is under a quarter of the reference's size, or empty.
+ */
 export function collapseLimitOf(reference: KnownBackup | undefined, kind: KnownBackup['kind']): number {
   if (reference?.kind !== kind || reference.sizeBytes === 0) return 0;
   return Math.max(1, Math.min(Math.ceil(reference.sizeBytes / 4), reference.sizeBytes - lossBytesMin));
 }
 
-/** What the target has of a volume, or why it could not be read. `latest` is the backup that a restore would take, and `own` are this cluster's. */
+/**
+ * A volume's backups at the target, or why they could not be listed. `latest` is the backup that a restore would use,
+ * and `own` are those made by this cluster.
+ */
 export type Listed =
   | { backups: readonly VolumeBackup[]; latest: VolumeBackup | undefined; own?: readonly VolumeBackup[] }
   | { error: string };
@@ -62,7 +70,8 @@ export function afterListing(record: Knowledge | undefined, listed: Listed, nowM
   if (doubt?.kind === 'vanished') return { listing, doubt: good ? undefined : doubt };
   if (doubt !== undefined)
     return { listing, doubt: good ? { ...doubt, good: knownBackup(good) } : { ...doubt, kind: 'vanished' } };
-  // A backup may have expired since it was seen, but then there is a later one. Another cluster's cannot stand in for this cluster's.
+  // A known backup may simply have expired, but then a later one exists. Another cluster's backup does not count as a
+  // successor to this cluster's.
   const later = known?.atMs === record?.lastBackup?.atMs && listed.own ? listed.own.at(-1) : latest;
   const hasVanished =
     known !== undefined &&
@@ -71,7 +80,10 @@ export function afterListing(record: Knowledge | undefined, listed: Listed, nowM
   return { listing, doubt: hasVanished ? { kind: 'vanished', good: known } : undefined };
 }
 
-/** A service that lost its data starts on a new volume. Moves, imports and restores bring their data with them. */
+/**
+ * Detects a volume that is newer than its last good backup, which suggests that the service lost its data. Volumes from
+ * moves, imports and restores are exempt, because they come with their data.
+ */
 export function afterInspection(
   record: Knowledge | undefined,
   { createdAtMs = 0, moveId }: Partial<NonNullable<TransferFacts['volume']>>,
@@ -83,7 +95,7 @@ export function afterInspection(
   return record?.doubt?.kind === 'replaced' ? { doubt: undefined, baseline: good } : {};
 }
 
-/** The node has found `made` in the target's list. */
+/** Called after a successful backup, which the node has confirmed in the target's list. */
 export function afterBackup(
   record: Knowledge | undefined,
   { atMs, kind, sizeBytes, sequence }: KnownBackup,
@@ -100,7 +112,8 @@ export function afterBackup(
       ...fields,
       doubt: good && sizeBytes < collapseLimitOf(good, kind) ? { kind: 'collapsed', good } : doubt,
     };
-  // A new database has about as many bytes as a small one in use, so only the size of its dump shows that the data is back.
+  // A fresh database takes about as much disk space as a small one in use, so for a replaced volume only the size of a
+  // dump shows that the data is back.
   const isBack =
     kind === doubt.good.kind &&
     2 * sizeBytes >= doubt.good.sizeBytes &&

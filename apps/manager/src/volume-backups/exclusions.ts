@@ -34,7 +34,7 @@ export function exclusionsOf(view: ClusterView, volume: string): string[] {
   return [...new Set(first)].filter((path) => others.every((list) => list.includes(path)));
 }
 
-/** If the templates of several mounts could give the name, nothing is left out. */
+/** False if the templates of several mounts could expand to the volume's name. Nothing is excluded in that case. */
 function isOnlySourceOf(spec: Readonly<ServiceSpec>, source: string, volume: string): boolean {
   if (!source.includes('{{')) return source === volume;
   const mayGive = (template: string): boolean =>

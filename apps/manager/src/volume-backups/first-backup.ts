@@ -1,4 +1,4 @@
-/** A volume whose present data has no backup does not wait for its schedule. Pure. */
+/** Schedules the first backup of a volume's current data at once, instead of at the next scheduled time. Pure. */
 import { isWanted, compareTaskStates, type ClusterView, type Service } from '#libs/model';
 import { dataNodesOf, isLostVolume, latestOf, locationsOfVolume } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
@@ -7,17 +7,20 @@ import { recordOf, type BackupSchedule } from './tables.js';
 
 /** A database needs a moment before it has created its files, or can answer a dump command. */
 const settleMs = 10_000;
-/** A service that does not start still has data. */
+/** The longest wait for the service to start, because a service that never starts still has data to back up. */
 const startWaitMs = 300_000;
 const retryMs = { min: 60_000, max: 3_600_000 };
 
-/** Starts over when the volume is removed or forgotten, and then used again. */
+/**
+ * Returns when the volume was first used. The time is reset when the volume is removed or forgotten, and then used
+ * again.
+ */
 export function firstUsedAtMs(view: ClusterView, volume: string): number {
   const created = locationsOfVolume(view, volume).map(({ createdAtMs }) => createdAtMs);
   return created.length > 0 ? Math.min(...created) : 0;
 }
 
-/** Since when the volume has needed a backup at once. Undefined if it has one, or has no data. */
+/** Returns the time since which the volume's data has lacked a backup. Undefined if it has one, or has no data. */
 export function unprotectedSinceMs(
   view: ClusterView,
   volume: string,

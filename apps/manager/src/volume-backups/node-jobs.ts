@@ -35,7 +35,7 @@ import { chooseNode } from './restore-rules.js';
 import { retentionOf } from './retention-rule.js';
 import { recordOf, type BackupOperation, type RestorePlan } from './tables.js';
 
-/** Shorter than the CLI waits for a response. */
+/** Shorter than the CLI's response timeout. */
 const answerWaitMs = 45_000;
 const nodesAtOnce = 32;
 
@@ -52,7 +52,10 @@ export class NodeJobs {
     @Inject(storeToken) private readonly store: ClusterStore,
   ) {}
 
-  /** All lines, in written order. This manager's own node reads the target, because the volume's node may be gone. */
+  /**
+   * Lists the backups of all lines, in the order in which they were written. This manager's own node reads the target,
+   * because the volume's node may be gone.
+   */
   async list(view: ClusterView, volume: string): Promise<VolumeBackup[]> {
     const node = view.nodes.get(this.self.idIn(view) ?? '');
     if (node === undefined)
@@ -143,7 +146,7 @@ export class NodeJobs {
     return this.#post(referenceTo(chooseNode(view, volumes)), `/${volumes[0]}/drill`, job, signal);
   }
 
-  /** What the node has under these names. */
+  /** Returns the node's copy of each volume, or undefined where it has none. */
   copiesOn(node: NodeReference, volumes: readonly string[], signal: AbortSignal): Promise<Copy[]> {
     return Promise.all(volumes.map(async (name) => (await this.nodes.facts(node, name, signal)).volume));
   }
@@ -177,7 +180,7 @@ export class NodeJobs {
   }
 }
 
-/** What the cluster knows about the volume's repository, and the node does not. */
+/** Returns the facts about the volume's repository that the cluster knows and the node does not. */
 function historyOf(
   view: ClusterView,
   volume: string,

@@ -14,7 +14,10 @@ import {
   type RestorePlan,
 } from './tables.js';
 
-/** Each needs memory and a copy of its volumes. Two, so that one long upload does not hold up the node's other backups. */
+/**
+ * Each operation needs memory and a copy of its volumes. The limit is two so that one long upload does not block the
+ * node's other backups.
+ */
 const operationsPerNodeMax = 2;
 /** SSH servers refuse connections when ten are being set up at once. */
 const operationsOnSftpMax = 8;
@@ -35,7 +38,10 @@ export interface Attempt {
 export const touchedBy = ({ restore, volumes }: Operation): string[] =>
   restore?.backups.map(({ into }) => into) ?? volumes;
 
-/** A repository has one operation at a time, in the order of the requests. That is what makes it safe to remove restic's locks. */
+/**
+ * Returns the operations that may start. A repository has one operation at a time, in request order, which makes it
+ * safe to remove restic's locks.
+ */
 export function startable(view: ClusterView, running: readonly Operation[]): Operation[] {
   const nodeOf = ({ volumes }: Operation): string | undefined => dataNodesOf(view, volumes[0]!)[0]?.id;
   const taken = new Set(running.flatMap(({ volumes }) => volumes));
@@ -72,7 +78,10 @@ export function planStart(view: ClusterView, operation: Operation, restore?: Res
   ];
 }
 
-/** Volumes are swapped in one by one. Each counts as lost until its turn, so that no failure lets a task start on old and new data. */
+/**
+ * Volumes are swapped in one by one. Each is marked as lost until it is swapped, so that a failure cannot let a task
+ * start on a mix of old and new data.
+ */
 export function planSwap(view: ClusterView, operation: Operation): Change[] {
   const backups = operation.restore?.backups ?? [];
   return [
@@ -87,7 +96,7 @@ export function planSwap(view: ClusterView, operation: Operation): Change[] {
   ];
 }
 
-/** Takes back the marks of `planSwap`, for a restore that has replaced nothing. `before` is the view without them. */
+/** Reverts the marks of `planSwap`, for a restore that has replaced nothing. `before` is the view without the marks. */
 export function planUnswapped(view: ClusterView, before: ClusterView, volumes: readonly string[]): Change[] {
   return volumes.flatMap((id) => {
     const [row, earlier] = [view, before].map((each) => lostVolumes.rows(each).get(id));
@@ -100,7 +109,7 @@ export function planUnswapped(view: ClusterView, before: ClusterView, volumes: r
 
 const wholeSeconds = (at: string): string => at.replace(/\.\d+/, '');
 
-/** Continues the error of a restore that left some of its volumes waiting. */
+/** Returns advice to append to the error of a restore that left some of its volumes unrestored. */
 export function howToFinish(view: ClusterView, { restore }: Operation): string {
   const left = restore?.backups.filter(({ into }) => isLostVolume(view, into)) ?? [];
   if (restore === undefined || restore.backups.length === 1 || left.length === 0) return '';
@@ -120,7 +129,7 @@ export function planEnd(
 ): Change[] {
   const { error, backups = [], drill = { result: 'failed', detail: error } } = outcome;
   const changes = [
-    // Nobody waits for the result of a scheduled operation.
+    // A scheduled operation is deleted at once, because no client waits for its result.
     operation.isManual
       ? backupOperations.patch(operation, {
           ...outcome,

@@ -1,6 +1,6 @@
 /**
- * Carries out backups, drills and restores on the leader. A node works on a job only while the leader's request is open, so a job ends
- * with the leader's term, and the new leader starts it again.
+ * Executes backups, drills and restores on the leader. A node works on a job only while the leader's request is open,
+ * so a job ends with the leader's term, and the new leader starts it again.
  */
 import { untilAborted } from '#libs/concurrency';
 import type { Log } from '#libs/log';
@@ -141,7 +141,7 @@ export class OperationRunner extends LeaderLoop {
         else await this.#backUp(operation, startedAtMs, lock, run);
       });
     } catch (error) {
-      // A move or an import was faster, and the operation keeps its place in the queue.
+      // A move or an import took the lock first. The operation keeps its place in the queue.
       if (isQueued && touched.some((name) => operationOn(this.store.view(), name))) return;
       if (!signal.aborted) this.log('warn', `a volume ${kind} failed`, { volumes: volumes.join(), error });
       await run.end({
@@ -168,7 +168,10 @@ export class OperationRunner extends LeaderLoop {
     await run.end({ backups });
   }
 
-  /** Looks for signs of a loss first, because the new backup would hide them, and its retention would make the loss final. */
+  /**
+   * Checks for signs of data loss before a backup, because the new backup would hide them, and its retention would make
+   * the loss permanent.
+   */
   async #examine({ isManual, service }: Operation, id: string, signal: AbortSignal, run: Run): Promise<void> {
     const before = this.store.view();
     const listed = await Promise.race([readTarget(this.jobs, before, id), untilAborted(signal)]);
@@ -182,7 +185,7 @@ export class OperationRunner extends LeaderLoop {
     const reference = referenceOf(known(before));
     // A mistyped name must not leave a record behind.
     if (reference === undefined && recordOf(before, id) === undefined && service === undefined) return;
-    // The node measures the volume for its answer, so it is not asked before every scheduled backup.
+    // The node must measure the volume to answer, so it is not asked before every scheduled backup.
     const mayBeNew =
       isManual || doubt?.kind === 'replaced' || firstUsedAtMs(before, id) >= (lastBackup?.atMs ?? 0);
     const [node] = reference && mayBeNew ? dataNodesOf(before, id) : [];
@@ -262,7 +265,8 @@ export class OperationRunner extends LeaderLoop {
       for (const [index, swap] of staged.entries()) {
         replaced.push((await lock.swapIn(swap)).replacedVolume);
         const { fromVolume } = backups[index]!;
-        // Its files are now the volume's own. If the name stays, it takes no space, and removing it loses nothing.
+        // The set-aside volume's files now belong to the restored volume. If this removal fails, the leftover takes no
+        // space, and can safely be removed later.
         if (fromVolume !== undefined)
           await this.nodes
             .removeReplaced(node, fromVolume, lock.signal)
@@ -276,7 +280,8 @@ export class OperationRunner extends LeaderLoop {
         throw refusal(
           `only ${volumes.slice(0, replaced.length).join(', ')} was restored: ${describeError(error)}`,
         );
-      // The error may be a lost answer. Once the staged copies are gone, the node can tell for certain.
+      // The swap may have succeeded although its response was lost. Once the staged copies are discarded, the node's
+      // answer is definitive.
       await this.jobs.discard(node, volumes);
       const isUnchanged = await this.jobs.copiesOn(node, volumes.slice(0, 1), lock.signal).then(
         ([now]) => now?.moveId === first?.moveId,

@@ -1,4 +1,7 @@
-/** Judges whether the target can give a volume back. The status, the metrics and retention all go by this. Pure. */
+/**
+ * Determines whether a volume could be restored from the target. The status, the metrics and retention all use this.
+ * Pure.
+ */
 import { latestOf, type BackupRecord } from '#libs/orchestrator';
 import { isFuture } from './doubts.js';
 
@@ -27,7 +30,7 @@ export type Protection = (typeof protections)[number];
 export interface Evidence {
   hasTarget: boolean;
   record: Readonly<Omit<BackupRecord, 'id'>> | undefined;
-  /** When the lack of a first backup, and of the next one, becomes a fault. */
+  /** When a missing first backup, and an overdue next backup, become faults. */
   missingAtMs: number;
   lateAtMs: number;
   hasDrills: boolean;
@@ -63,7 +66,10 @@ export function faultsOf({
   return faults.filter((fault) => holds[fault]);
 }
 
-/** Old backups are removed only after a new one has succeeded, which settles these faults. The node keeps all if damage remains. */
+/**
+ * True if the fault must prevent the removal of old backups. The listed faults do not, because removal follows only a
+ * successful new backup, which clears them. The node keeps all backups if damage remains.
+ */
 export function stopsRetention(fault: Fault): boolean {
   return !['damaged', 'failed', 'missing', 'late'].includes(fault);
 }

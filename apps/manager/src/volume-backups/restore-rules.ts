@@ -50,7 +50,7 @@ const holdersOf = (view: ClusterView, volumes: readonly string[]): Readonly<Node
     volumes.flatMap((name) => dataNodesOf(view, name)),
   );
 
-/** Why the services of the volumes could not follow them to this node. */
+/** Returns the reason why the volumes' services could not follow them to this node, if there is one. */
 export function obstacleOn(
   view: ClusterView,
   volumes: readonly string[],
@@ -75,7 +75,10 @@ export function requireUsable(node: Readonly<Node>): Readonly<Node> {
   return node;
 }
 
-/** The volumes' own node. If that is gone, the node of the service's other volumes, or else the emptiest that suits the services. */
+/**
+ * Chooses the node that has the volumes. If that is gone, chooses the node with the services' other volumes, or else
+ * the suitable node with the fewest tasks.
+ */
 export function chooseNode(
   view: ClusterView,
   volumes: readonly string[],
@@ -143,7 +146,7 @@ export function withIds(
   );
 }
 
-/** Why this backup may not be what the user wants in the volume. */
+/** Returns warnings about why this backup may not be what the user wants to restore. */
 export function restoreWarnings(view: ClusterView, volume: string, backup: VolumeBackup): string[] {
   const { doubt } = recordOf(view, volume) ?? {};
   const isDoubted = doubt !== undefined && doubt.kind !== 'vanished' && backup.atMs > doubt.good.atMs;
@@ -171,7 +174,7 @@ export function restoreWarnings(view: ClusterView, volume: string, backup: Volum
   ];
 }
 
-/** Digests decide where both names have one. */
+/** Compares the digests if both names have one, and otherwise the names. */
 function isSameImage(a: string, b: string): boolean {
   const [first, second] = [a, b].map((image) => image.replace(/^[^@]*/, withTag).split('@'));
   const part = first![1] && second![1] ? 1 : 0;

@@ -22,7 +22,7 @@ export function retentionOf(
     faultsOf(evidence).some(stopsRetention) ||
     // An invalid label reads as the default, which might delete what the user meant to keep.
     settings.some(({ error }) => error !== undefined) ||
-    // A restore that waits for this backup has already chosen its own.
+    // A restore that waits for this backup has already chosen a backup, which must not be removed.
     activeOperationsOn(view, [volume]).some(({ kind }) => kind === 'restore');
   if (keepsAll) return { keep: [] };
   const { command } = settingsOf(view.serviceByName(service)?.spec ?? {}).backup;

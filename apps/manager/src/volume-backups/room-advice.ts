@@ -1,4 +1,6 @@
-/** A restore keeps the old data, so it needs room beside it. This says what to do when its node has none. */
+/**
+ * Gives advice when a restore's node lacks disk space. A restore keeps the old data, so it needs room for both copies.
+ */
 import { forEachLimited } from '#libs/concurrency';
 import {
   describeError,
@@ -45,7 +47,7 @@ export async function withRoomAdvice(
   return new EnxameError('resource-exhausted', `${describeError(error)}. ${advice}`);
 }
 
-/** `spareBytes`: of the other nodes that have answered. The advice never deletes data. Pure. */
+/** `spareBytes` has the free space of the other nodes that responded. The advice never deletes data. Pure. */
 export function roomAdvice(
   view: ClusterView,
   { node: home, backups }: RestorePlan,

@@ -1,4 +1,6 @@
-/** Decides when backups and drills are due. Runs that were missed without a leader become one run. Pure. */
+/**
+ * Decides when backups and drills are due. Runs that were missed while there was no leader are merged into one. Pure.
+ */
 import {
   describeError,
   remembered,
@@ -23,7 +25,7 @@ import {
   type BackupSchedule,
 } from './tables.js';
 
-/** A failed backup may have paused the service for its whole budget, so it is not repeated sooner. */
+/** A failed backup may have paused the service for the longest allowed time, so it is not retried sooner than this. */
 const retryMs = 3_600_000;
 /** A new leader's clock may be a little behind the last one's. */
 const setBackMsMin = 5_000;
@@ -80,7 +82,7 @@ export function planSchedule(
   const start = { expression, sinceMs: nowMs, backupAtMs: nowMs };
   if (row === undefined) return { changes: [backupSchedules.put({ id, ...start, drillAtMs: nowMs })] };
   if (row.expression !== expression) return { changes: [backupSchedules.patch(row, start)] };
-  // After the clock was set back, the next runs would wait until it has caught up.
+  // Reset the times if the clock was set back. Otherwise the next runs would wait until it has caught up.
   if (Math.max(row.sinceMs, row.backupAtMs, row.drillAtMs) > nowMs + setBackMsMin)
     return { changes: [backupSchedules.patch(row, { ...start, drillAtMs: Math.min(row.drillAtMs, nowMs) })] };
   if (targetOf(view) === undefined || whyReadOnly(view) !== undefined) return { changes: [] };
@@ -111,7 +113,8 @@ export function planSchedule(
       ],
     };
   const { drill } = schedulesOf(service.spec);
-  // A drill waits for the volume's own node. Another would get the volume's key and the service's secrets unasked.
+  // A drill waits for the volume's own node. Any other node would receive the volume's key and the service's secrets
+  // without the user's request.
   const canDrill = (volume: string): boolean =>
     recordOf(view, volume)?.lastBackup !== undefined &&
     dataNodesOf(view, volume).every((node) => whyUnusable(resolveNode(view, node)) === undefined);

@@ -1,4 +1,7 @@
-/** Gets a file out of one backup, and keeps one for good. This manager's own node reads the target, because the volume's node may be gone. */
+/**
+ * Downloads a file from a backup, and marks a backup to be kept permanently. This manager's own node reads the target,
+ * because the volume's node may be gone.
+ */
 import type { ApiRequest, ApiResponse } from '#libs/docker-api';
 import {
   chooseVolumeBackup,
@@ -31,7 +34,7 @@ import { activeOperationsOn } from './tables.js';
 import { VolumeBackupDto } from './volume-backups.dto.js';
 import { presentBackup } from './volume-backups.presenter.js';
 
-/** Shorter than the CLI waits for a response. */
+/** Shorter than the CLI's response timeout. */
 const answerWaitMs = 45_000;
 
 export class BackupFileQueryDto {
@@ -127,7 +130,7 @@ export class SingleBackupController {
       signal: AbortSignal.timeout(answerWaitMs),
     } as const;
     return this.locks.hold(request, async ({ signal }) => {
-      // A restore knows its backup by the ID.
+      // A restore refers to its backup by ID, which this request would change.
       if (activeOperationsOn(this.store.view(), [name]).some(({ kind }) => kind === 'restore'))
         throw refusal(`volume ${name} is being restored. Try again when the restore has ended`);
       const backup = withIds(name, await this.jobs.list(view, name), [id])[0]!;

@@ -25,7 +25,7 @@ import { targetOf } from '../backup/target-table.js';
 export interface BackupSchedule extends ObjectMeta {
   /** The service's ID. */
   id: string;
-  /** The label's value, and since when it has had it. */
+  /** The label's value, and when it was set to that value. */
   expression: string;
   sinceMs: number;
   /** When the last backup and the last drill were requested. The next ones are counted from these. */
@@ -92,7 +92,7 @@ export interface RestorePlan {
   formerNode?: NodeReference;
 }
 
-/** A backup, drill or restore. Any manager may request one, and the leader carries it out. */
+/** A backup, drill or restore. Any manager may request one, and the leader executes it. */
 export interface BackupOperation extends ObjectMeta {
   id: string;
   kind: (typeof operationKinds)[number];
@@ -101,7 +101,7 @@ export interface BackupOperation extends ObjectMeta {
   /** The name of the service whose settings and image it uses. */
   service?: string;
   isManual: boolean;
-  /** The user has said that the present data is right, which settles the doubts about it. */
+  /** The user has confirmed that the current data is correct, which clears any doubt about it. */
   accepts?: true;
   restore?: RestorePlan;
   state: (typeof operationStates)[number];
@@ -112,7 +112,7 @@ export interface BackupOperation extends ObjectMeta {
   drill?: DrillResult;
   /** The new names of the directories that a restore has replaced. */
   replacedVolumes?: string[];
-  /** The tasks that were over when a restore ended. Their failures say nothing about the restored data. */
+  /** The tasks that had already ended when the restore finished. Their failures say nothing about the restored data. */
   earlierTasks?: TaskId[];
 }
 

@@ -1,4 +1,7 @@
-/** Reads from the target which backups it has of each scheduled volume, so that a loss shows before somebody needs them. */
+/**
+ * Periodically lists each scheduled volume's backups at the target, so that lost backups are noticed before they are
+ * needed.
+ */
 import type { Log } from '#libs/log';
 import {
   describeError,

@@ -133,7 +133,7 @@ interface TaskTrouble {
   needsUser?: boolean;
 }
 
-/** How the tasks of a service do on restored data. A leader of 0.6.0 does not record `earlierTasks`. */
+/** Reports how a service's tasks are doing on the restored data. A leader of 0.6.0 does not record `earlierTasks`. */
 function comebackOf(
   view: ClusterView,
   { id, spec }: Readonly<Service>,
@@ -155,7 +155,7 @@ function comebackOf(
   const waiting = wanted
     .filter(({ status }) => status.state !== 'running' && status.state !== 'complete')
     .map(trouble);
-  // Nothing restarts such a task.
+  // If no task is wanted, nothing will restart the failed ones.
   const abandoned = wanted.length === 0 ? failed.map((each) => ({ ...each, needsUser: true })) : [];
   return { waiting: [...waiting, ...abandoned], failed, hasTasks: wanted.length > 0 };
 }

@@ -76,7 +76,7 @@ export class VolumeBackupsService {
   ): Promise<{ plan: RestorePlan; shown: RestorePlanDto }> {
     const view = this.store.view();
     const volumes = [...new Set(request.volumes)];
-    // JSON clients send null for what they leave out.
+    // JSON clients may send null for an omitted field.
     const [at, as] = [request.at ?? undefined, request.as ?? undefined];
     if (volumes.length === 0 || volumes.length > (as === undefined ? volumesPerRestoreMax : 1))
       throw invalidArgument(`name 1 to ${volumesPerRestoreMax} volumes, and only one with --as`);
@@ -131,7 +131,10 @@ export class VolumeBackupsService {
     return { plan, shown: presentPlan(view, plan, shown, warnings) };
   }
 
-  /** Scheduled work gives way: it may take hours, and a backup's retention could remove the very backup that was chosen. */
+  /**
+   * Cancels scheduled operations on the volumes. They may take hours, and a backup's retention could remove the backup
+   * that was chosen.
+   */
   async restore(access: Access, request: RestoreRequestDto): Promise<string> {
     const { plan } = await this.planRestore(access, request);
     const volumes = plan.backups.map(({ volume }) => volume);

@@ -70,7 +70,7 @@ export class ArchivePlaces {
     return usable(this.store.view(), name, place).node;
   }
 
-  /** Asks the given node, else the one on record, else all nodes. */
+  /** Queries the given node, or else the recorded one, or else all nodes. */
   async #ask(name: string, asked: string | undefined): Promise<Place[]> {
     const view = this.store.view();
     const signal = AbortSignal.timeout(answerWaitMs);
@@ -99,7 +99,10 @@ export class ArchivePlaces {
   }
 }
 
-/** Only the user knows whether the original data is wanted, or what the task has written since it left. */
+/**
+ * Throws if a task has moved away from the volume's original data. Only the user knows whether the original is wanted,
+ * or what the task has written since.
+ */
 export function checkNotDisplaced(view: ClusterView, name: string): void {
   for (const location of locationsOfVolume(view, name)) {
     const { service, node, standIn, isDisplaced } = presentLocation(view, location);
@@ -121,7 +124,7 @@ function holderOf(name: string, places: Place[]): Place | undefined {
   return holders[0];
 }
 
-/** Beside the other volumes of its services, or else where there is the most space. */
+/** Chooses the node that has the other volumes of the volume's services, or else the one with the most free space. */
 function newPlace(
   view: ClusterView,
   name: string,

@@ -133,7 +133,7 @@ export class ArchivesController {
           await pipeline(archive, output, { end: false, signal: lock.signal });
         },
       );
-      // Only now, so that the client's next command finds the volume unlocked.
+      // End the response only after the lock is released, so that the client's next command finds the volume unlocked.
       output?.end();
     } catch (error) {
       if (output === undefined) throw error;

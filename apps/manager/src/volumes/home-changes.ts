@@ -1,4 +1,4 @@
-/** What `enxame volume forget` and `enxame volume use` store. Neither touches any data. Pure. */
+/** Plans the store changes of `enxame volume forget` and `enxame volume use`. Neither touches any data. Pure. */
 import { EnxameError, serviceLabels, type Change, type ClusterView } from '#libs/model';
 import {
   homeOf,
@@ -67,7 +67,8 @@ function forgetMove(view: ClusterView, volume: string): Change[] {
   if (isActiveMove(move))
     throw new EnxameError('conflict', `volume ${volume} is being moved. Cancel the move first`);
   const operation = operationOn(view, volume);
-  // A backup or an export only reads, and may be waiting for the very node that the user is giving up.
+  // A backup or an export does not block this: it only reads, and may be waiting for the node that the user is giving
+  // up.
   if (operation === 'restore' || operation === 'import')
     throw new EnxameError(
       'conflict',

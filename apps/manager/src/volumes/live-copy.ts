@@ -43,7 +43,7 @@ export class LiveCopy {
     }
   }
 
-  /** The last pass, for which the tasks must have stopped. Returns the receipt for the copy. */
+  /** Runs the last pass. The tasks must have stopped. Returns the digest that the target needs to commit the copy. */
   async finish(): Promise<string> {
     await this.#request(true);
     for (;;) {

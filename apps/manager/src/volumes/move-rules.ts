@@ -49,7 +49,7 @@ export function canTransfer(view: ClusterView, ...nodes: NodeReference[]): boole
   );
 }
 
-/** Checks what the store knows. */
+/** Throws if the store shows that either node cannot take part in the move. */
 export function checkNodes(view: ClusterView, move: MoveRequest): void {
   for (const { id, hostname } of [move.from, move.to]) {
     const node = view.nodes.get(id);
@@ -61,7 +61,7 @@ export function checkNodes(view: ClusterView, move: MoveRequest): void {
   }
 }
 
-/** The tasks must be able to follow their data. */
+/** Throws unless the volume's tasks can follow it to the target node. */
 export function checkTarget(view: ClusterView, move: MoveRequest, target: Readonly<Node>): void {
   const { hostname } = move.to;
   if (target.spec.Availability !== 'active') {
@@ -138,7 +138,7 @@ export function checkVolumes(
   return source.volume;
 }
 
-/** A restore or an import stops the volume's tasks, but no other container. */
+/** Throws if a standalone container uses the volume. A restore or an import stops only the volume's tasks. */
 export function checkOnlyTasksUse({ hostname }: NodeReference, volume: TransferFacts['volume']): void {
   const user = volume?.users.find(({ isRunning, taskId }) => isRunning && taskId === undefined);
   if (user !== undefined)
@@ -147,7 +147,7 @@ export function checkOnlyTasksUse({ hostname }: NodeReference, volume: TransferF
     );
 }
 
-/** The home and the locations after the move. */
+/** Returns the changes that update the volume's home and locations after the move. */
 export function relocate(view: ClusterView, move: MoveRequest): Change[] {
   const all = locationsOfVolume(view, move.id);
   const changes = all
@@ -162,7 +162,7 @@ export function relocate(view: ClusterView, move: MoveRequest): Change[] {
   return [volumeLocations.put({ id: locationId(key), ...key, node: move.to })];
 }
 
-/** The nodes on which the cluster remembers the volume, its home first. */
+/** Returns the nodes on which the volume is recorded, its home first. */
 export function recordedNodesOf(view: ClusterView, volume: string): NodeReference[] {
   const nodes = [homeOf(view, volume), ...locationsOfVolume(view, volume)]
     .flatMap((row) => row?.node ?? [])

@@ -27,7 +27,7 @@ interface Call {
   method: string;
   path: string;
   signal: AbortSignal;
-  /** The node sends no sign of life before its response begins. */
+  /** Set if the node sends no keep-alives before its response begins. */
   startsSilently?: boolean;
   /** Sent as JSON. */
   body?: unknown;
@@ -39,7 +39,7 @@ export interface CopyRequest {
   volume: string;
   from: NodeReference;
   to: NodeReference;
-  /** Called with the bytes sent so far, and whether that is all. */
+  /** Called with the number of bytes sent so far, and whether the copy is complete. */
   progress(bytes: number, isComplete: boolean): void;
   signal: AbortSignal;
 }
@@ -48,7 +48,7 @@ export interface CopyRequest {
 export class NodeVolumes {
   constructor(@Inject(EngineClient) private readonly client: EngineClient) {}
 
-  /** Where other nodes reach this one. */
+  /** Returns the address at which other nodes reach this node. */
   addressOf(node: NodeReference): { host: string; port: number } {
     const { host, port } = this.client.target(node.id) as { host: string; port: number };
     return { host, port };
@@ -96,7 +96,7 @@ export class NodeVolumes {
     }
   }
 
-  /** Returns the new name of the volume that the node had, if it had one with data. */
+  /** Makes the staged copy the volume. Returns the new name of the node's previous volume, if it had one with data. */
   commit(
     node: NodeReference,
     volume: string,
@@ -171,7 +171,7 @@ export class NodeVolumes {
 /** An error that a node has reported, as opposed to a failure to reach the node. */
 class NodeRefusal extends EnxameError {}
 
-/** These would tell the client that something is wrong with its own token or manager. */
+/** These codes are not passed on, because the client would conclude that its own token or manager is at fault. */
 const codesOfCaller: readonly unknown[] = ['unauthorized', 'forbidden', 'not-manager'];
 
 export function refusalOf(message: string, code: unknown): Error {
@@ -189,7 +189,7 @@ export function failure({ hostname }: NodeReference, error: unknown): EnxameErro
   );
 }
 
-/** The first line that is not empty. A node that fails early sends it while the request is still being written. */
+/** Returns the first non-empty line. A node that fails early sends it while the request is still being written. */
 async function readLine(response: IncomingMessage): Promise<string> {
   let text = '';
   for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) {

@@ -71,7 +71,7 @@ export class RemovedVolumes extends LeaderLoop {
 
   protected async run(): Promise<void> {
     for (const removal of this.#pending) {
-      // A failed write is not repeated: by then, a task may have created the volume again.
+      // A failed write is not retried, because by then a task may have created the volume again.
       this.#pending.delete(removal);
       const plan = (): Change[] => planRemoval(this.store.view(), removal.volume, removal.nodeId);
       if (plan().length > 0) await proposeInSequence(this.store, plan);

@@ -24,9 +24,9 @@ import { NodeVolumes } from './node-volumes.js';
 import type { VolumeCopyDto, VolumeFaultDto, VolumeHomeDto } from './volumes.dto.js';
 import { presentRestorable } from './volumes.presenter.js';
 
-/** Measuring reads every directory of a volume, and the dashboard asks often. */
+/** How long a size is cached. Measuring reads every directory of a volume, and the dashboard polls often. */
 const sizeLifeMs = 60_000;
-/** A size that takes longer is left out, and a later request shows it. */
+/** A size that takes longer to measure is omitted, and returned by a later request. */
 const sizeWaitMs = 2_000;
 
 @Injectable()

@@ -45,14 +45,14 @@ export interface LockRequest {
   volumes: readonly string[];
   operation: VolumeOperation;
   signal: AbortSignal;
-  /** Backups and drills start by themselves at any time, so a user's request waits for them instead of failing. */
+  /** Backups and drills start automatically at any time, so a user's request waits for them instead of failing. */
   waitsForBackup?: boolean;
 }
 
 export interface Swap {
   volume: string;
   node: NodeReference;
-  /** The receipt for the directory that the node has staged. */
+  /** The digest that the node returned for its staged directory. */
   digest: string;
   /** Added to the labels of the volume that the node has. */
   labels?: Record<string, string>;
@@ -77,7 +77,7 @@ export class VolumeLocks {
     @Inject(clockToken) private readonly clock: Clock,
   ) {}
 
-  /** Throws `conflict` if another operation has one of the volumes. */
+  /** Runs `work` with the volumes locked. Throws `conflict` if another operation has locked one of them. */
   async hold<T>(request: LockRequest, work: (lock: HeldLock) => Promise<T>): Promise<T> {
     const { operation } = request;
     const volumes = [...new Set(request.volumes)];
@@ -189,7 +189,7 @@ export class VolumeLocks {
     });
     while (this.#hasTasksToStop(volume, stopsTasksOn)) await sleep(pollMs, undefined, { signal });
     signal.throwIfAborted();
-    // From here on, a caller that leaves must not keep the swap from being recorded.
+    // From here on, ignore the caller's signal: a disconnect must not keep the swap from being recorded.
     const body = { moveId: move.moveId, digest, labels, keepsLabels: true };
     const replacedVolume =
       (await this.nodes.commit(node, volume, body, new AbortController().signal)) ?? undefined;
@@ -224,10 +224,13 @@ export class VolumeLocks {
   }
 }
 
-/** Goes by the leader's own clock, because the clocks of managers may differ. */
+/**
+ * Deletes locks that are no longer renewed. Uses only the leader's own clock, because the clocks of managers may
+ * differ.
+ */
 @Injectable()
 export class AbandonedLocks extends LeaderLoop {
-  /** By volume and version of the row: when the lock expires. */
+  /** When each lock expires, keyed by volume and row version. */
   #expiries = new Map<string, number>();
 
   constructor(

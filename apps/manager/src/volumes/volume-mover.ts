@@ -1,7 +1,8 @@
 /**
- * Carries out moves on the leader. Most data is copied while the tasks run. Once a move's row is no longer `isLive`, the orchestrator
- * keeps them stopped. Only the last transaction changes where the data is, so a failure at any step lets the tasks run on the untouched
- * source. A new leader starts an unfinished move over.
+ * Executes volume moves on the leader. Most data is copied while the tasks run. Once a move's row is no longer
+ * `isLive`, the orchestrator keeps them stopped. Only the last transaction changes where the data is, so after a
+ * failure at any step the tasks run on the untouched source. A new leader restarts an unfinished move from the
+ * beginning.
  */
 import type { Log } from '#libs/log';
 import { describeError, EnxameError, isTerminal, type ClusterStore } from '#libs/model';
@@ -26,7 +27,7 @@ import { canTransfer, checkNodes, checkTarget, checkVolumes, relocate } from './
 import { NodeVolumes } from './node-volumes.js';
 
 const pollMs = 50;
-/** A copy that waits for other volumes is kept up to date. */
+/** A copy that waits for other volumes runs another pass after this many polls, to stay up to date. */
 const pollsPerPass = 100;
 const progressMs = 1_000;
 const retryMs = 1_000;
@@ -62,7 +63,7 @@ export class VolumeMover extends LeaderLoop {
     return [this.store.watch(() => this.#abortEnded()), abortAll];
   }
 
-  /** Cannot wait for the next run, because a cancelled move must not write again. */
+  /** Aborts ended moves at once instead of in the next run, because a cancelled move must not write again. */
   #abortEnded(): void {
     const moves = volumeMoves.rows(this.store.view());
     for (const [volume, controller] of this.#running) {
@@ -131,12 +132,12 @@ export class VolumeMover extends LeaderLoop {
     });
   }
 
-  /** Returns the receipt for the copy, or undefined if the nodes cannot reach each other. */
+  /** Returns the copy's digest, or undefined if the nodes cannot reach each other. */
   async #copyLive(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<string | undefined> {
     const passesMs: number[] = [];
     const progress = (copiedBytes: number): void => {
       checkNodes(this.store.view(), move);
-      // Progress is not worth failing the move for.
+      // A failure to store the progress must not fail the move.
       if (passesMs.length === 0) this.#update(move, { copiedBytes }, signal).catch(() => undefined);
     };
     const copy = new LiveCopy(this.nodes, move, progress, signal);
@@ -155,7 +156,7 @@ export class VolumeMover extends LeaderLoop {
       });
       return undefined;
     }
-    // The copy may have taken hours.
+    // Check again, because the copy may have taken hours.
     await this.#check(move, signal, true);
     this.#caughtUp.add(signal);
     for (let polls = 1; !this.#areOthersReady(move); polls++)
@@ -165,7 +166,10 @@ export class VolumeMover extends LeaderLoop {
     return copy.finish();
   }
 
-  /** Otherwise the service would be down during the pull. A failure is left for the task to report. */
+  /**
+   * Pulls the images on the target in advance, so that the service is not down during the pull. A failure is left for
+   * the task to report.
+   */
   async #pullImages({ id, to }: Readonly<VolumeMove>, signal: AbortSignal): Promise<void> {
     const view = this.store.view();
     for (const { revisionId, spec } of servicesMounting(view, id)) {
@@ -223,7 +227,7 @@ export class VolumeMover extends LeaderLoop {
       if (!isComplete && performance.now() - reportedAtMs < progressMs) return;
       reportedAtMs = performance.now();
       const fields = { copiedBytes, state: isComplete ? 'verifying' : 'copying' } as const;
-      // Progress is not worth failing the move for.
+      // A failure to store the progress must not fail the move.
       reporting = reporting.then(() => this.#update(move, fields, signal)).catch(() => undefined);
     };
     try {

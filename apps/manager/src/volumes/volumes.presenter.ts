@@ -33,7 +33,7 @@ function wantedTasksOf(view: ClusterView, location: Readonly<VolumeLocation>): R
 
 const slotName = ({ service, slot }: Readonly<VolumeLocation>): string => `${service}.${slot}`;
 
-/** `reported`: undefined if the node did not answer. */
+/** `reported` is undefined if the node did not respond. */
 export function presentVolumes(
   view: ClusterView,
   node: Readonly<Node>,
@@ -55,7 +55,7 @@ export function presentVolumes(
     const slots = locationsOfVolume(view, name)
       .filter((location) => isNode(view, location.node, node.id) && wantedTasksOf(view, location).length > 0)
       .map(slotName);
-    // Exited containers of tasks are only history.
+    // Exited task containers do not count as users.
     const containers = users.flatMap(({ name: container, service, taskId, isRunning }) => {
       if (service === undefined) return [container];
       const slot = view.tasks.get(taskId ?? '')?.slot;

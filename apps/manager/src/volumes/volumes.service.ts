@@ -37,7 +37,7 @@ import type { MoveDto, MoveRequestDto, VolumeListDto } from './volumes.dto.js';
 import { presentMove, presentVolumes } from './volumes.presenter.js';
 
 const nodesAtOnce = 32;
-/** Shorter than the CLI waits for a response. */
+/** Shorter than the CLI's response timeout. */
 const answerWaitMs = 45_000;
 
 @Injectable()
@@ -173,7 +173,7 @@ export class VolumesService {
     if (copy.movedTo !== undefined) await this.nodes.reinstate(node, volume, signal);
   }
 
-  /** The node that the cluster remembers, or else the only one that has the volume. */
+  /** Returns the volume's recorded node, or else the only node that has the volume. */
   async #findSource(volume: string): Promise<NodeReference> {
     const view = this.store.view();
     let candidates = recordedNodesOf(view, volume);
@@ -202,7 +202,7 @@ function findMove(view: ClusterView, volume: string): Readonly<VolumeMove> {
   return move;
 }
 
-/** A machine that has rejoined leaves a node of the same hostname behind, which is down. */
+/** Prefers nodes that are up, because a machine that has rejoined leaves behind a down node with the same hostname. */
 export function findNode(view: ClusterView, reference: string): Readonly<Node> {
   const named = [...view.nodes.all()].filter(
     ({ id, description }) => id === reference || description.hostname === reference,

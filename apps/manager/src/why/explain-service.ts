@@ -1,4 +1,4 @@
-/** Why a service is not as declared: its update, its tasks and its ports. Pure. */
+/** Explains why a service does not match its spec, from its update, its tasks and its ports. Pure. */
 import {
   isJob,
   isWanted,
@@ -29,10 +29,10 @@ export interface ServiceFacts {
   view: ClusterView;
   service: Readonly<Service>;
   nowMs: number;
-  /** Those of `suspectsOf`, with what their nodes say about them. */
+  /** The tasks from `suspectsOf`, with the evidence from their nodes. */
   suspects: readonly Suspect[];
   portConflicts: readonly NodePortConflict[];
-  /** Those of `statusCauses`. */
+  /** The causes from `statusCauses`. */
   others: readonly CauseDto[];
 }
 
@@ -101,7 +101,8 @@ function rolloutCauses(
     case 'rollback_started':
       return [cause('rollout', 'The last update is being rolled back.', { details })];
     case 'rollback_completed':
-      // A rollback that somebody asked for leaves no reason and no failed task, and the service is as they declared.
+      // A manual rollback leaves no reason and no failed task. The service is then as the user intended, so nothing is
+      // reported.
       return hasSuspects || status.reason
         ? [
             cause('rollout', 'The last update was rolled back.', {
@@ -179,7 +180,7 @@ function placementCauses(view: ClusterView, { id, spec }: Readonly<Service>): Ca
   return [];
 }
 
-/** A global service that no node accepts has no task to ask about. */
+/** Handled separately, because a global service that no node accepts has no task to explain. */
 function globalCauses(view: ClusterView, { id, revisionId, spec }: Readonly<Service>): CauseDto[] {
   if (spec.Mode?.Global === undefined) return [];
   const { details, suggestions } = explainRefusals(view, { serviceId: id, revisionId });

@@ -1,4 +1,4 @@
-/** Which filter refused which nodes, and what to try about each. Pure. */
+/** Explains which scheduler filter rejected which nodes, and suggests a fix for each. Pure. */
 import {
   parseConstraint,
   satisfiesConstraints,
@@ -11,7 +11,7 @@ import { shellWord } from '#libs/status';
 import { suggest } from './cause.js';
 import type { CauseDto, SuggestionDto } from './why.dto.js';
 
-/** Explaining a node costs a pass over its tasks. */
+/** Limited because explaining a node requires a pass over its tasks. */
 const nodesExplainedMax = 50;
 const reasonsShownMax = 8;
 const namesShownMax = 5;

@@ -1,4 +1,4 @@
-/** Explains a canary or blue-green rollout that stands still. */
+/** Explains why a canary or blue-green rollout is not progressing. */
 import type { RolloutWait } from '#libs/model';
 import { cause, suggest } from './cause.js';
 import type { CauseDto } from './why.dto.js';

@@ -60,7 +60,7 @@ export function statusCauses(
     );
 }
 
-/** `enxame status` puts the purpose of a command in a comment behind it. */
+/** `enxame status` puts the purpose of a command in a trailing comment. */
 function suggestionOf(line: string): SuggestionDto {
   const [command, purpose = 'find out more'] = line.split('   # ');
   return suggest(purpose.charAt(0).toUpperCase() + purpose.slice(1), command);

@@ -1,4 +1,4 @@
-/** What went wrong with one task, and what to try. Pure. */
+/** Explains what went wrong with one task, and suggests fixes. Pure. */
 import {
   failureOf,
   formatDuration,

@@ -50,7 +50,7 @@ export class WhyController {
       this.watch.observations(),
       this.homes.list(access, { withSizes: false }),
     ]);
-    // What else runs on a node is outside every stack.
+    // Hide the other program's name from limited tokens, because it is outside their stacks.
     const portConflicts = conflicts.map((each) =>
       access.stacks === undefined ? each : { ...each, holder: 'another program' },
     );

@@ -1,4 +1,4 @@
-/** `enxame why`: why a service is not as declared, and what to try. */
+/** `enxame why`: explains why a service does not match its spec, and suggests fixes. */
 import { Module } from '@nestjs/common';
 import { WhyController } from './why.controller.js';
 import { HealthModule } from '../health/health.module.js';

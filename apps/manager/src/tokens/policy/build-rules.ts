@@ -1,4 +1,7 @@
-/** Which builds a deployer may run: those of the classic builder, whose options are all in the query. Pure. */
+/**
+ * Decides which builds a deployer may run. Only the classic builder is allowed, because all its options are in the
+ * query. Pure.
+ */
 import { confinedBuildParameter, type BuildConfinement, type ClusterView } from '#libs/model';
 import { forbidden, type Access } from '../../api/routing/index.js';
 import { Ownership } from './ownership.js';
@@ -12,7 +15,7 @@ const allowedValues: Readonly<Record<string, readonly string[]>> = {
   rules: ['buildkit'],
   networkmode: ['default', 'none'],
 };
-/** What clients send for an option that is not set. */
+/** The values that clients send for an option that is not set. */
 const unset = ['', '0', 'false', 'null', '[]', '{}'];
 
 /** Returns the query to send to the agent. Throws `forbidden`. */

@@ -2,7 +2,10 @@ import type { ClusterView, RevisionId } from '#libs/model';
 import { forbidden, type Access } from '../../api/routing/index.js';
 import { templateRefusal } from './spec-allowlist.js';
 
-/** A shell in a container gives all that the container has, so the token must be allowed to deploy it. */
+/**
+ * Throws unless the token could have deployed the container, because a shell in it has all of the container's
+ * privileges.
+ */
 export function requireEnterable(view: ClusterView, access: Access, revisionId: RevisionId): void {
   if (access.role === 'admin') return;
   const template = view.revisions.get(revisionId)?.taskTemplate;

@@ -3,8 +3,8 @@ import { shownEndpointSpec, type ServiceSpec } from '#libs/model';
 import { gatewayPorts } from '../../gateway/route-warnings.js';
 
 /**
- * A port that `spec` would take from the gateway, which may also be enabled later. A service keeps what it has, so an admin can give
- * it the port once.
+ * Returns a port that `spec` would take from the gateway. This applies even if the gateway is off, because it may be
+ * enabled later. A port that the stored service already has is allowed, so an admin can grant it once.
  */
 export function takenGatewayPort(spec: ServiceSpec, stored: ServiceSpec | undefined): number | undefined {
   const claimsOf = (each: ServiceSpec | undefined) =>

@@ -1,6 +1,6 @@
 /**
- * Which volumes and images a token may use. They live on the nodes and have only their names to go by: `shop_data` and
- * `registry.example.com/shop_web` belong to the stack `shop`. Pure.
+ * Decides which volumes and images a token may use. They live on the nodes, so only their names show who owns them:
+ * `shop_data` and `registry.example.com/shop_web` belong to the stack `shop`. Pure.
  */
 import { parseReference } from '#libs/images/reference';
 import {
@@ -21,7 +21,7 @@ import { templateRefusal } from './spec-allowlist.js';
 const fixedPlaceholders = /\{\{\s*\.(Task\.(Slot|ID)|Node\.(ID|Hostname)|Service\.ID)\s*\}\}/g;
 
 export class Ownership {
-  /** Absent: the token is not limited to stacks. */
+  /** Undefined if the token is not limited to stacks. */
   readonly scope: StackScope | undefined;
   readonly #view: ClusterView;
   readonly #access: Access;
@@ -81,7 +81,10 @@ export class Ownership {
     if (refusal !== undefined) throw this.#outside(refusal);
   }
 
-  /** For building and pushing. Nodes take a service's image from each other, so whoever writes the name decides what runs. */
+  /**
+   * Checks the right to build or push an image. Nodes fetch a service's image from each other, so whoever can write to
+   * its name controls what runs.
+   */
   requireOwnImage(image: string): void {
     this.requireOwnName('image', imageBaseName(image));
     const repository = repositoryOf(image);
@@ -90,7 +93,10 @@ export class Ownership {
     );
   }
 
-  /** Refuses what a service uses that the token could not have deployed, now or after a rollback to any spec in its history. */
+  /**
+   * Throws if the object is used by a service that the token could not have deployed, either in its current spec or in
+   * any spec that it could be rolled back to.
+   */
   #requireUnshared(action: string, uses: (spec: ServiceSpec) => boolean): void {
     for (const service of this.#view.services.all()) {
       const past = pastSpecs.where(this.#view, 'service', service.id).map(({ spec }) => spec);
@@ -122,7 +128,7 @@ function volumePattern(source: string, serviceName: string): string {
   return source.replace(/\{\{\s*\.Service\.Name\s*\}\}/g, () => serviceName).replace(fixedPlaceholders, '*');
 }
 
-/** Errs towards true: with a placeholder only the text before it is compared. */
+/** May return false positives: if a name has a placeholder, only the text before it is compared. */
 function mayBeSame(a: string, b: string): boolean {
   const [startOfA = '', startOfB = ''] = [a, b].map((pattern) => pattern.split(/\*|\{\{/)[0]);
   return a === b || (startOfA !== a && b.startsWith(startOfA)) || (startOfB !== b && a.startsWith(startOfB));
@@ -133,7 +139,7 @@ function repositoryOf(image: string): string {
     const { domain, path } = parseReference(image);
     return `${domain}/${path}`;
   } catch {
-    // Whoever uses the name reports what is wrong with it.
+    // An invalid name is reported by the code that uses it.
     return image;
   }
 }

@@ -9,7 +9,10 @@ const harmlessPlaceholders = /\{\{\s*\.(Service\.(ID|Name)|Task\.(ID|Name|Slot)|
 const nodePlaceholder = /\{\{\s*\.Node\.Hostname\s*\}\}/g;
 const slotMark = '#';
 
-/** The hostname with which `spec` could answer for a domain. A service keeps what it has, so an admin can give it the name once. */
+/**
+ * Returns the hostname of `spec` if it could answer lookups of a domain. A hostname that the stored service already has
+ * is allowed, so an admin can grant it once.
+ */
 export function takenDomainName(
   view: ClusterView,
   spec: ServiceSpec,

@@ -1,6 +1,6 @@
 /**
- * What a service or network may contain unless an admin wrote it. Every field is listed with its rule, and a field that is
- * not listed is refused: one that is added to the API later stays with admins until somebody has judged it. Pure.
+ * The allowlist for services and networks that non-admins write. Every field is listed with its rule, and an unlisted
+ * field is rejected. So a field that is added to the API later needs the admin role until it has been reviewed. Pure.
  * The lists follow the "baseline" level of Kubernetes' Pod Security Standards.
  */
 import {
@@ -46,7 +46,7 @@ function each(rule: Rule): Rule {
     first((list as unknown[]).entries(), ([at, item]) => rule(item, `${path}[${at}]`, view));
 }
 
-/** For a map: only its keys are judged, and no value appears in a message. */
+/** A rule for a map. It checks only the keys, so that no value appears in a message. */
 function keys(allowed: (key: string) => boolean, what: string): Rule {
   return (map, path) =>
     first(Object.keys(map as object), (key) => (allowed(key) ? undefined : `${what} ${key} (${path})`));

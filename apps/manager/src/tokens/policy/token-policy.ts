@@ -36,7 +36,7 @@ import { imagesOf, Ownership } from './ownership.js';
 import { takenDomainName, takenHostname } from './shared-hostname.js';
 import { networkRefusal, serviceRefusal } from './spec-allowlist.js';
 
-/** For one request. */
+/** Returns the access for one request. */
 export function accessOfToken({
   id,
   name,
@@ -67,7 +67,7 @@ class TokenPolicy implements WritePolicy {
     // Built from the stored spec, so it is safe whatever was sent, also for a service that only an admin could create.
     const scaled = scaledLike(before, spec);
     const [wanted, permitted] = [shownServiceSpec(spec), shownServiceSpec(scaled)];
-    // An operator has not seen the hidden values, and must not learn from the answer that a guess was right.
+    // An operator cannot see the hidden values, so the response must not reveal whether a guess was right.
     const onlyScales = isDeepStrictEqual(essence(wanted), essence(shownTo(this.#access, permitted)));
     if (!hasRole(this.#access, 'deployer')) {
       if (onlyScales) return scaled;
@@ -97,7 +97,7 @@ class TokenPolicy implements WritePolicy {
   }
 
   storedWarnings(view: ClusterView, stored: ServiceSpec): string[] {
-    // An operator deploys nothing, and the reason could name what is hidden from that role.
+    // An operator cannot deploy anyway, and the reason could reveal values that are hidden from that role.
     if (!hasRole(this.#access, 'deployer')) return [];
     // The request succeeds, so its own audit entry must not record a refusal.
     const trial: Access = { ...this.#access, audit: {} };
@@ -115,7 +115,7 @@ class TokenPolicy implements WritePolicy {
     return this.#access.stacks ? withLimitedMiddlewares(spec, before) : spec;
   }
 
-  /** `asNew`: without the exceptions for what the stored service already has. */
+  /** With `asNew`, makes no exceptions for settings that the stored service already has. */
   #checkService(view: ClusterView, spec: ServiceSpec, { asNew = false } = {}): void {
     const access = this.#access;
     requireInScope(access, 'service', spec);
@@ -156,13 +156,13 @@ class TokenPolicy implements WritePolicy {
       ),
       ...dependenciesOf(spec).map(({ name }) => ['service', findDependency(view, spec, name)] as const),
     ];
-    // The service's own validation refuses references to what does not exist.
+    // References to missing objects are rejected by the service's own validation.
     for (const [noun, object] of used) if (object !== undefined) requireInScope(access, noun, object.spec);
     const { near, apart } = placementRules(view, spec);
     for (const { service } of [...near, ...apart])
       if (service) requireInScope(access, 'service', service.spec);
     const ownership = new Ownership(view, access);
-    // A secret that a label names may be created later, and then only its name says whose it is.
+    // A secret that a label names may be created later, so only its name can show who owns it.
     for (const name of labelSecrets) ownership.requireOwnName('secret', name);
     for (const { Source } of namedVolumes(spec)) ownership.requireVolumeUse(Source ?? '', spec.Name);
     for (const name of settingsOf(spec).volumes.together ?? []) ownership.requireOwnName('volume', name);
@@ -190,7 +190,7 @@ class TokenPolicy implements WritePolicy {
   }
 }
 
-/** Records whose service it is, unless its labels say so already. */
+/** Labels the service with its owner's stack, unless its labels already name one. */
 function withOwner(spec: ServiceSpec, stack: string | undefined): ServiceSpec {
   if (stack === undefined || ownerStackOf(spec.Labels) !== undefined) return spec;
   return { ...spec, Labels: { ...spec.Labels, [tokenStackLabel]: stack } };
@@ -202,7 +202,10 @@ function namedVolumes(spec: ServiceSpec): Mount[] {
   );
 }
 
-/** Only a node knows whether it already has a volume of that name with driver options. The label makes it refuse one. */
+/**
+ * Labels the named volumes as plain. Only a node knows whether it already has a volume of that name with driver
+ * options, and the label makes it reject such a volume.
+ */
 function withPlainVolumes(spec: ServiceSpec): ServiceSpec {
   const { ContainerSpec: container } = spec.TaskTemplate;
   const named = namedVolumes(spec);
