@@ -13,7 +13,7 @@ class SteppedLoop extends AlertLoop {
 }
 
 describe('the alert loop', () => {
-  it('sends no recovery while a hung job has only become a failed one', async () => {
+  it('sends no recovery message when a hung job turns into a failed one', async () => {
     const store = new MemoryStore(await smallCluster());
     const destination = { id: 'ops', name: 'ops', url: 'http://localhost', afterMs: 0, handledIndex: 0 };
     await store.propose([destinations.put({ ...destination, kind: 'webhook' })]);

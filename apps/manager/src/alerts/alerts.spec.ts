@@ -56,7 +56,7 @@ describe('alerts', function () {
     await api.close();
   });
 
-  it('show nobody a secret or a log line, and a stack only its own', async () => {
+  it("never show secrets or log lines, and show a stack's token only its own alerts", async () => {
     const alert = (service: string, stack?: string) =>
       openAlerts.put({ id: service, subject: { ...notice, service, stack }, sinceMs: 0, sentAtMs: {} });
     await api.local.store.propose([
@@ -77,7 +77,7 @@ describe('alerts', function () {
       .and.not.match(/blog|ops|other/);
   });
 
-  it('can be muted for what exists, until the mute is ended', async () => {
+  it('can be muted for an existing object, until the mute is ended', async () => {
     const statuses: number[] = [];
     for (const [target, seconds] of [
       ['nope', 60],
@@ -183,7 +183,7 @@ describe('alerts', function () {
       expect(sent).to.deep.equal(['beat', 'beat', 'beat']);
     });
 
-    it('give up on a rejected message, and go on with the next', async () => {
+    it('drop a rejected message, and continue with the next', async () => {
       await add('webhook');
       await deps.store.propose(
         ['invalid', 'next'].map((key) => queuedMessages.put({ id: `d/${key}`, notice: { ...notice, key } })),

@@ -26,7 +26,7 @@ describe('alert formats', () => {
   const bodyOf = (kind: 'teams' | 'telegram' | 'slack', path: string): unknown =>
     JSON.parse(postOf({ kind, url: `http://127.0.0.1${path}` }, { ...notice, details: [] }, origin).body);
 
-  it('give Teams an Adaptive Card, Telegram its chat, and Mattermost the whole text at a Slack destination', () => {
+  it('send Teams an Adaptive Card, Telegram its chat ID, and the whole text to Mattermost when it is added as Slack', () => {
     const text = textOf({ ...notice, details: [] }, origin);
     expect(bodyOf('teams', '/')).to.deep.nested.include({
       type: 'message',
@@ -49,7 +49,7 @@ describe('alert formats', () => {
     });
   });
 
-  it("keep any text as text, within each service's limit", () => {
+  it("never turn text into markup, and stay within each service's size limit", () => {
     const unit = fc.constantFrom(
       '<!channel>',
       '@everyone',

@@ -67,7 +67,7 @@ class Story {
 }
 
 describe('planning alerts', () => {
-  it('sends after a minute, reminds daily, and says when it is over, with no writes in between', () => {
+  it('alerts after a minute, reminds daily, and reports the recovery, with no writes in between', () => {
     const story = new Story();
     expect(story.pass(90_000, broken('web'))).to.deep.equal(['60 ops problem web', '86460 ops reminder web']);
     expect(story.pass(600)).to.deep.equal(['90120 ops resolved web']);
@@ -98,7 +98,7 @@ describe('planning alerts', () => {
     expect(story.notices.at(-1)).to.include({ type: 'problem', severity: 'down', message: 'web is down.' });
   });
 
-  it('does not repeat itself for short peaks and dips, which hide no outage either', () => {
+  it('does not alert again for short peaks and dips, but still reports a lasting outage', () => {
     const story = new Story();
     const flap = (downSeconds: number): string[] =>
       [1, 2, 3].flatMap(() => [...story.pass(30, paused), ...story.pass(downSeconds, down)]);
@@ -106,12 +106,12 @@ describe('planning alerts', () => {
     expect(flap(100)).to.deep.equal(['300 ops worse web']);
   });
 
-  it('does not call worse what its first message already said', () => {
+  it('sends no "worse" alert for a severity that the first message already reported', () => {
     const story = new Story();
     expect([...story.pass(50, degraded), ...story.pass(300, down)]).to.deep.equal(['60 ops problem web']);
   });
 
-  it("reports an outage that an open alert explains, to those who follow the service's stack", () => {
+  it("reports an outage that an open alert explains to the destinations of the service's stack", () => {
     const story = new Story({ shop: { stacks: ['shop'] }, wiki: { stacks: ['wiki'] } });
     const [shop, wiki] = ['shop_db', 'wiki_db'].map((name) =>
       broken(name, { causeKey: 'node-2', severity: 'degraded' }),
