@@ -3,7 +3,7 @@ import { viewOf } from '#libs/store';
 import { expect } from 'chai';
 import { deriveInParts } from './derive-in-parts.js';
 
-/** Views that are told apart by their index alone. */
+/** A fake store whose views differ only in their index. */
 class Indexes implements Pick<ClusterStore, 'view' | 'watch'> {
   readonly listeners = new Set<(event: StoreEvent) => void>();
   #view: ClusterView = viewOf({ index: 1 });
@@ -24,8 +24,8 @@ class Indexes implements Pick<ClusterStore, 'view' | 'watch'> {
   }
 }
 
-describe('what a leader derives from the store in parts', () => {
-  it('takes in each change that came meanwhile, with the picture of its time', async () => {
+describe("deriving the leader's state from the store in parts", () => {
+  it("replays each change that arrived meanwhile, with that change's view", async () => {
     const store = new Indexes();
     const seen: string[] = [];
     const stop = await deriveInParts(
@@ -60,7 +60,7 @@ describe('what a leader derives from the store in parts', () => {
     expect(store.listeners.size).to.equal(0);
   });
 
-  it('ends with the leadership, and follows nothing then', async () => {
+  it('stops when leadership is lost, and follows no further changes', async () => {
     const store = new Indexes();
     const leadership = new AbortController();
     let parts = 0;

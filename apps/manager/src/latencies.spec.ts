@@ -5,7 +5,7 @@ import { expect } from 'chai';
 import { Latencies } from './latencies.js';
 
 describe('latencies of a manager', () => {
-  it('are those of log, store, snapshots and scheduling, under Swarm`s names', async () => {
+  it("cover the log, the store, snapshots and scheduling, under Swarm's names", async () => {
     let nowMs = 0;
     const after = <T>(ms: number, value: T): T => {
       nowMs += ms;

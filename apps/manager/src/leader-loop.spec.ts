@@ -6,7 +6,7 @@ import { LeaderLoop } from './leader-loop.js';
 import { MemoryStore } from './sessions/testing/memory-store.js';
 
 describe('a leader loop', () => {
-  it('runs at the start, after a failure, when it asked to and after its changes, until it is stopped', async () => {
+  it('runs at the start, after a failure, at the time that it requested and after relevant changes, until it is stopped', async () => {
     const store = new MemoryStore(Date.now);
     const events = new EventEmitter();
     const seen: string[] = [];

@@ -130,7 +130,7 @@ describe('planning alerts', () => {
     expect([...story.pass(100, degraded), ...story.pass(100, down)]).to.deep.equal(['260 ops worse web']);
   });
 
-  it('neither repeats nor forgets when the leader keeps changing', () => {
+  it('neither repeats nor loses an alert when the leader keeps changing', () => {
     const story = new Story();
     const sent = [1, 2, 3, 4].flatMap(() => {
       story.planner = new AlertPlanner();
@@ -143,7 +143,7 @@ describe('planning alerts', () => {
     expect(story.pass(300)).to.deep.equal(['580 ops resolved web']);
   });
 
-  it("sends a dead node once, and tells a stack's destination only about its own services", () => {
+  it("sends one alert for a dead node, and tells a stack's destination only about its own services", () => {
     const story = new Story({
       ops: {},
       shop: { stacks: ['shop'] },
@@ -179,7 +179,7 @@ describe('planning alerts', () => {
     expect(mutes.rows(story.view).size).to.equal(0);
   });
 
-  it('sends a rollback or failed job once, and none from before the destination', () => {
+  it('sends a rollback or failed job once, and none from before the destination was added', () => {
     const story = new Story();
     story.incidents = [1, 2].map((index) => ({ index, key: `rollback-${index}`, atMs: 0 }) as Incident);
     expect(story.pass(100, broken('job', { isEvent: true }))).to.deep.equal([

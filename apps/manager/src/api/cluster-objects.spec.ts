@@ -144,7 +144,7 @@ describe('cluster objects of the API', () => {
     });
   }
 
-  it('takes a task for up to date while nothing that it runs has changed', async () => {
+  it('treats a task as up to date while nothing that it runs has changed', async () => {
     const service = (): unknown => api.store.view().services.get(serviceId);
     const spec = {
       Name: 'web',
@@ -183,7 +183,7 @@ describe('cluster objects of the API', () => {
     expect((await api.call('GET', '/nodes/node-9')).status).to.equal(404);
   });
 
-  it('drains a node, and refuses what a node cannot be', async () => {
+  it('drains a node, and rejects an invalid node spec', async () => {
     const node = () => api.store.view().nodes.get(workerId);
     const update = (body: unknown) =>
       api.call('POST', `/nodes/node-2/update?version=${node()?.version}`, body);
@@ -200,7 +200,7 @@ describe('cluster objects of the API', () => {
     ).to.equal(500);
   });
 
-  it('changes roles, but never takes the last manager or the quorum away', async () => {
+  it('changes roles, but never demotes the last manager or breaks the quorum', async () => {
     const change = (name: string, Role: string) => {
       const [node] = [...api.store.view().nodes.all()].filter(
         ({ description }) => description.hostname === name,
@@ -257,7 +257,7 @@ describe('cluster objects of the API', () => {
     expect(api.store.view().cluster?.spec.Orchestration?.TaskHistoryRetentionLimit).to.equal(2);
   });
 
-  it('keeps of the settings of the cluster what an update does not tell', async () => {
+  it('keeps the cluster settings that an update omits', async () => {
     const update = (body: unknown) =>
       api.call('POST', `/swarm/update?version=${api.store.view().cluster?.version}`, body);
     const CAConfig = { NodeCertExpiry: 7_200_000_000_000 };
@@ -276,7 +276,7 @@ describe('cluster objects of the API', () => {
     expect(unlockKey).to.match(/^SWMKEY/);
   });
 
-  it('encrypts all traffic between nodes only where each of them can', async () => {
+  it('encrypts all traffic between nodes only if every node supports it', async () => {
     const ask = (DataPath: string) =>
       api.call('POST', `/swarm/update?version=${api.store.view().cluster?.version}`, {
         EncryptionConfig: { DataPath },
@@ -287,7 +287,7 @@ describe('cluster objects of the API', () => {
     expect(api.store.view().cluster?.spec.EncryptionConfig).to.include({ DataPath: 'auto' });
   });
 
-  it('keeps networks, and refuses those it cannot make', async () => {
+  it('stores networks, and rejects those that it cannot create', async () => {
     const make = (body: unknown) => api.call('POST', '/networks/create', body);
     const [bridge, mtu] = ['com.docker.network.bridge.', 'com.docker.network.driver.mtu'];
     const made = await make({
@@ -392,7 +392,7 @@ describe('cluster objects of the API', () => {
     expect((await api.call('DELETE', '/networks/ov')).status).to.equal(204);
   });
 
-  it('keeps networks that each node makes for itself', async () => {
+  it('stores node-local networks', async () => {
     const lan = { Name: 'lan', Driver: 'macvlan', ConfigFrom: { Network: 'settings' }, Attachable: true };
     expect((await api.call('POST', '/networks/create', { ...lan, Scope: 'swarm' })).status).to.equal(201);
     const { body } = await api.call('GET', '/networks/lan');
@@ -400,7 +400,7 @@ describe('cluster objects of the API', () => {
     expect((await api.call('DELETE', '/networks/lan')).status).to.equal(204);
   });
 
-  it('has another ingress network once the first is removed', async () => {
+  it('allows a new ingress network once the first is removed', async () => {
     const EndpointSpec = { Ports: [{ TargetPort: 80 }] };
     const spec = { Name: 'door', TaskTemplate: { ContainerSpec: { Image: 'demo:1' } }, EndpointSpec };
     expect((await api.call('POST', '/services/create', spec)).status).to.equal(201);
@@ -416,7 +416,7 @@ describe('cluster objects of the API', () => {
     expect((await api.call('GET', '/networks/entrance')).body).to.deep.include({ Ingress: true });
   });
 
-  it('takes the beginning of an id for a network only where one alone has it', async () => {
+  it("accepts a prefix of a network's ID only if it is unique", async () => {
     const made = ['ab1', 'ab2'].map((id) => ({ id, spec: { Name: `net-${id}` }, blocks: {} }));
     await api.store.propose(
       made.map((object) => ({ op: 'put', table: 'networks', object }) as unknown as Change),
@@ -500,14 +500,14 @@ describe('cluster objects of the API', () => {
     });
   }
 
-  it('answers paths it does not know as Docker does', async () => {
+  it('answers unknown paths as Docker does', async () => {
     expect(await api.call('GET', '/nothing')).to.deep.equal({
       status: 404,
       body: { message: 'page not found' },
     });
   });
 
-  it('streams what happened to the cluster', async () => {
+  it("streams the cluster's events", async () => {
     const publisher = new EventPublisher(api.store, api.telemetry);
     publisher.start();
     await api.call('POST', '/networks/create', { Name: 'ov', Driver: 'overlay' });
@@ -520,7 +520,7 @@ describe('cluster objects of the API', () => {
     expect((await api.call('GET', '/events?since=then')).status).to.equal(400);
   });
 
-  it('tells the agent of the cluster', async () => {
+  it("gives the agent the cluster's info, without the join tokens", async () => {
     const { body } = await api.call('GET', '/_enxame/info');
     expect(body).to.deep.include({ nodes: 2, managers: 1 });
     expect(body).not.to.have.nested.property('cluster.JoinTokens');

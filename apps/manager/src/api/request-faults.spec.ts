@@ -22,7 +22,7 @@ describe('a callback that throws in the manager', () => {
     api = await openTestApi(await smallCluster(), undefined, { faults: last.faults, newId });
     const { propose } = api.store;
     api.store.propose = (changes) => {
-      // The request waits for what the fault has prevented.
+      // The request hangs, because the fault prevented the result that it waits for.
       if (faulty === 'request') return new Promise(() => undefined);
       if (faulty === 'store') setImmediate(fail);
       return propose.call(api.store, changes);
@@ -34,7 +34,7 @@ describe('a callback that throws in the manager', () => {
     await api.close();
   });
 
-  it('ends the request that set it up', async () => {
+  it('fails only the request that scheduled it', async () => {
     faulty = 'request';
     expect(await api.call('POST', '/secrets/create', secret)).to.deep.equal({
       status: 500,
@@ -45,7 +45,7 @@ describe('a callback that throws in the manager', () => {
     expect([last.ended, last.fatal]).to.deep.equal([['request: a bug'], []]);
   });
 
-  it('ends the process where it belongs to the store, whichever request wrote there', async () => {
+  it('exits the process if it belongs to the store, whichever request caused the write', async () => {
     faulty = 'store';
     await api.call('POST', '/secrets/create', { ...secret, Name: 'another' });
     await eventually(() => last.fatal.length > 0);

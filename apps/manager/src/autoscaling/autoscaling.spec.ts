@@ -59,7 +59,7 @@ describe('autoscaling in the API', () => {
     expect(await update(specOf(Labels, 3))).to.equal(3);
   });
 
-  it('does not take a count that was shown a moment ago for a request, and keeps requests within the range', async () => {
+  it('does not treat a recently shown count as a scaling request, and clamps requests to the range', async () => {
     await create(specOf(Labels));
     await update(specOf(Labels, 9));
     const { Index } = (await inspect()).Version;
@@ -144,7 +144,7 @@ describe('autoscaling in the API', () => {
     ['enxame.depends-on', 'db cache', 'separated by commas'],
     ['enxame.depends-on', 'web', 'cycle: web -> web'],
   ];
-  it('refuses wrong labels by name', async () => {
+  it('rejects invalid labels and names them', async () => {
     for (const [label, value, reason, more] of refusals) {
       const { status, body } = await create({ ...specOf({ ...Labels, [label]: value }), ...more });
       expect(status, `${label}=${value}`).to.equal(400);

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { createServer, type Server } from 'node:tls';
 import { mayBegin } from './apart.js';
 
-describe('a manager that came from a backup', () => {
+describe('a manager that was restored from a backup', () => {
   const clusterId = 'cluster' as ClusterId;
   let stateDir: string;
   let server: Server;
@@ -44,11 +44,11 @@ describe('a manager that came from a backup', () => {
     writeFileSync(join(stateDir, restoredFile), JSON.stringify(content));
   const start = (): Promise<boolean> => mayBegin(config(), () => undefined);
 
-  it('begins at once where it did not come from one', async () => {
+  it('starts at once if it was not restored', async () => {
     expect(await start()).to.equal(true);
   });
 
-  it('stays apart from a cluster that lives, also when that is out of reach later, and says why', async () => {
+  it('stays isolated from a live cluster, even if that is unreachable later, and says why', async () => {
     restoredWith({ clusterId, managers: ['127.0.0.1:1', address] });
     expect(await start()).to.equal(false);
     expect(readFileSync(managerFailureFile(config()), 'utf8')).to.contain(
@@ -60,7 +60,7 @@ describe('a manager that came from a backup', () => {
     expect(await start()).to.equal(false);
   });
 
-  it('takes the place of one that is gone, whoever has its addresses now', async () => {
+  it('takes over from a cluster that is gone, even if another cluster now has its addresses', async () => {
     restoredWith({ clusterId: 'another', managers: ['127.0.0.1:1', address] });
     expect(await start()).to.equal(true);
     expect(existsSync(join(stateDir, restoredFile))).to.equal(false);

@@ -4,7 +4,7 @@ import { MemoryStore } from '../sessions/testing/memory-store.js';
 import { DailyBackup, dayMs } from './daily-backup.js';
 
 describe('daily backups', () => {
-  it('are made by whoever leads when a day has passed, again after an hour where they fail', async () => {
+  it('are made by the leader once a day, and retried an hour after a failure', async () => {
     let nowMs = 10 * dayMs;
     const store = new MemoryStore(() => nowMs);
     const plan: BackupPlan = { to: '/backups', keep: 7, daily: true, lastAtMs: nowMs };

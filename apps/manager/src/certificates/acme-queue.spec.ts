@@ -1,4 +1,4 @@
-/** What a CA can do that Pebble cannot be made to. `e2e/gateway/https.e2e.ts` has the orders that succeed. */
+/** Tests CA behaviour that Pebble cannot simulate. Successful orders are tested in `e2e/gateway/https.e2e.ts`. */
 import { supportedFeatures } from '#libs/model';
 import {
   createCertificateRequest,
@@ -156,7 +156,7 @@ describe('the queue of ACME orders', () => {
       expect(errorOf('a.test')).to.equal('HTTP-01 failed: refused. Next attempt at 2026-03-01 12:05 UTC');
     });
 
-    it('orders again as soon as the address changes, but not for every change of a restless one', async () => {
+    it('orders again as soon as the address changes, but not for every change of an address that keeps changing', async () => {
       const counts: number[] = [];
       for (const host of [1, 2, 1, 3, 4, 5]) {
         dns.address = `127.0.0.${host}`;
@@ -168,7 +168,7 @@ describe('the queue of ACME orders', () => {
     });
   });
 
-  it('reports a directory that is none', async () => {
+  it('reports a URL that is not an ACME directory', async () => {
     answers['directory'] = [404, '<html>'];
     await work('a.test');
     expect(errorOf('a.test')).to.contain('did not answer with an ACME directory (status 404)');
@@ -211,10 +211,10 @@ describe('the queue of ACME orders', () => {
       return expectRenewalBetween(start.getTime(), end.getTime());
     });
 
-    it('keeps its own time if the CA has no renewal information', () =>
+    it('keeps its own renewal time if the CA has no renewal information', () =>
       expectRenewalBetween(renewAtMs, renewAtMs));
 
-    it('keeps its own time if that information is broken', () => {
+    it('keeps its own renewal time if that information is invalid', () => {
       answers['directory'] = directory('renewalInfo');
       return expectRenewalBetween(renewAtMs, renewAtMs);
     });

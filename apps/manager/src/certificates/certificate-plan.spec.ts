@@ -99,7 +99,7 @@ describe('the plan of certificates', () => {
       .that.contains('ACME is off');
   });
 
-  it('sees a risk only where a CA that browsers may not trust would replace one that they may', () => {
+  it('reports a risk only if a CA that browsers may not trust would replace one that they may trust', () => {
     const row = stored('a', 'acme', ['a.test']);
     const cases = [
       [directory, staging, ['a.test']],

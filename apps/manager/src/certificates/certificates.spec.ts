@@ -14,7 +14,7 @@ import { acmeSettingsOf, acmeTable } from './certificate-tables.js';
 describe('certificates in the manager', function () {
   this.timeout(60_000);
   const acmePath = '/enxame/v1/gateway/acme';
-  /** Nothing listens there. */
+  /** Nothing listens on this port. */
   const account = { email: 'ops@shop.test', directory: 'https://127.0.0.1:1/dir' };
   let api: TokenApi;
   const view = () => api.local.store.view();
@@ -168,7 +168,7 @@ describe('certificates in the manager', function () {
     expect(sizes).to.have.members([0, 100, 20]);
   });
 
-  it('refuses wrong ACME settings by name', async () => {
+  it('rejects invalid ACME settings and names them', async () => {
     const cases: [object, string][] = [
       [{ email: '../x@a.test' }, 'one email address'],
       [{ directory: 'http://127.0.0.1:1/dir' }, 'invalid ACME directory'],

@@ -88,7 +88,7 @@ describe('lists and changes', function () {
     );
   });
 
-  it('filters on the server, and answers as the document says', async () => {
+  it('filters on the server, and responds as the OpenAPI document says', async () => {
     for (const name of ['shop_web', 'shop_db', 'blog_web']) await addService(name);
     await addTasks('shop_web', 2);
     await addTasks('shop_web', 1, 'failed');
@@ -163,7 +163,7 @@ describe('lists and changes', function () {
     ).to.deep.equal(['task create shop_web']);
   });
 
-  it('says reset when the position is too old or unknown', async () => {
+  it('sends a reset when the position is too old or unknown', async () => {
     const firstAfter = async (since: number): Promise<string | undefined> =>
       (await read(client.stream('watchChanges', { query: { since } }), 1)).seen[0];
     const old = api.local.store.view().index;

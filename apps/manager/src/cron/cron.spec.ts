@@ -24,7 +24,7 @@ describe('the cron API', () => {
     });
   const list = async () => ((await api.call('GET', '/enxame/v1/cron')).body as CronJobListDto).items;
 
-  it('refuses wrong labels and names them', async () => {
+  it('rejects invalid labels and names them', async () => {
     const cases: [object, string, object?][] = [
       [{ 'enxame.cron': '61 * * * *' }, 'enxame.cron=61 * * * *: invalid minute "61"'],
       [
@@ -55,7 +55,7 @@ describe('the cron API', () => {
     }
   });
 
-  it("reads swarm-cronjob's labels only once it is told to", async () => {
+  it("reads swarm-cronjob's labels only after that is enabled", async () => {
     const labels = { 'swarm.cronjob.enable': 'true', 'swarm.cronjob.schedule': '0 0 * * *' };
     await create('theirs', labels);
     await create('broken', { ...labels, 'swarm.cronjob.replicas': 'two' });

@@ -169,7 +169,7 @@ describe('the dashboard on the HTTPS port', () => {
       return { socket, responses, state, send: (message: object) => socket.send(JSON.stringify(message)) };
     }
 
-    it('sends a response again only when it has changed, and streams beside it', async () => {
+    it('sends a watched response again only when it has changed, and streams on the same connection', async () => {
       const { socket, responses, state, send } = open(await sessionOf('viewer'));
       await once(socket, 'open');
       send({ type: 'watch', id: 1, path: '/enxame/v1/services?name=live' });
@@ -201,7 +201,7 @@ describe('the dashboard on the HTTPS port', () => {
       socket.close();
     });
 
-    it('applies the role to each request, and ends with the token', async () => {
+    it('applies the role to each request, and closes when the token is removed', async () => {
       const { code, token } = await link('viewer');
       const { socket, responses, send } = open((await logIn({ code })).headers);
       await once(socket, 'open');

@@ -19,7 +19,7 @@ function told(change: object): unknown {
 }
 
 describe('events of cluster objects', () => {
-  it('tells of a service from its creation to its removal', () => {
+  it('report a service from its creation to its removal', () => {
     const before = service('demo:1', 2);
     expect(told({ table: 'services', id: 's1', after: before })).to.deep.equal([
       ['service', 'create', 's1', { name: 'web' }, 'swarm', 1_700_000_000],
@@ -45,7 +45,7 @@ describe('events of cluster objects', () => {
     ]);
   });
 
-  it('tells the states of a rollout', () => {
+  it('report the states of a rollout', () => {
     const before = service('demo:1', 2);
     const after = { ...before, updateStatus: { state: 'updating', startedAtMs: 0, message: '' } };
     expect(told({ table: 'services', id: 's1', before, after })).to.have.nested.property(
@@ -54,7 +54,7 @@ describe('events of cluster objects', () => {
     );
   });
 
-  it('tells of a node that comes and goes', () => {
+  it("report changes of a node's state", () => {
     const node = (state: string): object => ({
       spec: { Role: 'worker', Availability: 'active' },
       description: { hostname: 'node-2' },
@@ -72,13 +72,13 @@ describe('events of cluster objects', () => {
     ]);
   });
 
-  it('is silent about what the leader notes for itself', () => {
+  it("omit the leader's internal bookkeeping", () => {
     const before = service('demo:1', 2);
     const after = { ...before, endpoint: { mode: 'vip', virtualIps: [], ports: [] } };
     expect(told({ table: 'services', id: 's1', before, after })).to.deep.equal([]);
   });
 
-  it('is silent about tasks', () => {
+  it('omit tasks', () => {
     expect(told({ table: 'tasks', id: 't1' })).to.deep.equal([]);
   });
 });

@@ -18,7 +18,7 @@ function story(table: string, row: object, states: (string | object)[]): string[
 }
 
 describe('events about volumes', () => {
-  it('tell when a move starts and how it ends, without its progress', () => {
+  it('report when a move starts and how it ends, but not its progress', () => {
     const move = { id: 'data', from: { hostname: 'a' }, to: { hostname: 'b' }, error: 'disk full' };
     const states = ['copying', 'failed', 'copying', 'copying', 'stopping', 'verifying', 'done', 'done'];
     expect(story(volumeMoves.name, move, states)).to.deep.equal([
@@ -29,7 +29,7 @@ describe('events about volumes', () => {
     ]);
   });
 
-  it('tell of each backup and drill once, and keep reasons out of the message', () => {
+  it('report each backup and drill once, and keep reasons out of the message', () => {
     const lastBackup = { atMs: 2 };
     const states = [
       { failure: { atMs: 1, error: 'no such bucket' } },

@@ -46,7 +46,7 @@ describe('the list of events', function () {
     ]);
   });
 
-  it('keeps to the range', async () => {
+  it('returns only events in the time range', async () => {
     const [since, until] = [3_000, 200].map((minutes) => new Date(ago(minutes)).toISOString());
     expect(await list(`since=${since}&until=${until}&service=shop`, 'viewer')).to.deep.equal([
       '1 crash',

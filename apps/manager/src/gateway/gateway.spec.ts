@@ -1,4 +1,7 @@
-/** Routes and the gateway's settings through the real controllers, and what the leader makes of them for the nodes. */
+/**
+ * Tests routes and the gateway's settings through the real controllers, and the items that the leader derives from them
+ * for the nodes.
+ */
 import {
   supportedFeatures,
   type AssignmentItem,
@@ -99,7 +102,7 @@ describe('the gateway on a manager', function () {
     await configure({ enabled: true, traefikLabels: false });
   });
 
-  it('leaves a name with the service that had it first, also against an older service', async () => {
+  it('keeps a host name with the service that claimed it first, even against an older service', async () => {
     await deploy('old', {});
     await deploy('first', { 'enxame.http': 'a.test' });
     const taken = ['a.test is already used by service first'];
@@ -109,7 +112,7 @@ describe('the gateway on a manager', function () {
     expect(await states()).to.deep.equal(['old a.test refused', 'second a.test no-tasks']);
   });
 
-  it('says when it cannot tell the port, and what the nodes report', async () => {
+  it("reports when it cannot determine the port, and shows the nodes' errors", async () => {
     await deploy('web', { 'enxame.http': 'a.test' });
     await runTask('web', [80, 443]);
     for (const id of [managerId, workerId])
@@ -220,7 +223,7 @@ describe('the gateway on a manager', function () {
       expect((await read({ force: true })).status).to.equal(200);
     });
 
-    it("takes neither a limited token's Traefik nor a second one unless it is named", async () => {
+    it("reads neither a limited token's Traefik nor a second one unless it is named", async () => {
       await deploy('shop_edge', { [stackLabel]: 'shop' }, tokens.shop, running(guarded));
       expect((await read()).text).to.include('would apply to all stacks');
       expect(source()).to.equal(undefined);
@@ -237,7 +240,7 @@ describe('the gateway on a manager', function () {
     expect((await configure({ proxyProtocol: true })).text).to.include('only from trusted peers');
   });
 
-  it("sends items only while a route is served, and Traefik's only when told to", async () => {
+  it("sends items only while a route is served, and Traefik's only once they are enabled", async () => {
     const items = new Map<string, AssignmentItem>();
     const kinds = gatewayItemKinds();
     const build = (kind: (typeof kinds)[number], id: string): void => {

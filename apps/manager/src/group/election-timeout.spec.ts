@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { electionTicksOf } from './election-timeout.js';
 
-describe('the wait for a silent leader', () => {
+describe('the election timeout', () => {
   const cases = [
     { nodes: 0, tasks: 0, seconds: 1 },
     { nodes: 1_000, tasks: 150_000, seconds: 1 },

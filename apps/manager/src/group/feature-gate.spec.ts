@@ -60,7 +60,7 @@ describe('the feature gate', () => {
     expect(gate.view().cluster?.features).to.deep.equal({ sites: '0.5.0' });
   });
 
-  it('names the manager that is behind, and puts nothing into the log', async () => {
+  it('names the manager that lacks the feature, and writes nothing to the log', async () => {
     // m1 is of this build; an old leader has dropped its list of features.
     const { gate, hasRow } = await clusterOf([node(1, 'new'), node(2, 'old'), node(3, 'newer', ['zoo'])]);
     expect(await outcome(gate.propose(write))).to.equal(
@@ -77,7 +77,7 @@ describe('the feature gate', () => {
     expect(hasRow()).to.equal(false);
   });
 
-  it('keeps an old manager out that asks to join just after the first write', async () => {
+  it('rejects an old manager that asks to join just after the first write', async () => {
     const mark = {
       op: 'patch',
       table: 'clusters',

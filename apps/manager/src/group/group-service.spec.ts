@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import { MemoryStore } from '../sessions/testing/memory-store.js';
 import { takeIn, type GroupServiceOptions } from './group-service.js';
 
-describe('a manager asks to be taken in', () => {
+describe('a manager that asks to join', () => {
   const store = new MemoryStore(() => 0);
   const id = (name: string): NodeId => name as NodeId;
   const options: GroupServiceOptions = {
@@ -59,7 +59,7 @@ describe('a manager asks to be taken in', () => {
     }
   });
 
-  it('writes down who it is and tells it of the others; a second time changes nothing', async () => {
+  it('is recorded and gets the list of managers, and a second request changes nothing', async () => {
     const peers = [
       { raftId: one, address: 'a:1', nodeId: 'a' },
       { raftId: two, address: 'b:1', nodeId: 'b' },
@@ -70,7 +70,7 @@ describe('a manager asks to be taken in', () => {
     expect(store.proposals).to.equal(proposals);
   });
 
-  it('notes a new address, and a new id of one that lost its folder', async () => {
+  it('has its new address recorded, and its new ID after losing its state directory', async () => {
     await ask('b', two, 'b:2');
     expect(store.view().nodes.get('b')?.manager).to.deep.equal({ raftId: two, address: 'b:2' });
     await ask('b', three, 'b:2');
@@ -89,7 +89,7 @@ describe('a manager asks to be taken in', () => {
     it(`refuses ${what}`, async () => expect(await ask(nodeId, raftId, address)).to.equal(code));
   }
 
-  it("refuses a worker's certificate, and none", async () => {
+  it("is rejected with a worker's certificate, or without one", async () => {
     expect(await ask('b', three, 'b:2', 'worker')).to.equal('forbidden');
     const refused = await takeIn(options, undefined, { raftId: two, address: 'b:1', features: [] }).catch(
       (error: EnxameError) => error.code,

@@ -4,7 +4,7 @@ import { viewOf } from '#libs/store';
 import { expect } from 'chai';
 import { Leaders } from './leaders.js';
 
-/** A Raft node that does as it is told. */
+/** A fake Raft node that the test controls. */
 class TestRaft {
   leader: string | undefined;
   reads: (() => Promise<number>)[] = [];
@@ -54,7 +54,7 @@ describe('leaders', () => {
     expect(raft.reads).to.have.length(0);
   });
 
-  it('gives up in time and says in Swarm`s words that there is no leader', async () => {
+  it("times out with Swarm's message that there is no leader", async () => {
     const { raft, leaders } = make();
     raft.reads = [() => new Promise(() => undefined)];
     const error = await leaders.current(20).catch((reason: unknown) => reason);
@@ -63,7 +63,7 @@ describe('leaders', () => {
     expect((error as EnxameError).message).to.contain('The swarm does not have a leader');
   });
 
-  it('waits for another leader, and for itself until it is at work', async () => {
+  it('waits for another leader, and for itself until its loops are running', async () => {
     const { raft, leaders } = make();
     expect(await leaders.whenKnown({ waitMs: 0, signal })).to.equal(undefined);
     const other = leaders.whenKnown({ waitMs: 5_000, signal });

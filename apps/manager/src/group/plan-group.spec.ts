@@ -18,7 +18,7 @@ function nodes(text: string): Node[] {
   });
 }
 
-/** `r1 r2+90`: r1 votes, r2 learns and has the log up to 90. */
+/** In `r1 r2+90`, r1 is a voter, and r2 is a learner that has the log up to index 90. */
 function group(text: string): { members: RaftMember[]; peers: PeerStatus[] } {
   const peers = text.split(' ').map((word): PeerStatus => {
     const [id = '', match] = word.split('+');

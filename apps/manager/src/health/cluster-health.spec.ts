@@ -4,7 +4,7 @@ import { managerId, MemoryStore, smallCluster, testTimeMs, workerId } from '../a
 import { gatherHealth } from './cluster-health.js';
 
 describe('health of all nodes', () => {
-  it('has what each node says, its clock compared, and leaves out who is silent', async () => {
+  it("includes each node's report and clock offset, and no report for a node that does not respond", async () => {
     const objects = await smallCluster();
     const disk = { path: '/var/lib/enxame', bytes: 2, freeBytes: 1 };
     const times = [testTimeMs, testTimeMs + 100];

@@ -127,7 +127,7 @@ describe('health of a service', () => {
     });
   });
 
-  it('blames a lost node for a task that fits only there, unless the task came long afterwards', () => {
+  it('blames a lost node for a task that fits only there, unless the task was created long afterwards', () => {
     const nodes = cluster.nodes!.map((node) =>
       node.id === workerId
         ? { ...node, updatedAtMs: testTimeMs - 3_600_000, status: { ...node.status, state: 'down' as const } }

@@ -72,7 +72,7 @@ describe('all features together in a seeded simulation', function () {
     });
   }
 
-  it('really run in it', () => {
+  it('are actually exercised by the simulation', () => {
     const features = ['rollout', 'automatic rollback', 'scaling', 'cron'];
     for (let seed = 1; seen.size < features.length && seed <= 10; seed++)
       for (const feature of simulate(seed)) seen.add(feature);

@@ -19,7 +19,7 @@ const base = viewOf({
 });
 
 describe('folding the plans of the leader loops', () => {
-  it('makes patches of a new object part of it', () => {
+  it('merges patches of a new object into the object', () => {
     const status = { state: 'assigned', atMs: 1, message: 'placed' } as const;
     const changes: Change[] = [
       { op: 'put', table: 'tasks', object: { ...task('a'), startGate: { notBeforeMs: 5 } } },
@@ -30,7 +30,7 @@ describe('folding the plans of the leader loops', () => {
     ]);
   });
 
-  it('makes one patch of several, guarded by what the store really holds', () => {
+  it("merges several patches into one, guarded by the store's actual version", () => {
     const id = 'net' as NetworkId;
     const changes: Change[] = [
       { op: 'patch', table: 'networks', id, fields: { subnet: '10.0.0.0/16' }, ifVersion: 7 },
@@ -41,7 +41,7 @@ describe('folding the plans of the leader loops', () => {
     ]);
   });
 
-  it('never makes what is deleted again, and puts guards first and deletions of templates last', () => {
+  it('drops an object that is created and deleted again, and puts guards first and deletions of templates last', () => {
     const network: Change = { op: 'patch', table: 'networks', id: 'net' as NetworkId, fields: { vni: 1 } };
     const revision: Change = { op: 'delete', table: 'revisions', id: 'r' as RevisionId };
     const kept: Change = { op: 'put', table: 'tasks', object: task('b') };
@@ -55,7 +55,7 @@ describe('folding the plans of the leader loops', () => {
     expect(foldChanges(base, changes)).to.deep.equal([network, kept, revision]);
   });
 
-  it('refuses to write what it has deleted', () => {
+  it('throws on a change to a deleted row', () => {
     const id = 'a' as TaskId;
     expect(() =>
       foldChanges(base, [

@@ -1,4 +1,7 @@
-/** A new leader of a large cluster lets others have their turn: counted in the tasks that it reads between two of them. */
+/**
+ * Checks that a new leader of a large cluster yields to the event loop often, measured by the number of tasks that it
+ * reads between yields.
+ */
 import type {
   ClusterStore,
   ClusterView,
@@ -68,7 +71,7 @@ function largeCluster(taskTemplate: TaskSpec = {}): ClusterView {
   return viewOf(objects);
 }
 
-/** The store of a cluster that stays as it is, with a count of the tasks read. */
+/** The store of an unchanging cluster, which counts the tasks that are read. */
 class CountingStore implements ClusterStore {
   readonly #view: ClusterView;
   read = 0;
@@ -117,7 +120,10 @@ class CountingStore implements ClusterStore {
   }
 }
 
-/** A leadership that is asked about wherever others could have their turn, and notes what was read since it was asked last. */
+/**
+ * Returns a leadership signal, which the code checks wherever it may yield. Each check records the number of tasks read
+ * since the previous one.
+ */
 function observedLeadership(store: CountingStore): { signal: AbortSignal; runs: number[] } {
   const runs: number[] = [];
   const { signal } = new AbortController();
@@ -137,7 +143,7 @@ describe('a new leader of a large cluster', () => {
   const view = largeCluster();
   const tasksOfNodeMax = Math.max(...Array.from(view.nodes.all(), ({ id }) => view.tasksOfNode(id).length));
 
-  it('learns what its nodes need in steps of one service at most', async () => {
+  it("computes its nodes' needs in steps of at most one service", async () => {
     const store = new CountingStore(view);
     const dispatcher = new Dispatcher({ store, clock, log: () => undefined, gateWaitMsMax: () => 0 });
     const { signal, runs } = observedLeadership(store);
@@ -214,12 +220,12 @@ describe('a replacement in a large cluster whose services all write to one direc
       id: 'new',
       fields: { desiredState: 'running' },
     });
-    // For its volumes, its plan, and its rollout, of which these services have no record.
+    // The tasks are read once each for the volumes, the plan and the rollout, of which these services have no record.
     expect(store.read).to.be.at.most(3 * size.tasksPerService);
   });
 });
 
-describe('a leader with much still to plan', () => {
+describe('a leader with a planning backlog', () => {
   const view = largeCluster();
 
   function firstPassAfter(state: 'running' | 'failed', serviceIds: readonly string[]): readonly ServiceId[] {
@@ -233,15 +239,15 @@ describe('a leader with much still to plan', () => {
     return agenda.due(after, 1, 2 * size.tasksPerService).services;
   }
 
-  it('keeps to the order in which services became due', () => {
+  it('plans services in the order in which they became due', () => {
     expect(firstPassAfter('running', ['service99'])).to.deep.equal(['service0', 'service1']);
   });
 
-  it('turns to a failed task first', () => {
+  it('plans the service of a failed task first', () => {
     expect(firstPassAfter('failed', ['service99'])).to.deep.equal(['service0', 'service99']);
   });
 
-  it('goes on with the others however many fail', () => {
+  it('keeps planning the other services, however many fail', () => {
     const failing = ['service97', 'service98', 'service99'];
     expect(firstPassAfter('failed', failing)).to.deep.equal(['service0', 'service97', 'service98']);
   });

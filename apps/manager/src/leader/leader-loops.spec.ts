@@ -13,7 +13,7 @@ import type { Planner } from './loops.js';
 import { World } from './testing/world.js';
 import { concernsLoops } from './uneventful.js';
 
-/** The tables of a world behind the store's interface, with a log that can fail. */
+/** A store backed by a simulated world, whose writes can be made to fail. */
 class WorldStore implements ClusterStore {
   readonly world = new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 0, lifeMs: () => 0 });
   readonly #listeners = new Set<(event: StoreEvent) => void>();
@@ -65,19 +65,19 @@ async function start(store: WorldStore, loops?: readonly Planner[]) {
   return { runner, errors };
 }
 
-/** Makes a service without letting the world's own loops act on it. */
+/** Creates a service without letting the world's own loops act on it. */
 function declare(store: WorldStore): void {
   const { world } = store;
   world.loseRest = () => 0;
   try {
     world.createService({ Name: 'web', TaskTemplate: {}, Mode: { Replicated: { Replicas: 3 } } });
   } catch {
-    // The world gives up on loops whose plans are all lost: that is what was asked for.
+    // Expected: the world throws when all of its loops' plans are lost.
   }
 }
 
 describe('the runner of the leader loops', () => {
-  it('brings a new service to its nodes in one entry of the log', async () => {
+  it("assigns a new service's tasks to nodes in one log entry", async () => {
     const store = new WorldStore();
     store.world.addNode('n1');
     declare(store);
@@ -94,7 +94,7 @@ describe('the runner of the leader loops', () => {
     expect(errors).to.deep.equal([]);
   });
 
-  it('plans again at once when its picture was old, and later when there is no quorum', async () => {
+  it('replans at once after a stale view, and later when there is no quorum', async () => {
     for (const code of ['version-mismatch', 'unavailable'] as const) {
       const store = new WorldStore();
       store.world.addNode('n1');
@@ -107,7 +107,7 @@ describe('the runner of the leader loops', () => {
     }
   });
 
-  it('does nothing any more once it has stopped', async () => {
+  it('does nothing once it has stopped', async () => {
     const store = new WorldStore();
     const { runner } = await start(store);
     await runner.stop();
@@ -119,7 +119,7 @@ describe('the runner of the leader loops', () => {
     expect(store.proposals).to.equal(0);
   });
 
-  it('goes on with the other loops when one fails, says so once, and tries again', async () => {
+  it('keeps running the other loops when one fails, logs that once, and retries', async () => {
     const store = new WorldStore();
     let tries = 0;
     let planned = 0;
@@ -162,7 +162,7 @@ describe('the runner of the leader loops', () => {
     await runner.stop();
   });
 
-  it('sleeps through the uneventful steps of tasks', () => {
+  it('ignores the intermediate state changes of tasks', () => {
     const world = new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 0, lifeMs: () => 0 });
     world.addNode('n1');
     world.createService({ Name: 'web', TaskTemplate: {}, Mode: { Replicated: { Replicas: 1 } } });

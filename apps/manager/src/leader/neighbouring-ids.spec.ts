@@ -16,11 +16,11 @@ describe('the ids of one pass', () => {
   const plain = idsOf(1_056, (newId) => newId);
   const ids = idsOf(1_056, neighbouringIds);
 
-  it('are wholly random as long as they are few', () => {
+  it('are fully random while there are few', () => {
     expect(ids.slice(0, 32)).to.deep.equal(plain.slice(0, 32));
   });
 
-  it('begin alike in runs beyond that, and stay random behind their beginning', () => {
+  it('share a prefix in runs beyond that, and stay random after the prefix', () => {
     expect(new Set(ids.slice(32).map((id) => id.slice(0, 3))).size).to.equal(4);
     expect(ids.map((id) => id.slice(3))).to.deep.equal(plain.map((id) => id.slice(3)));
     expect(new Set(ids.map(({ length }) => length))).to.deep.equal(new Set([idLength]));

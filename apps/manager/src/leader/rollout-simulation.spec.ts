@@ -62,7 +62,7 @@ class Users {
         world.patchNode(node.id, {
           spec: { ...node.spec, Availability: random.pick(['drain', 'active'] as const) },
         }),
-      // Its tasks go on running and crashing, and the leader hears of that late.
+      // The node's tasks keep running and crashing, and the leader learns of that late.
       () => world.agents.disconnect(world.view, node.id),
       () => (world.agents.isDead(node.id) ? world.declareDown(node.id) : world.killNode(node.id)),
       () => this.heal(),
@@ -138,7 +138,7 @@ class Users {
     return `demo:${tag}${++this.#count}`;
   }
 
-  /** Few, so that services compete for the port that another has just given up. */
+  /** Draws from only a few ports, so that services compete for a port that another has just released. */
   #port(): Pick<ServiceSpec, 'EndpointSpec'> {
     return { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 8_000 + this.#random.below(4) }] } };
   }
@@ -192,7 +192,7 @@ describe('rollouts in a seeded simulation with different clocks', function () {
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
     it(`each end with one outcome, which is true: SEED=${seed}`, () => void simulate(seed));
 
-  it('reach every outcome in it', () => {
+  it('reach every possible outcome', () => {
     const outcomes = ['succeeded', 'failed', 'rolled-back', 'superseded', 'untried'];
     const seen = new Set<string | undefined>();
     for (let seed = 1; seen.size < outcomes.length && seed <= 10; seed++)

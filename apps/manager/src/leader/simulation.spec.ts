@@ -355,7 +355,7 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
-  it('autoscales through failures and changes of leader, and comes to rest under a steady load', function () {
+  it('autoscales through failures and changes of leader, and stabilizes under a steady load', function () {
     this.timeout(60_000);
     const downAfterMs = 20_000;
     const Labels = { 'enxame.scale': '0..6', 'enxame.scale.down-after': '20s', 'enxame.scale.idle': '20s' };
@@ -445,7 +445,7 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
-  it('keeps its promises through failures and converges when they end', function () {
+  it('keeps its invariants through failures, and converges when they end', function () {
     this.timeout(60_000);
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
       const random = new SeededRandom(seed);
@@ -465,7 +465,7 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
-  it('finishes a plan whose second half was lost with its leader, also where each pass leaves most to the next', function () {
+  it('finishes a plan whose second half was lost with its leader, even if each pass defers most of the work', function () {
     this.timeout(60_000);
     for (let seed = firstSeed; seed < firstSeed + 2 * seeds; seed++) {
       const random = new SeededRandom(seed);
@@ -487,7 +487,7 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
-  it('never takes more slots out than a rollout or a drain may', function () {
+  it('never takes down more slots than a rollout or a drain allows', function () {
     this.timeout(60_000);
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
       const random = new SeededRandom(seed);
@@ -508,7 +508,7 @@ describe('the control plane in a seeded simulation', () => {
       world.checkers.push((_, after) => {
         leastSeen = Math.min(leastSeen, serving(after, id));
       });
-      // A drain is felt by nobody, in a rollout neither.
+      // A drain must cause no downtime, even during a rollout.
       if (random.chance(0.5)) {
         const node = world.view.nodes.get('n2');
         if (node !== undefined)

@@ -62,13 +62,13 @@ describe('manager: lock', () => {
 
   const untilThere = (file: string): Promise<true> => eventually(file, () => existsSync(file));
 
-  it('makes a key once', async () => {
+  it('creates a key only once', async () => {
     const first = await openStorageKeys(config, log);
     expect(first.keys).to.have.length(1);
     expect(await openStorageKeys(config, log)).to.deep.equal(first);
   });
 
-  it('answers that it is locked until the right key comes', async () => {
+  it('responds that it is locked until it receives the right key', async () => {
     const { keys } = await openStorageKeys(config, log);
     writeStorageKeys(stateDir, { keys, earlierUnlockKeys: [] }, unlockKey);
     const opening = openStorageKeys(config, log);
@@ -125,7 +125,7 @@ describe('manager: lock', () => {
     return stored.kind === 'open' ? stored : stored.open(key);
   }
 
-  it('follows the settings of the cluster: seals and opens the keys, writes with a new one', async () => {
+  it("follows the cluster's settings: seals and unseals the keys, and writes with a new key", async () => {
     const opened = await openStorageKeys(config, log);
     const { adjusted, set } = await follow(opened);
     set({
@@ -151,13 +151,13 @@ describe('manager: lock', () => {
     expect(readStorageKeys(stateDir)).to.deep.equal({ kind: 'open', keys, earlierUnlockKeys });
   });
 
-  it("opens the node's own key, too, wherever both writers were killed", async () => {
+  it("can also open the node's own key, at whatever point the agent and the manager were killed", async () => {
     const identity = await makeIdentity(stateDir);
     const keys = ['', ...[1, 2, 3].map((byte) => makeUnlockKey(Buffer.alloc(32, byte))), ''];
     let { set } = await follow(await openStorageKeys(config, log));
     for (const [position, present] of keys.entries()) {
       set({ unlockKey: present });
-      // The agent comes after the manager, and may be behind by more than one change.
+      // The agent reseals its key after the manager, and may be behind by more than one change.
       for (const sealedWith of keys.slice(0, position + 1)) {
         writeNodeIdentity(stateDir, identity, sealedWith || undefined);
         const ring = { ...ringWith(present), unlockKey: present || undefined };

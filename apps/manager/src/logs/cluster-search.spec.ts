@@ -62,13 +62,13 @@ describe('searching the logs of all nodes', () => {
     return seen;
   }
 
-  it('merges by time, and takes the tail of the whole', async () => {
+  it('merges by time, and applies the tail to the merged lines', async () => {
     const nodes = { a: () => whole(line('1'), line('4')), b: () => whole(line('2'), line('3')) };
     expect(await search(nodes)).to.deep.equal(['1', '2', '3', '4']);
     expect(await search(nodes, { query: { tail: 2 } })).to.deep.equal(['3', '4']);
   });
 
-  it('names the nodes that are older, fall silent or break off', async () => {
+  it('names the nodes that are too old, stop responding or disconnect', async () => {
     const silent = () => sending({ services }, line('1'));
     const cut = () => sending({ services }, line('2')).end();
     expect(await search({ older, silent, cut, well: () => whole(line('3')) })).to.deep.equal([
@@ -90,7 +90,7 @@ describe('searching the logs of all nodes', () => {
     expect(await search(nodes, { stacks: ['blog'] }).catch(String)).to.include('is limited to stack blog');
   });
 
-  it('follows on after the last line when a node is back', async () => {
+  it('resumes following after the last line when a node is back', async () => {
     const [seen, stop] = [[] as string[], new AbortController()];
     const nodes = { a: ({ after }: LogSearch) => whole(line(after === '1' ? '2' : '1')) };
     const following = search(nodes, { query: { follow: true }, seen, signal: stop.signal });

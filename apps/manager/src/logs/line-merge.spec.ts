@@ -24,7 +24,7 @@ describe('LineMerge', () => {
     });
   }
 
-  it('writes the lines of all sources in the order of their times', async () => {
+  it('writes the lines of all sources in time order', async () => {
     const written: string[] = [];
     const merge = mergeInto(written);
     const [a, b, c] = [merge.open(), merge.open(), merge.open()];
@@ -43,7 +43,7 @@ describe('LineMerge', () => {
     expect(written).to.deep.equal(['a1', 'b2', 'b3', 'a4', 'b5']);
   });
 
-  it('does not wait for a silent source that is followed', async () => {
+  it('does not wait for an idle source when following', async () => {
     const written: string[] = [];
     // Time stands still until both lines are in, so that a stall cannot use up the patience.
     let frozenMs: number | undefined = performance.now();
@@ -61,7 +61,7 @@ describe('LineMerge', () => {
     await merge.finished();
   });
 
-  it('holds back a source that brings more than the others', async () => {
+  it('applies backpressure to a source that produces more than the others', async () => {
     const written: string[] = [];
     const merge = mergeInto(written);
     const [quick, slow] = [merge.open(), merge.open()];
@@ -82,7 +82,7 @@ describe('LineMerge', () => {
     expect(written).to.have.length(2_000);
   });
 
-  it('tells the sources that the reader is gone', async () => {
+  it('rejects further lines once the reader is gone', async () => {
     const merge = new LineMerge<Line>({
       write: () => Promise.reject(new Error('gone')),
       nowMs: () => 0,

@@ -19,7 +19,7 @@ describe('details of the log lines of a service', () => {
     );
   }
 
-  it('stand before notes as well', () => {
+  it('are prefixed to notes too', () => {
     const note = withDetails(noteLine(' gone', 0), detailsOf(task), false);
     expect(note.toString()).to.equal(`${own} gone\n`);
   });

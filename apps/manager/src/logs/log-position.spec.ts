@@ -6,12 +6,12 @@ const since = (nanoseconds: number): string =>
   `${Date.UTC(2026, 0, 1, 0, 0, 7) / 1000}.${String(nanoseconds).padStart(9, '0')}`;
 
 describe('LogPosition', () => {
-  it('asks for what was asked for, while nothing has been read', () => {
+  it('keeps the original query while nothing has been read', () => {
     const query = new URLSearchParams('follow=1&tail=3&since=5');
     expect(new LogPosition().continued(query).toString()).to.equal(query.toString());
   });
 
-  it('goes on behind the last line, and leaves out those of its time that were read', () => {
+  it('resumes after the last line, and skips the lines with its timestamp that were already read', () => {
     const position = new LogPosition();
     for (const time of [1, 2, 2]) expect(position.take(at(time))).to.equal(true);
     const query = position.continued(new URLSearchParams('follow=1&tail=3&since=5'));

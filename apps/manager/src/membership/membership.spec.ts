@@ -19,7 +19,7 @@ async function refusalOf(promise: Promise<unknown>): Promise<EnxameError> {
   throw new Error('it was not refused');
 }
 
-describe('manager: who is let in', () => {
+describe('manager: admission of nodes', () => {
   let store: MemoryStore;
   let membership: Membership;
 
@@ -68,7 +68,7 @@ describe('manager: who is let in', () => {
     });
   }
 
-  it('lets many in at once, each with a number of its own, whichever manager they come to', async () => {
+  it('admits many nodes at once, each with its own index, through any manager', async () => {
     const options = { store, log: () => undefined };
     const managers = [new Admissions(options), new Admissions(options)];
     const ids = Array.from({ length: 40 }, (_, index) => `crowd-${index}` as NodeId);
@@ -79,7 +79,7 @@ describe('manager: who is let in', () => {
     expect(new Set(numbers).size).to.equal(ids.length);
   });
 
-  it("refuses an old token, another cluster's, and one that is none", async () => {
+  it("rejects an old token, another cluster's token, and a malformed one", async () => {
     const { worker, manager } = cluster().joinTokens;
     const words = 'A valid join token is necessary to join this cluster';
     const other = makeJoinToken((await createRootCa({ nowMs })).certificatePem, randomBytes(16));
@@ -92,7 +92,7 @@ describe('manager: who is let in', () => {
     expect((await refusalOf(join('hello'))).message).to.contain('invalid join token');
   });
 
-  it("renews for the cluster's own nodes alone", async () => {
+  it("renews certificates only for the cluster's own nodes", async () => {
     const issued = await join(cluster().joinTokens.worker);
     const { requestPem } = await createCertificateRequest();
     const caller = { nodeId: issued.nodeId, clusterId: issued.clusterId, role: 'worker' as const };
@@ -104,7 +104,7 @@ describe('manager: who is let in', () => {
     expect(message).to.contain('is not part of this cluster');
   });
 
-  it('gives certificates for as long as the settings of the cluster say', async () => {
+  it("issues certificates with the lifetime from the cluster's settings", async () => {
     const { spec } = cluster();
     await patch({ spec: { ...spec, CAConfig: { NodeCertExpiry: 2 * hourMs * 1_000_000 } } });
     const issued = await join(cluster().joinTokens.worker);

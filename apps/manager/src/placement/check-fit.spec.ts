@@ -52,7 +52,7 @@ describe('checking whether services fit', () => {
     });
   });
 
-  it('frees what replaced and removed services hold, and counts the specs together', () => {
+  it('frees the resources of replaced and removed services, and checks the specs together', () => {
     expect(counts([spec('db', 2, 900)])).to.deep.equal(['2/2 true']);
     expect(counts([spec('web', 2, 900, port)], ['db'])).to.deep.equal(['2/2 true']);
     expect(counts([spec('a', 2, 300), spec('b', 0, 300, { Mode: { Global: {} } })])).to.deep.equal([

@@ -9,7 +9,7 @@ import {
   shownTls,
 } from './plan-rotation.js';
 
-describe('what the rotation of a root needs next', () => {
+describe('planning a root CA rotation', () => {
   let cluster: Pick<Cluster, 'rootCa' | 'rootRotation'>;
   let old: HeldTls;
   let next: HeldTls;
@@ -25,7 +25,10 @@ describe('what the rotation of a root needs next', () => {
     done = wantedTls({ rootCa: rootRotation });
   });
 
-  /** `w` a worker, `m` a manager with a certificate of its own; what they hold: old, new or nothing told yet. */
+  /**
+   * `w` is a worker, and `m` a manager, which has a second certificate. Each certificate is old, new, or not reported
+   * yet.
+   */
   type Word =
     | 'w:old'
     | 'w:new'
@@ -49,21 +52,21 @@ describe('what the rotation of a root needs next', () => {
     };
   }
 
-  /** Connected, and not told anything yet. */
+  /** Connected nodes that have not been asked to renew yet. */
   const told = (connected: number[]): Map<NodeId, number | undefined> =>
     new Map(connected.map((position) => [`n${position}` as NodeId, undefined]));
 
   const cases: [nodes: Word[], connected: number[], renew: number[], complete: boolean][] = [
     [['w:old', 'w:old'], [0, 1], [0, 1], false],
     [['w:new', 'w:old'], [0, 1], [1], false],
-    // A node that is down keeps it going, and is not waited for by the others.
+    // A node that is down keeps the rotation open, but does not delay the other nodes' renewals.
     [['w:old', 'w:old', 'w:new'], [1, 2], [1], false],
     [['w:new', 'w:old'], [0], [], false],
     // A node that has just joined has reported nothing yet.
     [['w:new', 'w:none'], [0, 1], [1], false],
     [['w:new', 'w:none'], [0], [], false],
     [['w:new', 'w:new'], [], [], true],
-    // A manager is two: its process renews by itself.
+    // A manager node has two certificates, and the manager process renews its own without being asked.
     [['m:new/old', 'w:new'], [0, 1], [], false],
     [['m:old/new', 'w:new'], [0, 1], [0], false],
     [['m:new/none'], [0], [], false],
@@ -78,23 +81,24 @@ describe('what the rotation of a root needs next', () => {
     });
   }
 
-  it('a worker that was a manager once is not held up by what its manager held', () => {
+  it('ignores the old manager certificate of a demoted worker', () => {
     const was = { ...node('m:new/old', 0), manager: undefined as never };
     expect(isRotationComplete({ cluster, nodes: [was] })).to.equal(true);
   });
 
-  it('ends nothing where none is under way, but renews what another root has issued', () => {
+  it('completes nothing if no rotation is under way, but renews certificates from another root', () => {
     const view = { cluster: { rootCa: cluster.rootCa }, nodes: [node('w:new', 0), node('w:old', 1)] };
     expect(isRotationComplete(view)).to.equal(false);
     expect([...nextRenewals(view, told([0, 1]))]).to.deep.equal(['n0']);
   });
 
-  it('renews so many at once', () => {
+  it('limits the number of concurrent renewals', () => {
     const nodes = Array.from({ length: 100 }, (_, position) => node('w:old', position));
     const all = nodes.map((_, position) => position);
     const turn = nextRenewals({ cluster, nodes }, told(all));
     expect(turn.size).to.equal(renewalsAtOnceMax);
-    // Told just now, they hold their turns; those that hang lose them to the next ones, and still are to renew.
+    // Nodes that were just asked keep their turns. A node that hangs frees its turn for the next node, but must still
+    // renew.
     const during = new Map([...told(all), ...[...turn].map((id) => [id, renewalTurnMsMax - 1] as const)]);
     expect(nextRenewals({ cluster, nodes }, during)).to.deep.equal(turn);
     const [hangs] = turn;
@@ -102,7 +106,7 @@ describe('what the rotation of a root needs next', () => {
     expect([...later]).to.deep.equal([...turn, `n${renewalsAtOnceMax}`]);
   });
 
-  it('shows a manager as far as that one of its two certificates that is behind', () => {
+  it("shows whichever of a manager's two certificates is behind", () => {
     const manager = { raftId: 'r', address: 'a:1' };
     expect(shownTls({ manager, tls: next, managerTls: old }, next)).to.deep.equal(old);
     expect(shownTls({ manager, tls: old, managerTls: next }, next)).to.deep.equal(old);

@@ -40,7 +40,7 @@ describe("versions of a stack's secrets and configs", () => {
     });
   }
 
-  it("refuse new content outside a stack in Docker's words, and content that is too large", async () => {
+  it("reject new content outside a stack with Docker's message, and content that is too large", async () => {
     await api.call('POST', '/secrets/create', { Name: 'plain', Data: base64('one') });
     await send('secrets', 'shop_large', 'one');
     for (const [Name, Data, message] of [

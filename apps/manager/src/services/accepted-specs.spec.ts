@@ -1,4 +1,4 @@
-/** Service specs that Docker takes, though they look wrong, or say less than they mean. */
+/** Service specs that Docker accepts, although they look wrong or incomplete. */
 import type { ServiceSpec } from '#libs/model';
 import type { PlainObjects } from '#libs/store';
 import { expect } from 'chai';
@@ -18,7 +18,7 @@ const withContainer = (fields: Sent): Sent => ({
 const withTask = (fields: Sent): Sent => ({ ...web, TaskTemplate: { ...web.TaskTemplate, ...fields } });
 const withPorts = (...Ports: Sent[]): Sent => ({ ...web, EndpointSpec: { Mode: 'vip', Ports } });
 
-describe('specs of services that Docker takes', () => {
+describe('service specs that Docker accepts', () => {
   let api: TestApi;
   let cluster: PlainObjects;
 
@@ -37,7 +37,7 @@ describe('specs of services that Docker takes', () => {
     return api.store.view().services.get((answer.body as { ID: string }).ID)?.spec;
   }
 
-  /** With what Docker makes of it, where that is something else than was sent. */
+  /** The third element is Docker's version of the spec, if that differs from what was sent. */
   const taken: [string, Sent, Sent?][] = [
     ['env without a name', withContainer({ Env: ['=x', ''] })],
     ['a log option that no driver has', withTask({ LogDriver: { Options: { size: '1m' } } })],
@@ -92,7 +92,7 @@ describe('specs of services that Docker takes', () => {
     });
   }
 
-  it('leaves to the nodes what only the maker of a container can judge', async () => {
+  it('leaves to the nodes the checks that are possible only when the container is created', async () => {
     const VolumeOptions = {
       Subpath: 'a',
       DriverConfig: { Name: 'local', Options: { type: 'nfs', o: 'addr=10.0.0.9', device: ':/x' } },

@@ -27,18 +27,18 @@ describe('the endpoint of a service', () => {
     return (answer.body as { ID: string }).ID;
   }
 
-  it('has no spec where its writer gave none, whatever the cluster has chosen since', async () => {
+  it('has no spec if the client gave none, whatever the cluster has allocated since', async () => {
     const id = await create(plain);
     const endpoint = { mode: 'vip', ports: [], virtualIps: [] };
     await api.store.propose([{ op: 'patch', table: 'services', id, fields: { endpoint } } as never]);
     expect((await api.call('GET', `/services/${id}`)).body).to.have.deep.property('Endpoint', { Spec: {} });
   });
 
-  it('takes several ports of the choice of the cluster for one program', async () => {
+  it('accepts several automatically assigned ports for one target port', async () => {
     await create(withPorts({ TargetPort: 80 }, { TargetPort: 80 }, { TargetPort: 80, PublishedPort: 8080 }));
   });
 
-  it('takes no port for all nodes while the cluster has no ingress network', async () => {
+  it('rejects an ingress port while the cluster has no ingress network', async () => {
     const id = await create(plain);
     api.store.reset({ ...cluster, networks: [], services: [...api.store.view().services.all()] } as never);
     const update = (body: object): Promise<{ status: number; body: unknown }> =>

@@ -9,7 +9,7 @@ const withPlugin = (PluginSpec: unknown, more: Sent = {}): Sent => ({
   TaskTemplate: { Runtime: 'plugin', PluginSpec, ...more },
 });
 
-describe('services of plugins', () => {
+describe('plugin services', () => {
   let api: TestApi;
   let cluster: PlainObjects;
 
@@ -22,7 +22,7 @@ describe('services of plugins', () => {
   });
   after(() => api.close());
 
-  it('are for all nodes, and in the lists of those who ask for them', async () => {
+  it('are global, and listed only when a filter asks for them', async () => {
     const answer = await api.call(
       'POST',
       '/services/create',

@@ -29,7 +29,7 @@ describe('secrets, configs and mounts that come in another order', () => {
     );
   });
 
-  it('stay as they come where one of them is another', () => {
+  it('keep their new order if one of them has changed', () => {
     for (const now of [
       withSecrets(at('b'), at('a', 0o400)),
       withSecrets(at('b')),

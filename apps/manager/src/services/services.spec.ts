@@ -48,7 +48,7 @@ describe('/services', () => {
   const update = (id: string, body: unknown, query = ''): Promise<{ status: number; body: unknown }> =>
     api.call('POST', `/services/${id}/update?version=${version(id)}${query}`, body);
 
-  it('stores the spec as sent with a revision of its template, and drops what it does not know', async () => {
+  it('stores the spec as sent with a revision of its template, and drops unknown fields', async () => {
     const id = await create({ ...web, Surprise: 1, TaskTemplate: { ...web.TaskTemplate, Odd: true } });
     const service = stored(id);
     expect(service.spec).to.deep.equal(web);
@@ -88,7 +88,7 @@ describe('/services', () => {
     expect(full.body).to.have.nested.property('Spec.TaskTemplate.RestartPolicy.Condition', 'any');
   });
 
-  it('shows what its writer left out where Docker does, and takes it back as no change', async () => {
+  it('shows the same defaults as Docker, and treats them as no change when they are sent back', async () => {
     const id = await create({
       TaskTemplate: { ContainerSpec: { Image: 'demo:1' }, RestartPolicy: { Delay: 5 } },
       UpdateConfig: { Delay: 1 },
@@ -111,12 +111,12 @@ describe('/services', () => {
     expect(stored(id).revisionId, 'nothing to roll out').to.equal(revisionId);
   });
 
-  it('takes a counter of forced updates beyond what JavaScript keeps exact', async () => {
+  it("accepts a ForceUpdate counter beyond JavaScript's safe integer range", async () => {
     const id = await create(withTask({ ForceUpdate: 17_660_000_000_000_002 }));
     expect(stored(id).spec.TaskTemplate.ForceUpdate).to.be.greaterThan(Number.MAX_SAFE_INTEGER);
   });
 
-  it('passes over what it cannot spread over, as Swarm does', async () => {
+  it('ignores an unsupported spread descriptor, as Swarm does', async () => {
     await create(withTask({ Placement: { Preferences: [{ Spread: { SpreadDescriptor: 'node.id' } }] } }));
   });
 
@@ -137,19 +137,19 @@ describe('/services', () => {
     expect((await api.call('GET', '/services?filters={"nam":["a"]}')).status).to.equal(400);
   });
 
-  it('gives a service without a name one', async () => {
+  it('generates a name for a service that has none', async () => {
     const id = await create({ ...web, Name: '' });
     expect(stored(id).spec.Name).to.match(/^[a-z]+_[a-z]+$/);
   });
 
-  it('refuses a second service of one name with 409', async () => {
+  it('rejects a second service with the same name with 409', async () => {
     await create();
     const answer = await api.call('POST', '/services/create', web);
     expect(answer.status).to.equal(409);
     expect(answer.body).to.have.property('message').that.contains('service web already exists');
   });
 
-  it('updates: keeps the spec before, makes a revision only for another template', async () => {
+  it('keeps the previous spec on an update, and creates a revision only for a changed template', async () => {
     const id = await create();
     const first = stored(id).revisionId;
     expect((await update(id, { ...web, Mode: { Replicated: { Replicas: 5 } } })).status).to.equal(200);
@@ -191,14 +191,14 @@ describe('/services', () => {
     expect(rubbish.status, 'what cannot be read names nobody').to.equal(201);
   });
 
-  it('takes a constraint that no node can satisfy and warns of it, as the rest of its stack must come up', async () => {
+  it('accepts a constraint that no node can satisfy with a warning, so that the rest of its stack can start', async () => {
     const typo = withTask({ Placement: { Constraints: ['node.rol==worker'] } });
     const { status, body } = await api.call('POST', '/services/create', { ...typo, Name: 'typo' });
     expect(status).to.equal(201);
     expect(body).to.have.property('Warnings').that.has.length(1);
   });
 
-  it('runs on networks that every node has, where files name its ports all the same', async () => {
+  it('runs on the host and bridge networks, even if the spec lists ports', async () => {
     for (const name of ['host', 'bridge'])
       expect((await api.call('GET', `/networks/${name}?scope=swarm`)).body).to.include({
         Id: name,
@@ -210,7 +210,7 @@ describe('/services', () => {
     expect(spec.TaskTemplate.Networks).to.deep.equal([{ Target: 'host' }]);
   });
 
-  it('rolls back: the specs change places and the rollout goes by the rollback rules', async () => {
+  it('rolls back by swapping the specs, and rolls out with the rollback settings', async () => {
     const id = await create();
     const first = stored(id).revisionId;
     await update(id, withContainer({ Image: 'demo:2' }));
@@ -255,7 +255,7 @@ describe('/services', () => {
     expect((await api.call('POST', `/services/${id}/update`, web)).status).to.equal(400);
   });
 
-  it('takes an update over what the cluster has written of the service meanwhile', async () => {
+  it('accepts an update even if the cluster has written to the service meanwhile', async () => {
     const id = await create();
     const seen = version(id);
     const change = {
@@ -292,7 +292,7 @@ describe('/services', () => {
     expect((await api.call('GET', `/services?filters=${filter}`)).body).to.have.length(1);
   });
 
-  it('removes the service at once and tells its tasks to go', async () => {
+  it('removes the service at once and marks its tasks for removal', async () => {
     const id = await create();
     await api.store.propose([
       {
@@ -332,7 +332,7 @@ describe('/services', () => {
     expect((await api.call('DELETE', '/networks/mesh')).status).to.equal(204);
   });
 
-  it('puts networks in by id, wherever and however they were named', async () => {
+  it('stores networks by ID, wherever and however they were named', async () => {
     const network = await api.call('POST', '/networks/create', { Name: 'front', Driver: 'overlay' });
     const { Id } = network.body as { Id: string };
     const a = await create({ ...web, Networks: [{ Target: 'front', Aliases: ['w'] }] });
@@ -343,7 +343,7 @@ describe('/services', () => {
     expect(inUse.body).to.have.property('message').that.contains(`is in use by service ${a}`);
   });
 
-  it('refuses a body that says it is something else than JSON', async () => {
+  it('rejects a body whose content type is not JSON', async () => {
     const answer = await api.call('POST', '/services/create', web, { 'content-type': 'text/plain' });
     expect([answer.status, answer.body]).to.deep.equal([
       400,

@@ -10,7 +10,7 @@ const itemsForNode = (view: ClusterView, nodeId: NodeId, shown: ShownDesiredStat
 ];
 
 describe('assignment items', () => {
-  it('tells a node its own tasks and everybody the same about the rest', () => {
+  it('gives a node its own tasks, and every node the same shared items', () => {
     const view = viewOf(
       exampleObjects([
         plainTask('t3', 'a', 'running', 'running'),
@@ -59,7 +59,7 @@ describe('assignment items', () => {
     expect(other.filter(({ kind }) => kind === 'task').map(keyOf)).to.deep.equal(['task:t4']);
   });
 
-  it('tells of a secret only the nodes whose tasks need it', () => {
+  it('sends a secret only to the nodes whose tasks need it', () => {
     const objects = exampleObjects([plainTask('t1', 'a', 'running', 'running')]);
     const [revision] = objects.revisions ?? [];
     const taskTemplate = {
@@ -94,7 +94,7 @@ describe('assignment items', () => {
     expect(told('b')).to.deep.equal([]);
   });
 
-  it('tells which traffic between nodes is encrypted', () => {
+  it('specifies which traffic between nodes is encrypted', () => {
     const told = (DataPath?: TrafficEncryption) => {
       const objects = exampleObjects([]);
       const EncryptionConfig = DataPath === undefined ? {} : { DataPath };
@@ -116,7 +116,7 @@ describe('assignment items', () => {
     ]);
   });
 
-  it('names the first living manager with a public address as the relay, to members that cannot reach their leader yet', () => {
+  it('names the first live manager with a public address as the relay, for nodes that cannot reach their leader yet', () => {
     const objects = exampleObjects([]);
     const [example] = objects.nodes ?? [];
     const node = (index: number, address: string, more: object = {}, manager?: string): never =>
@@ -166,13 +166,13 @@ describe('assignment items', () => {
     expect(told('off')).to.deep.equal([]);
   });
 
-  it('withholds a stop that the gate has not opened for', () => {
+  it("withholds a task's stop until the removal gate opens", () => {
     const view = viewOf(exampleObjects([plainTask('t1', 'a', 'running', 'shutdown')]));
     const items = itemsForNode(view, 'a' as NodeId, () => 'running');
     expect(items.find((item) => item.kind === 'task')).to.have.property('desiredState', 'running');
   });
 
-  it('tells the others where overlay traffic to a node goes, and where else it is reached', () => {
+  it("gives peers a node's overlay address and its other addresses", () => {
     const node = { ...exampleObjects([]).nodes![0]!, version: 1, createdAtMs: 0, updatedAtMs: 0 } as Node;
     const { id, index, description } = node;
     const common = { kind: 'peer', id, index, hostname: description.hostname };

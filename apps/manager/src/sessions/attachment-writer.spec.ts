@@ -36,7 +36,7 @@ describe('planAttachments', () => {
     );
   };
 
-  it('makes what a node claims, ends what it claims no more, and renames', () => {
+  it('creates claimed attachments, deletes unclaimed ones, and updates names', () => {
     const had = [held('stays', 'a'), held('ended', 'a'), held('renamed', 'a')];
     expect(plan(had, { a: [claim('stays'), claim('renamed', ['other']), claim('new')] })).to.deep.equal([
       ['delete', 'ended'],
@@ -45,7 +45,7 @@ describe('planAttachments', () => {
     ]);
   });
 
-  it('leaves a silent node what it has until the node is down or gone', () => {
+  it("keeps a disconnected node's attachments until the node is down or removed", () => {
     const had = [held('of-a', 'a'), held('of-b', 'b'), held('of-nobody', 'removed')];
     expect(plan(had, {})).to.deep.equal([
       ['delete', 'of-b'],
@@ -54,9 +54,9 @@ describe('planAttachments', () => {
     expect(plan([held('of-b', 'b')], { b: [claim('of-b')] }), 'it is back').to.deep.equal([]);
   });
 
-  it('gives no node what another has', () => {
+  it("never gives a node another node's attachment", () => {
     expect(plan([held('of-a', 'a')], { a: [claim('of-a')], b: [claim('of-a')] })).to.deep.equal([]);
-    // Two nodes at once: one of them has it, and nobody else has to wait for that.
+    // If two nodes claim an attachment at once, one of them gets it, and the other claims are not delayed.
     expect(plan([], { a: [claim('x')], b: [claim('x'), claim('y')] })).to.deep.equal([
       ['put', 'x'],
       ['put', 'y'],
@@ -86,7 +86,7 @@ describe('planAttachments', () => {
     expect(change).to.have.deep.nested.property('object.names', free);
   });
 
-  it('takes no claims for networks and nodes that are not there', () => {
+  it('ignores claims for unknown networks and nodes', () => {
     const lost = { ...claim('x'), networkId: 'gone' } as AttachmentClaim;
     expect(plan([], { a: [lost], stranger: [claim('y')] })).to.deep.equal([]);
   });
@@ -108,7 +108,7 @@ describe('AttachmentWriter', () => {
     writer.stop();
   });
 
-  it('gives a container to the node that runs it once the one that had it is down', async () => {
+  it('reassigns an attachment to the node that runs the container once its previous node is down', async () => {
     const store = new MemoryStore(() => 1);
     const state = (node: string, is: string): Promise<unknown> => {
       const fields = { status: { state: is, message: '', address: '10.0.0.9' } };

@@ -19,7 +19,7 @@ import { sharedItem, ownItems, plainTask } from './testing/example-cluster.js';
 import { MemoryStore } from './testing/memory-store.js';
 import { firstChanges, neededBy, nodes, reach, step } from './testing/changing-cluster.js';
 
-/** Keeps what its messages tell, as an agent does. Its stream is full at times, and it loses its session at others. */
+/** Applies its messages as an agent does. Sometimes its stream is full, and sometimes it loses its session. */
 class Follower {
   #dispatcher: Dispatcher;
   readonly nodeId: NodeId;
@@ -54,7 +54,7 @@ class Follower {
     this.#feed = undefined;
   }
 
-  /** Another manager leads: the sessions with the earlier one are over. */
+  /** Switches to a new leader, which ends the session with the previous one. */
   follow(leader: Dispatcher): void {
     this.disconnect();
     this.#dispatcher = leader;
@@ -138,12 +138,12 @@ function expectedOf(store: MemoryStore, nodeId: NodeId): AssignmentItem[] {
   return JSON.parse(JSON.stringify(sorted)) as AssignmentItem[];
 }
 
-/** Beside the verbs of `step`. */
+/** Further actions, in addition to those of `step`. */
 const verbs = ['fill', 'drain', 'disconnect', 'connect', 'stop a task', 'pause', 'new leader'] as const;
 const roundMs = 4;
 const settleMsMax = 10_000;
 
-/** Resolves when every node has what it needs; fails with the first difference when that does not come. */
+/** Resolves when every node has the items that it needs. On timeout, fails with the first difference. */
 async function settled(store: MemoryStore, followers: readonly Follower[]): Promise<void> {
   const deadline = performance.now() + settleMsMax;
   const isSettled = (): boolean =>
@@ -152,7 +152,7 @@ async function settled(store: MemoryStore, followers: readonly Follower[]): Prom
   for (const { nodeId, items } of followers) expect(items, nodeId).to.deep.equal(expectedOf(store, nodeId));
 }
 
-/** All nodes and networks of the example, and whoever leads them. */
+/** Creates all nodes and networks of the example, and a function that starts a leader for them. */
 async function newCluster(topicEntriesMax: number, featureKinds = [notes]) {
   const store = new MemoryStore(() => 1);
   await store.propose(firstChanges);
@@ -169,7 +169,7 @@ async function newCluster(topicEntriesMax: number, featureKinds = [notes]) {
 }
 
 describe('the dispatcher', () => {
-  it('leaves each node with what it would be told at once, whatever it missed', async () => {
+  it('leaves each node with the same items as a full sync would, whatever it missed', async () => {
     const number = fc.nat({ max: 11 });
     const verb = fc.nat({ max: 5 + verbs.length });
     const steps = fc.array(fc.tuple(verb, number, number, number), { maxLength: 120, size: 'max' });
@@ -227,7 +227,7 @@ describe('the dispatcher', () => {
     );
   });
 
-  it('tells of a long list what changed, to nodes that understand it', async () => {
+  it('sends a long list as a delta to nodes that support deltas', async () => {
     const { store, lead } = await newCluster(1_000);
     const leader = await lead();
     const followers = nodes.map((id, index) => new Follower(leader, id as NodeId, index % 2 === 0));
@@ -254,7 +254,7 @@ describe('the dispatcher', () => {
     }
   });
 
-  it('leads every node to a routed service, and keeps the route and the task while a gateway uses them', async () => {
+  it('gives every node a path to a routed service, and keeps the route and the task while a gateway uses them', async () => {
     const routes: ItemKind = { ...notes, audience: () => true, reaches: () => ['web' as never] };
     const { store, lead } = await newCluster(1_000, [routes]);
     const leader = await lead();
@@ -299,7 +299,7 @@ describe('the dispatcher', () => {
     }
   });
 
-  it('gets to every node in line, though nothing more happens', async () => {
+  it('reaches every queued node, even if nothing else changes', async () => {
     const { store, lead } = await newCluster(1_000);
     const ids = Array.from({ length: 800 }, (_, index) => `many${index}`);
     const tasks = ids.map((id) => plainTask(`of-${id}`, id, 'assigned', 'ready'));

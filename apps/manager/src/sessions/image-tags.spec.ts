@@ -28,7 +28,7 @@ describe('tags of all nodes', () => {
     expect(claims()).to.deep.equal(['manager one', 'two', 'one']);
   });
 
-  it("keep a manager's over the end of its session, until the node is removed", () => {
+  it("keep a manager's tags after its session ends, until the node is removed", () => {
     tags.set(manager, [tag('one')]);
     tags.set(worker, [tag('two')]);
     tags.disconnect(manager);

@@ -11,7 +11,7 @@ const node = (id: string, index: number, state: NodeState, enginePort?: number) 
 });
 
 describe('a new leader', () => {
-  it('calls the nodes that live and have not come, until they have', async () => {
+  it('calls the live nodes that have not connected, until they do', async () => {
     const view = viewOf({
       nodes: [
         node('come', 1, 'ready', 1),
@@ -32,7 +32,7 @@ describe('a new leader', () => {
         called.push(nodeId);
         connected.push(nodeId);
         if (called.length === 2) told();
-        // A node that does not answer keeps no other waiting.
+        // A node that does not answer must not delay the others.
         if (nodeId === 'hung') throw new Error('no answer');
       },
       log: () => undefined,

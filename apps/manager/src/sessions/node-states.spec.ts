@@ -161,7 +161,7 @@ describe('node states', () => {
     });
   }
 
-  it('writes what a node says of itself when it changes', () => {
+  it("stores a node's own description when it changes", () => {
     const newer = { ...description, resources: { nanoCpus: 4e9, memoryBytes: 2 } };
     const observation: NodeObservation = {
       connected: true,
@@ -181,7 +181,7 @@ describe('node states', () => {
     ]);
   });
 
-  it('tells of another key for encrypted links one node at a time, while all others listen', () => {
+  it('changes link keys one node at a time, while all other nodes are connected', () => {
     const [other, off] = ['m2' as NodeId, 'm3' as NodeId];
     const known = (own: NodeId, state: NodeState, linkKey: string): Readonly<Node> => {
       const node = stored(state);

@@ -100,7 +100,7 @@ describe('removal gate', () => {
     expect(made.check(task, nodesOf(node('a', 'ready', 7)), 1600)).to.deep.equal({ open: true });
   });
 
-  it('looks at the others only when the node that it waits for has come along', () => {
+  it('checks the other nodes only once the node that it waits for has caught up', () => {
     const late = node('b', 'ready', 6);
     const nodes = nodesOf(node('a', 'ready', 7), late, node('c', 'ready', 6));
     const made = gate();

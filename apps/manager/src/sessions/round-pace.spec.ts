@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { RoundPace } from './round-pace.js';
 
 describe('the pace of rounds', () => {
-  it('begins with the first change, and rests longer while changes go on', () => {
+  it('starts a round at the first change, and pauses longer while changes continue', () => {
     const pace = new RoundPace();
     let nowMs = 10_000;
     const rests: number[] = [];
@@ -19,7 +19,7 @@ describe('the pace of rounds', () => {
     expect(pace.waitMs(nowMs, false)).to.equal(2);
   });
 
-  it('leaves the leader most of its time where a round is for many thousands of nodes', () => {
+  it('leaves the leader most of its time when a round goes to many thousands of nodes', () => {
     const pace = new RoundPace();
     pace.began(10_000, 0);
     expect([pace.waitMs(0, false), pace.waitMs(0, true)]).to.deep.equal([4_000, 1_000]);

@@ -51,7 +51,7 @@ describe('task statuses', () => {
     expect(acceptReports(ended, reports)).to.deep.equal({ changes: [], unknown: [] });
   });
 
-  it('takes only states that agents own', () => {
+  it('accepts only states that agents may set', () => {
     for (const state of ['assigned', 'orphaned', 'nonsense']) {
       const bytes = Buffer.from(JSON.stringify({ taskId: 't1', status: { state, atMs: 1, message: '' } }));
       expect(() => decodeReport(bytes), state).to.throw('task status');
@@ -65,7 +65,7 @@ describe('task statuses', () => {
     expect(decoded.status.container?.id).to.equal(containerIdOf(decoded.taskId));
   });
 
-  it('writes what comes together as one proposal, the newest of each task from its own node', async () => {
+  it("batches simultaneous reports into one proposal, with each task's newest report from its own node", async () => {
     const store = new MemoryStore(() => 1);
     const objects = exampleObjects([
       plainTask('t1', 'a', 'assigned', 'running'),

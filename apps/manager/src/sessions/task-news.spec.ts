@@ -11,7 +11,7 @@ function crowded(): TaskNews<number> {
   return news;
 }
 
-describe("news of nodes' own tasks", () => {
+describe("updates of the nodes' own tasks", () => {
   it('go out at once while they are few', () => {
     const news = new TaskNews<number>();
     for (const nowMs of numbers(0, 5_000)) {
@@ -21,28 +21,28 @@ describe("news of nodes' own tasks", () => {
     }
   });
 
-  it('wait in line when they are many, and a node keeps its place through further changes', () => {
+  it('are queued when there are many, and a node keeps its position through further changes', () => {
     const news = crowded();
     expect(news.waitMs(0)).to.equal(20);
     for (const node of [0, 500]) news.add(node, { isUrgent: false, nowMs: 10 });
     expect([...news.due(20)]).to.deep.equal(numbers(500, 520));
   });
 
-  it('pass the line when they are urgent', () => {
+  it('skip the queue when they are urgent', () => {
     const news = crowded();
     news.add(1_999, { isUrgent: true, nowMs: 0 });
     expect(news.waitMs(0)).to.equal(0);
     expect([...news.due(0)]).to.deep.equal([1_999]);
   });
 
-  it('all go out once nothing changes any more, but for those that went with a round', () => {
+  it('are all sent once changes stop, except those that a round already sent', () => {
     const news = crowded();
     news.told(500);
     expect([...news.due(200)]).to.deep.equal(numbers(501, 2_000));
     expect(news.waitMs(200)).to.equal(undefined);
   });
 
-  it('stay due where a turn ends early', () => {
+  it('stay due if a turn ends early', () => {
     const news = crowded();
     const [first] = news.due(20);
     expect([first, news.waitMs(20)]).to.deep.equal([500, 0]);

@@ -55,7 +55,7 @@ describe('the stats collector', () => {
     expect(() => report('a', { node: 'much' })).to.throw('without valid figures');
   });
 
-  it('asks for single tasks only while someone watches', () => {
+  it('asks for individual tasks only while someone watches them', () => {
     const { stats, time, watched } = leader();
     expect(watched()).to.deep.equal([]);
     expect([stats.watch('web' as ServiceId), stats.watch('web' as ServiceId)]).to.deep.equal([true, false]);

@@ -54,7 +54,7 @@ describe('traffic on the leader', () => {
     expect([requestsPerSecond, history!.map((point) => point.requestsPerSecond)]).to.deep.equal([0, [20, 0]]);
   });
 
-  it('tells a silent gateway from one that is idle, off or on a node that is down', async () => {
+  it('distinguishes a silent gateway from one that is idle, off or on a node that is down', async () => {
     api.traffic.receive(managerId, { services: {} });
     api.traffic.receive(workerId, { services: { web: { open: 1 } } });
     nowMs += 6_000;

@@ -34,7 +34,7 @@ describe('the root of a cluster through the API', () => {
     return { status: answer.status, message: (answer.body as { message?: string }).message ?? '' };
   }
 
-  it('is replaced by a new one on demand: it signs at once, and is trusted later', async () => {
+  it('is replaced on demand by a new root, which signs at once and is trusted later', async () => {
     const before = await inspect();
     expect(before.RootRotationInProgress).to.equal(false);
     expect((await update({ ForceRotate: 1 })).status).to.equal(200);
@@ -52,7 +52,7 @@ describe('the root of a cluster through the API', () => {
     expect(cluster().rootRotation).to.not.deep.equal(rootRotation);
   });
 
-  it("is replaced by the user's own, whose key is shown to nobody; the old one ends that again", async () => {
+  it("is replaced by the user's own root, whose key is never shown, and sending the old root cancels that", async () => {
     const { rootCa } = cluster();
     const given = { SigningCACert: own.certificatePem, SigningCAKey: own.keyPem };
     expect(await update(given)).to.deep.equal({ status: 200, message: '' });
@@ -70,7 +70,7 @@ describe('the root of a cluster through the API', () => {
     expect(cluster().rootCa).to.deep.equal(rootCa);
   });
 
-  it('keeps external CAs as they were given; before the root changes they are named by it', async () => {
+  it('keeps external CAs as they were given, and ties them to the current root before it changes', async () => {
     const [first, second] = [
       { Protocol: 'cfssl', URL: 'https://one.example' },
       { Protocol: 'cfssl', URL: 'https://two.example', CACert: own.certificatePem },
@@ -82,7 +82,7 @@ describe('the root of a cluster through the API', () => {
     expect((await inspect()).Spec.CAConfig).to.deep.equal({ ExternalCAs: named, ForceRotate: 1 });
   });
 
-  it('changes the life of certificates without touching the root', async () => {
+  it('changes the lifetime of certificates without touching the root', async () => {
     expect((await update({ NodeCertExpiry: 7_200_000_000_000 })).status).to.equal(200);
     expect(cluster()).to.not.have.property('rootRotation');
     const { status, message } = await update({ NodeCertExpiry: 60_000_000_000 });

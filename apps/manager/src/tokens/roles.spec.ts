@@ -6,7 +6,7 @@ import { AppModule } from '../app.module.js';
 import { nodeRoutes } from './https/node-routes.js';
 import { TokenApi } from './testing/token-api.js';
 
-/** The promise of docs/operate/api.md, written independently of the decorators. */
+/** The permissions that docs/operate/api.md promises, written independently of the decorators. */
 const promised = {
   viewer:
     'GET /services,GET /services/:id,GET /tasks,GET /tasks/:id,GET /nodes,GET /nodes/:id,GET /networks,GET /networks/:id,' +
@@ -26,7 +26,7 @@ const promised = {
     'GET /enxame/v1/tokens,POST /enxame/v1/tokens,DELETE /enxame/v1/tokens/:name,GET /enxame/v1/audit',
 };
 
-/** Routes of the agent that no table lists, and one that nobody has. */
+/** Agent routes that no table lists, and one route that does not exist. */
 const unlisted = (
   'POST /containers/create,POST /containers/x/start,POST /containers/x/update,PUT /containers/x/archive,' +
   'GET /containers/x/archive,GET /containers/x/top,GET /containers/x/attach/ws,GET /containers/x/y/json,POST /commit,' +

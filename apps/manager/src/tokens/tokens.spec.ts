@@ -1,4 +1,4 @@
-/** The life of a token on the real HTTPS port, and the audit log. */
+/** Tests a token's lifecycle on the real HTTPS port, and the audit log. */
 import { eventually } from '#libs/concurrency/testing';
 import { createRootCa, createTokenCertificate, issueApiCertificate } from '#libs/pki';
 import { expect } from 'chai';
@@ -127,7 +127,7 @@ describe('API tokens', function () {
     );
   });
 
-  it('are accepted under further names, and with a configured certificate', async () => {
+  it('are accepted under additional host names, and with a configured certificate', async () => {
     await restart({ names: ['127.0.0.1', 'api.example.test'] });
     let token = await api.token('viewer');
     expect((await api.call(token, whoami, undefined, { servername: 'api.example.test' })).status).to.equal(

@@ -105,7 +105,7 @@ describe('a restore of two volumes', () => {
     expect(await restore()).to.deep.equal({ swapped: [], lost: [], error: 'refused' });
   });
 
-  it('leaves a volume lost that was lost before', async () => {
+  it('leaves a volume marked as lost if it was lost before', async () => {
     await store.propose([lostVolumes.put({ id: 'two' })]);
     node.beforeSwap = refuse;
     expect(await restore()).to.deep.include({ swapped: [], lost: ['two'] });

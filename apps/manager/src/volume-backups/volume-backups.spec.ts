@@ -118,7 +118,7 @@ describe('volume backups on the leader', () => {
     world.commit([putTarget()]);
   });
 
-  it('takes a service’s volumes together, and makes one run of those that were missed or overlap', () => {
+  it('backs up a service’s volumes together, and merges missed or overlapping runs into one', () => {
     deploy(hourly, ['data', 'wal']);
     finish();
     pass(hourMs / 2);
@@ -161,7 +161,7 @@ describe('volume backups on the leader', () => {
     expect(requested()).to.have.length(1);
   });
 
-  it('drills weekly, never beside a backup of the same repository, and reports a failed drill', () => {
+  it('drills weekly, never during a backup of the same repository, and reports a failed drill', () => {
     deploy(hourly);
     pass(hourMs);
     finish();
@@ -305,7 +305,7 @@ describe('volume backups on the leader', () => {
     expect(findings()).to.deep.equal([]);
   });
 
-  it('calls a target that cannot be read a problem, and removes nothing meanwhile', () => {
+  it('reports an unreadable target as a problem, and removes nothing meanwhile', () => {
     deploy(hourly);
     finish();
     const fields = afterListing(recordOf(world.view, 'data'), { error: 'access denied' }, world.nowMs);

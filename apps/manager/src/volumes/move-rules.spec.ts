@@ -90,7 +90,7 @@ describe('the volumes of a service on n1', () => {
     ]);
   });
 
-  it('are refused a move that cannot succeed', () => {
+  it('cannot start a move that would fail', () => {
     const own = { name: 'db.1', isRunning: true, taskId: task().id };
     const cases: [source: TransferFacts, target: TransferFacts, refusal: string | undefined][] = [
       [facts({ users: [own, { name: 'old', isRunning: false }] }), facts({ isEmpty: true }), undefined],

@@ -117,7 +117,7 @@ describe('the home of data', () => {
     for (const name of ['n1', 'n2', 'n3']) world.addNode(name);
   });
 
-  it('is chosen with the first task, and holds for every service but a per-node one', () => {
+  it('is chosen with the first task, and applies to every service except a per-node one', () => {
     apply('web', ['media'], { replicas: 3 });
     apply('worker', ['media'], { labels: {} });
     apply('own', ['media'], { labels: { 'enxame.volumes': 'per-node' } });
@@ -209,7 +209,7 @@ describe('the home of data', () => {
     expect(places('db')).to.equal('n2');
   });
 
-  it('does not hold for a volume that turns out to be on shared storage', () => {
+  it('does not apply to a volume that turns out to be on shared storage', () => {
     apply('db', ['nfs']);
     report('db', { state: 'running', container: { id: 'c' as never, pid: 1, sharedVolumes: ['nfs'] } });
     setNodes('drain', 'n1');

@@ -48,7 +48,7 @@ describe('the lock of a volume', () => {
     expect(await hold(async () => 'ran', 'other')).to.equal('ran');
   });
 
-  it('lets a request wait for a backup, and never run beside it', async () => {
+  it('lets a request wait for a backup, and never run at the same time', async () => {
     const steps: string[] = [];
     let waiting!: Promise<unknown>;
     await locks.hold({ volumes: ['data'], operation: 'backup', signal }, async () => {

@@ -23,7 +23,7 @@ describe('long lists', () => {
   });
   after(() => api.close());
 
-  it('are whole where a filter leaves nothing of most parts', async () => {
+  it('are complete when a filter matches nothing in most parts', async () => {
     for (const id of [['none'], [7_000, 19_000].map((number) => String(number).padStart(25, '0'))]) {
       const filters = JSON.stringify({ id, name: ['svc'] });
       const { body } = await api.call('GET', `/tasks?filters=${encodeURIComponent(filters)}`);
@@ -33,7 +33,7 @@ describe('long lists', () => {
     }
   });
 
-  it('are whole, and leave others their answers meanwhile', async () => {
+  it('are complete, and let other requests be answered meanwhile', async () => {
     const order: string[] = [];
     const list = api.call('GET', '/tasks').then((answer) => {
       order.push('tasks');

@@ -22,7 +22,7 @@ import {
 const containerOf = (name: string): string => name.padEnd(64, '0');
 const serviceId = 'svc'.padEnd(25, '0') as ServiceId;
 
-/** The engine of one node, as far as these tests go: one container, whose log and execs tell where they ran. */
+/** A fake engine of one node, with one container whose log and execs report the node that they ran on. */
 function createEngine(node: string, containerId: string): Route[] {
   const execId = `exec-${node}`;
   return [
@@ -42,7 +42,7 @@ function createEngine(node: string, containerId: string): Route[] {
           request.query.get('timestamps') === '1'
             ? `1970-01-01T00:00:0${second}.00000000${node.slice(-1)}Z `
             : '';
-        // The container has no details of its own: nothing stands before their space.
+        // The container has no details of its own, so the details field is empty.
         const details = request.query.get('details') === '1' ? ' ' : '';
         output.write(multiplexFrame(1, Buffer.from(`${stamp(1)}${details}out of ${node}\n`)));
         output.write(multiplexFrame(2, Buffer.from(`${stamp(2)}${details}err of ${node}\n`)));
@@ -188,7 +188,7 @@ describe('engines of other nodes', () => {
   }
 
   it('says when there is no such container, or several', async () => {
-    // A task's id alone is none: `docker inspect` would never come to the task.
+    // A task ID must not match a container, or `docker inspect` would never show the task.
     expect((await api.call('GET', '/containers/t1/json')).status).to.equal(404);
     expect(await api.call('GET', '/containers/none/json')).to.deep.equal({
       status: 404,
@@ -199,7 +199,7 @@ describe('engines of other nodes', () => {
       .that.contains('Multiple IDs');
   });
 
-  it('runs an exec where its container is, input and half-closed connection included', async () => {
+  it("runs an exec on its container's node, including input and a half-closed connection", async () => {
     const { body } = await api.call('POST', '/containers/web.2.t2/exec', { Cmd: ['sh'] });
     expect(body).to.deep.equal({ Id: 'exec-node-2' });
     const text = await upgrade('/v1.50/exec/exec-node-2/start', '{"Tty":false}', 'hello');
@@ -207,19 +207,19 @@ describe('engines of other nodes', () => {
     expect(text.split('\r\n\r\n')[1]).to.equal('node-2 {"Tty":false} hello.');
   });
 
-  it('finds an exec that was made before this manager started', async () => {
+  it('finds an exec that was created before this manager started', async () => {
     expect((await api.call('GET', '/exec/exec-node-1/json')).body).to.deep.include({ ID: 'exec-node-1' });
     expect((await api.call('GET', '/exec/exec-none/json')).status).to.equal(404);
   });
 
-  it('answers for a node that is not connected', async () => {
+  it('returns 503 for a node that is not connected', async () => {
     addresses.delete(workerId);
     const answer = await api.call('GET', `/containers/${containerOf('node-2')}/json`);
     expect(answer.status).to.equal(503);
     expect(answer.body).to.have.property('message').that.contains('is not connected');
   });
 
-  it('trusts only the node it meant to reach', async () => {
+  it('rejects a node other than the one that it meant to reach', async () => {
     const other = addresses.get(managerId);
     if (other !== undefined) addresses.set(workerId, other);
     expect((await api.call('GET', `/containers/${containerOf('node-2')}/json`)).status).to.equal(503);
@@ -233,7 +233,7 @@ describe('engines of other nodes', () => {
       .map(({ stream, data }) => `${stream} ${data.toString()}`);
   }
 
-  it('merges the logs of all tasks in the order of their times, with details in front when asked', async () => {
+  it('merges the logs of all tasks in time order, and prefixes details on request', async () => {
     expect(await logLines('stdout=1&stderr=1')).to.deep.equal([
       '1 out of node-1\n',
       '1 out of node-2\n',
@@ -259,7 +259,7 @@ describe('engines of other nodes', () => {
     expect(await inspect('t2')).to.deep.equal({ message: 'task t2 not found' });
   });
 
-  it('gives the logs there are when a node is away, and says which are not', async () => {
+  it('returns the available logs when a node is unreachable, and names the missing ones', async () => {
     addresses.delete(workerId);
     const lines = await logLines('stdout=1&stderr=1');
     expect(lines).to.deep.equal([
@@ -269,7 +269,7 @@ describe('engines of other nodes', () => {
     ]);
   });
 
-  it('follows: tasks that come later join the stream', async () => {
+  it('adds new tasks to the stream when following', async () => {
     const socket = createConnection({ path: api.socketPath });
     let text = '';
     const seen = (what: string): Promise<void> =>

@@ -182,7 +182,7 @@ describe('moving from Traefik', () => {
   for (const [name, flags, labels, expected] of cases)
     it(name, () => void expect(served(withFlags(...flags), labels)).to.match(expected));
 
-  it('knows entry points by their published ports', () => {
+  it('identifies entry points by their published ports', () => {
     const Args = ['--entrypoints.public.address=:8443', '--entrypoints.inner.address=:443'];
     const Ports = [
       { TargetPort: 8443, PublishedPort: 443 },
@@ -227,7 +227,7 @@ describe('moving from Traefik', () => {
     expect(moveReport([], stored).warnings.join()).to.include(':8081, but is served on port 80');
   });
 
-  it('says where the gateway reaches further than Traefik did', () => {
+  it('reports where the gateway would expose more than Traefik did', () => {
     const EndpointSpec = { Ports: [{ TargetPort: 443, PublishedPort: 443, PublishMode: 'host' as const }] };
     const spec = traefik({ Args: ports }, { EndpointSpec });
     const risks = (other: ServiceSpec, config: TraefikConfig = read(spec)) =>
@@ -296,14 +296,14 @@ describe('moving from Traefik', () => {
     expect(() => findTraefik([traefik({}), traefik({}, { Name: 'b' })])).to.throw('--traefik-service');
   });
 
-  it('wants a copy of each file that is mounted into the directory', () => {
+  it('requires a copy of each file that is mounted into the directory', () => {
     const Mounts = ['/conf/a.yml', '/conf/b.yml'].map((Target) => ({ Type: 'bind' as const, Target }));
     const spec = traefik({ Args: [...ports, '--providers.file.directory=/conf'], Mounts });
     expect(read(spec, {}, { 'a.yml': 'http: {}' }).warnings).to.include('cannot read /conf');
     expect(read(spec, {}, { 'a.yml': 'http: {}', 'b.yml': '# empty' }).warnings).to.equal('');
   });
 
-  it('names the sites that no router in the report stands for', () => {
+  it('warns about sites that no router in the report covers', () => {
     const { warnings } = read(
       traefik({ Args: ['--providers.redis', '--providers.swarm.defaultRule=Host(`a`)'] }),
     );
@@ -333,7 +333,7 @@ describe('moving from Traefik', () => {
     expect(warningsWith('--providers.docker.swarmMode')).to.equal('');
   });
 
-  it("finds Traefik in people's own images", () => {
+  it('finds Traefik in custom images', () => {
     const EndpointSpec = { Ports: [{ TargetPort: 443, PublishedPort: 443 }] };
     const specs = [
       traefik({ Image: 'shop_traefik:1' }, { Name: 'edge', EndpointSpec }),
@@ -448,7 +448,7 @@ describe('moving from Traefik', () => {
       );
     });
 
-    it('closes a route for whatever may be a guard', () => {
+    it('closes a route that uses anything that may be an access restriction', () => {
       const all = [
         site({ 'routers.r.tls.options': 'staff@file' }),
         site({ 'routers.r.middleware': 'login' }),
@@ -465,7 +465,7 @@ describe('moving from Traefik', () => {
     });
   });
 
-  it('reads any option alike in every format, and refuses other text with a message', () => {
+  it('reads any option identically in every format, and rejects other text with a message', () => {
     const path = fc.array(fc.stringMatching(/^[a-zA-Z][\w-]{0,5}$/), { minLength: 1, maxLength: 5 });
     const property = fc.property(
       path,

@@ -1,4 +1,7 @@
-/** Admission through the real controllers: the dry run against the writes, and stored specs against newer rules. */
+/**
+ * Tests admission through the real controllers: compares the dry run with real writes, and checks stored specs against
+ * newer rules.
+ */
 import { declaredLabels, stackLabel, supportedFeatures, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import fc from 'fast-check';
@@ -144,7 +147,7 @@ describe('admission', function () {
     expect((await write(token, specOf('web'))).message).to.include('permission denied');
   });
 
-  it('knows what a deployment creates and removes first', async () => {
+  it('takes into account what a deployment creates and removes first', async () => {
     const token = await api.token('deployer', { stacks: ['shop'] });
     await write(token, specOf('shop_old', publishing(8080)));
     await write(token, specOf('shop_job'));

@@ -97,7 +97,7 @@ describe('private ports', () => {
     expect(withKeptLabelsOf(current, limited).Labels).to.deep.equal({ ...current.Labels, ...limited.Labels });
   });
 
-  it('refuse what is no address', () => {
+  it('reject invalid addresses', () => {
     for (const text of [
       '',
       '10.1',

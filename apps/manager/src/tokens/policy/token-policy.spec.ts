@@ -98,7 +98,7 @@ describe('what a token may write', function () {
     expect(text).to.include(reason);
   }
 
-  it('refuses what gives root at create, update and rollback', async () => {
+  it('rejects settings that would give root access, on create, update and rollback', async () => {
     await asRoot('/networks/create', { Name: 'shop_lan', Driver: 'macvlan', Scope: 'swarm' });
     for (const [reason, body] of reserved) expectRefusal(await create(deployer, body), reason);
     expect((await create(deployer, spec())).status).to.equal(201);
