@@ -4,7 +4,10 @@ import { unreachable } from './endpoint/call-endpoint.js';
 import { currentEndpoint, type Endpoint } from './endpoint/endpoint.js';
 import { transportTo } from './endpoint/transport.js';
 
-/** Through the current Docker context. A failed connection becomes a message for the user. */
+/**
+ * Returns a client for the endpoint, by default that of the current Docker context. A failed connection throws a
+ * message for the user.
+ */
 export function apiClient(endpoint: Endpoint = currentEndpoint(), timeoutMs = 60_000): ApiClient {
   const transport = transportTo(endpoint, timeoutMs);
   return new ApiClient((request) =>

@@ -1,6 +1,6 @@
 /**
- * Removes what nodes left in the kernel when their own processes could not: after a kill -9, a crash or a power cut in
- * the middle of a clean-up. Every step works on what is there and may be run again.
+ * Removes the kernel state that nodes left behind after a kill -9, a crash or a power failure during clean-up. Every
+ * step is idempotent.
  */
 import { existsSync, readFileSync, readdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,11 +9,11 @@ import { createNodeNetwork } from '#libs/network';
 import { tryCommand } from './dev/command.js';
 import { waitFor } from './dev/engine-client.js';
 
-/** Marks by which processes, mounts and cgroups are known as those of a node, or of several. */
+/** Identifies the processes, mounts and cgroups that belong to one or more nodes. */
 export interface Traces {
-  /** Beginnings of paths that nobody else has. */
+  /** Path prefixes that only these nodes use. */
   places: readonly string[];
-  /** Below the root of every cgroup hierarchy. */
+  /** The nodes' cgroup path, relative to the root of each cgroup hierarchy. */
   cgroup: string;
 }
 
@@ -41,7 +41,10 @@ export async function removeMountsAndCgroupsOf(traces: Traces): Promise<void> {
   for (const folder of cgroupFolders(traces)) await removeCgroup(folder);
 }
 
-/** Daemons, managers, launchers, shims and gateways: our programs that were started with these places. */
+/**
+ * Finds Enxame's processes (daemons, managers, launchers, shims and gateways) whose command line contains one of the
+ * path prefixes.
+ */
 function processesOf({ places }: Traces): number[] {
   return readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
@@ -53,7 +56,10 @@ function processesOf({ places }: Traces): number[] {
     });
 }
 
-/** A shell or an editor may have our paths among its arguments too. Launchers and shims put their whole title into the first one. */
+/**
+ * Checks the program itself, because a shell or editor may have our paths among its arguments too. Launchers and shims
+ * put their whole process title into argv[0].
+ */
 export function isOwnProgram([program = '', ...args]: readonly string[]): boolean {
   if (/^enxame-|\/enxame-[a-z]+$|(?:^|\/)haproxy$/.test(program)) return true;
   return args.some(
@@ -65,7 +71,7 @@ function readProcessFile(pid: number, file: string): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, 'utf8');
   } catch {
-    // The process ended while the list was walked.
+    // The process exited while /proc was being scanned.
     return '';
   }
 }
@@ -87,7 +93,9 @@ function signal(pid: number, name: NodeJS.Signals): void {
   }
 }
 
-/** The folder in every cgroup hierarchy: v1 has one per controller, v2 one in all. */
+/**
+ * Returns the cgroup's directory in every hierarchy. cgroup v1 has a hierarchy per controller, and v2 has a single one.
+ */
 function cgroupFolders({ cgroup: below }: Traces): string[] {
   const candidates = [join(cgroupRoot, below)];
   if (existsSync(cgroupRoot)) {

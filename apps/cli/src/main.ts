@@ -6,7 +6,7 @@ import { program } from './program.js';
 import { UserError } from './user-error.js';
 import { verboseVersion } from './version.js';
 
-// Not an option of the program, which would take --verbose away from its commands.
+// `--verbose` is not declared as a global option, because that would take it away from the subcommands.
 const wantsVersions = /^--verbose (--version|-v)$/.test(process.argv.slice(2).sort().join(' '));
 
 try {

@@ -1,4 +1,4 @@
-/** A backup on disk: whole, or refused. */
+/** Parses a backup file, and rejects one that is truncated or damaged. */
 import { createHash } from 'node:crypto';
 import { backupFormat, type BackupHead } from '#libs/model';
 import { UserError } from '../user-error.js';
@@ -9,7 +9,7 @@ export interface BackupContent {
   state: Buffer;
 }
 
-/** `from`: where the bytes come from, for the words of a refusal. */
+/** `from` names the source of the bytes in error messages. */
 export function parseBackup(bytes: Buffer, from: string): BackupContent {
   const refuse = (reason: string): UserError => new UserError(`${from}: ${reason}`);
   const headEnd = bytes.indexOf(10) + 1;

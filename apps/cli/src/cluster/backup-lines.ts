@@ -7,7 +7,7 @@ import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
 import { ageOf } from './backup-target.js';
 
-/** The manager answers when restic has ended. */
+/** The manager does not respond until restic has exited. */
 const answerWaitMs = 3_600_000;
 
 const subjectOf = (volume: string | undefined): string =>

@@ -1,4 +1,4 @@
-/** Where backups are kept: a folder of this machine, or of another one by the system's own ssh. */
+/** Backup destinations: a directory on this machine, or on another machine reached through the system's ssh. */
 import { replaceDurably } from '#libs/files';
 import { describeError } from '#libs/model';
 import { createHash } from 'node:crypto';
@@ -11,14 +11,14 @@ export interface NewBackup {
   name: string;
   bytes: Buffer;
   keep: number;
-  /** Prefix of this cluster's backups. Others are not touched. */
+  /** The file name prefix of this cluster's backups. Other files are not touched. */
   series: string;
 }
 
 export interface BackupPlace {
-  /** Value for `--to`, from any folder. */
+  /** The destination as a value for `--to` that works from any working directory. */
   address: string;
-  /** Whole or not at all; then removes what is older than the newest `keep`. */
+  /** Stores the backup atomically, then removes all but the newest `keep` backups. */
   put(backup: NewBackup): Promise<void>;
 }
 
@@ -26,7 +26,7 @@ export function placeAt(to: string): BackupPlace {
   return /^\w+:\/\//.test(to) ? remotePlace(to) : folderPlace(resolve(to));
 }
 
-/** A backup's bytes: of a file, or of the newest one in a folder, here or at ssh://... */
+/** Reads a backup from a file, or the newest backup in a directory. `from` is a local path or an ssh:// URL. */
 export async function readBackupAt(from: string): Promise<Buffer> {
   if (/^\w+:\/\//.test(from)) {
     const { host, path } = parseRemote(from);
@@ -39,7 +39,7 @@ export async function readBackupAt(from: string): Promise<Buffer> {
   return readFileOf(newest === undefined ? from : join(from, newest));
 }
 
-/** Names of backups are those of their series, and the time. */
+/** A backup's file name is its series followed by its time, so the names of one series sort by age. */
 function newestOf(names: readonly string[], folder: string): string | undefined {
   const backups = names.filter((name) => name.endsWith('.backup')).sort();
   const series = new Set(backups.map((name) => name.slice(0, name.lastIndexOf('-'))));
@@ -88,7 +88,7 @@ function remotePlace(to: string): BackupPlace {
   };
 }
 
-/** `host`: what ssh is to be given. As in git's addresses, `/~/` begins in the user's home. */
+/** `host` holds the arguments for ssh. As in git URLs, a path that starts with `/~/` is relative to the user's home. */
 export function parseRemote(address: string): { host: string[]; path: string } {
   const url = URL.canParse(address) ? new URL(address) : undefined;
   if (url?.protocol !== 'ssh:' || url.hostname === '' || url.pathname.length < 2) {

@@ -12,7 +12,7 @@ export interface TargetOptions {
   quiet?: boolean;
 }
 
-/** Longer than the manager waits for a silent target. */
+/** Longer than the manager's own timeout for a target that does not respond. */
 const testWaitMs = 180_000;
 
 const accessNotes = {
@@ -32,7 +32,7 @@ function printFormerKeys(
       console.error(`The earlier backups at ${address} still need their own key: ${recoveryKey}`);
 }
 
-/** PowerShell's `>` writes UTF-16. */
+/** Also decodes UTF-16, because PowerShell's `>` writes it. */
 export function readSecretFile(file: string | undefined): string | undefined {
   if (file === undefined) return undefined;
   const bytes = readFileOf(file);
@@ -107,7 +107,7 @@ export function ageOf(time: string | number): string {
 
 export async function removeTarget(): Promise<void> {
   const api = apiClient();
-  // The cluster may have the only copy.
+  // Fetch the key first, because the cluster may have the only copy.
   const { recoveryKey, formerKeys } = await api.call('revealRecoveryKey');
   await api.call('removeBackupTarget');
   printFormerKeys(formerKeys, recoveryKey);
@@ -117,7 +117,7 @@ export async function removeTarget(): Promise<void> {
 }
 
 export async function printKey(repository: string | undefined): Promise<void> {
-  // Any text yields a password, so a slip would show only when restic refuses it.
+  // A password can be derived from any text, so a typo would otherwise show only when restic rejects the password.
   if (repository !== undefined && !/^(cluster|volumes\/[\w.-]+)$/.test(repository))
     throw new UserError(`invalid repository "${repository}": expected "cluster" or volumes/VOLUME`);
   const { recoveryKey, formerKeys } = await apiClient().call('revealRecoveryKey');

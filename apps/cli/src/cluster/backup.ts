@@ -44,12 +44,12 @@ function cannotWrite(cause: unknown): UserError {
 export interface KeptBackupCommand {
   to: string;
   keep: number;
-  /** Absent: as it was. */
+  /** Undefined leaves the daily schedule unchanged. */
   daily?: boolean;
   managerSocket?: string;
 }
 
-/** Adds a backup to a place that keeps the newest ones. Resolves with a message for the user. */
+/** Stores a backup at the destination and removes the oldest ones there. Returns a message for the user. */
 export async function keepBackup(command: KeptBackupCommand): Promise<string> {
   const { to, keep, daily } = command;
   if (keep < 1) throw new UserError('--keep must be at least 1');
@@ -63,7 +63,7 @@ export async function keepBackup(command: KeptBackupCommand): Promise<string> {
   let bytes = await fetchBackup(managerSocket);
   const { head, state } = parseBackup(bytes, 'the manager');
   const { cluster } = decodeSnapshot([state]);
-  // A restored copy never counts the backups of the cluster it was made of as its own.
+  // A restored cluster gets its own series, so that it never treats the original cluster's backups as its own.
   const { atMs: restoredAtMs } = historyOf(cluster);
   const series = `enxame-${head.clusterId}${restoredAtMs === 0 ? '' : `.${restoredAtMs}`}-`;
   const name = `${series}${new Date(head.atMs).toISOString().replace(/[-:]|\.\d+/g, '')}.backup`;

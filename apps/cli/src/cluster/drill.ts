@@ -1,6 +1,6 @@
 /**
- * `enxame restore --drill`: proves a backup good. A cluster of one member begins with it in a folder of its own, takes a write
- * and ends again. It has no network, so that nobody hears of it.
+ * `enxame restore --drill`: checks that a backup can be restored. Starts a single-member cluster from it in a temporary
+ * directory, commits one write and stops. The cluster has no network, so it cannot contact other nodes.
  */
 import { describeError, type Cluster } from '#libs/model';
 import { makeStorageKey } from '#libs/pki';
@@ -72,7 +72,10 @@ export async function drillState(
   };
 }
 
-/** A cluster restored with a wrong root key could let no node join. The key is empty where only an external CA has it. */
+/**
+ * Throws if the root CA's key does not match its certificate, because no node could join the restored cluster. The key
+ * is empty if only an external CA has it.
+ */
 function requireKey({ keyPem, certificatePem }: Cluster['rootCa']): void {
   if (keyPem === '' || new X509Certificate(certificatePem).checkPrivateKey(createPrivateKey(keyPem))) return;
   throw new UserError("the cluster's CA key does not match its certificate");

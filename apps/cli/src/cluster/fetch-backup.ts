@@ -1,4 +1,4 @@
-/** The state of a running cluster, through the Docker context or from the private socket of one of its managers. */
+/** Fetches a backup of a running cluster's state, through the Docker context or a manager's private socket. */
 import { ApiError, type TransportResponse } from '#libs/api-client';
 import { nodeSocket } from '#libs/configuration';
 import {
@@ -21,7 +21,10 @@ import { nodeOfState } from './node-of-state.js';
 
 const answerWaitMs = 30_000;
 
-/** Undefined if the Docker context is to be used. Without a context: this machine's manager, or else that of the local cluster "dev". */
+/**
+ * Returns undefined if the Docker context should be used. Without a context, returns the socket of this machine's
+ * manager, or else that of the local cluster "dev".
+ */
 export async function defaultManagerSocket(): Promise<string | undefined> {
   if (isClientOnly()) return undefined;
   const hasContext = currentEndpoint().host !== `unix://${nodeSocket}`;
@@ -33,7 +36,7 @@ export async function defaultManagerSocket(): Promise<string | undefined> {
   );
 }
 
-/** Whole: its checksum has been compared. */
+/** Fetches a backup and verifies its checksum. */
 export async function fetchBackup(managerSocket: string | undefined): Promise<Buffer> {
   const answer = await (managerSocket === undefined
     ? apiClient().open('POST', publicBackup)
@@ -48,7 +51,10 @@ export async function fetchBackup(managerSocket: string | undefined): Promise<Bu
   return bytes;
 }
 
-/** Reports a backup for `enxame status`, and to the leader where it is to be repeated. */
+/**
+ * Records the backup in the cluster, so that `enxame status` can show it and the leader knows where to store daily
+ * backups.
+ */
 export async function reportBackup(managerSocket: string | undefined, body: BackupReport): Promise<void> {
   if (managerSocket === undefined) await apiClient().json('POST', publicBackupMade, { body });
   else await buffer((await call(managerSocket, 'POST', backupMade, body)).body);

@@ -1,4 +1,4 @@
-/** Takes the machines that are gone out of a restored state, and holds back everything that needs their data. Pure. */
+/** Removes lost machines from a restored state, and holds back everything that needs their data. Pure. */
 import {
   isJob,
   isTerminal,
@@ -38,7 +38,7 @@ export interface Machines {
 export interface Loss extends Adjustment {
   /** The lost volumes that services mount. */
   volumes: string[];
-  /** Why services will not start by themselves. */
+  /** Messages that explain why some services will not start without the user's help. */
   obstacles: string[];
 }
 
@@ -46,7 +46,8 @@ export function planLoss(view: ClusterView, { own, survivors }: Machines): Loss 
   const loss: Loss = { changes: [], notes: [], volumes: [], obstacles: [] };
   const before = view.nodes.get(own.id)!;
   const fields: Pick<Node, 'spec' | 'description' | 'status'> = {
-    // Until the images are back, a task would ask a registry for an image of the same name.
+    // Pause the node until the images are restored. Otherwise a task would pull an image of the same name from a
+    // registry.
     spec: { ...before.spec, Availability: 'pause' },
     description: { ...before.description, hostname: own.hostname },
     status: { state: 'unknown', message: 'restored from a backup', address: own.address },

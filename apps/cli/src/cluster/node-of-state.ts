@@ -1,4 +1,4 @@
-/** The configuration of the node whose state folder a restore fills. */
+/** Finds the configuration of the node whose state directory a restore writes. */
 import { machineNode } from '#libs/configuration';
 import type { NodeConfig } from '#libs/model';
 import { existsSync } from 'node:fs';
@@ -6,9 +6,12 @@ import { join, resolve } from 'node:path';
 import { readFileOf, UserError } from '../user-error.js';
 
 export interface NodeChoice {
-  /** Absent: that of this machine's node. */
+  /** Defaults to the state directory of this machine's node. */
   stateDir?: string;
-  /** Absent: the folder's own `config.json`, which nodes of `enxame dev up` have, or that of this machine's node. */
+  /**
+   * Defaults to `config.json` in the state directory, which nodes of `enxame dev up` have, or else to the configuration
+   * of this machine's node.
+   */
   config?: string;
 }
 

@@ -1,15 +1,18 @@
-/** Keeps a restored cluster from repeating or undoing what happened after its backup was made. Pure. */
+/** Keeps a restored cluster from repeating or undoing operations that happened after its backup was made. Pure. */
 import { isCommandRun, type Change, type ClusterView, type FeatureRow } from '#libs/model';
 import { cronRuns, cronStarts, isActiveMove, volumeLocks, volumeMoves } from '#libs/orchestrator';
 import { repositoryRecords } from '#libs/restic';
 
-/** The fields of the manager's table that a restore needs. */
+/** The fields of the manager's token table that a restore needs. */
 type Token = FeatureRow & { name: string; role: string; expiresAtMs?: number; isSession?: true };
 
 const tokenTable = 'api-tokens/token';
-/** Work that was under way. Repeating the restore of a volume, for example, would replace newer data. */
+/**
+ * Operations that were in progress at the time of the backup. They must not be repeated: restoring a volume again, for
+ * example, would overwrite newer data.
+ */
 const tablesOfWork = [volumeLocks.name, 'volume-backups/operation', 'alerts/message'] as const;
-/** They describe the backups of the original cluster. The restored one begins lines of its own. */
+/** These tables describe the original cluster's backups. The restored cluster starts its own backup lines. */
 const tablesOfBackups = ['volume-backups/record', repositoryRecords.name] as const;
 const unknownOutcome = 'the cluster was restored from a backup that does not show how this ended';
 

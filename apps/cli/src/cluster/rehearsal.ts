@@ -5,7 +5,10 @@ import type { Adjustment } from './older-state.js';
 
 const destinationTable = 'alerts/destination';
 
-/** The managers and the nodes see to the rest, because of `cluster.rehearsal`: no backups, no certificate orders, and the firewall. */
+/**
+ * The managers and nodes enforce the rest when `cluster.rehearsal` is set: no backups, no certificate orders, and the
+ * firewall.
+ */
 export function planRehearsal(view: ClusterView, { allowsOutside }: { allowsOutside: boolean }): Adjustment {
   const changes: Change[] = [
     { op: 'patch', table: 'clusters', id: view.cluster!.id, fields: { backup: undefined } },
@@ -28,7 +31,7 @@ export function planRehearsal(view: ClusterView, { allowsOutside }: { allowsOuts
   return { changes, notes: [...notes, 'To end the rehearsal, run: docker swarm leave --force'] };
 }
 
-/** How the service would get past the firewall. */
+/** Returns how the service would bypass the rehearsal's firewall, or undefined if it would not. */
 function wayOutOf(view: ClusterView, { spec, revisionId }: Readonly<Service>): string | undefined {
   const { ContainerSpec: container, Networks: networks = spec.Networks ?? [] } = spec.TaskTemplate;
   if (container === undefined) return 'it is a plugin';

@@ -35,7 +35,7 @@ export interface RestoredVolume {
 
 /** False for a volume that has its data already: restoring it again would discard newer writes. */
 export async function isStillLost(api: ApiClient, volume: string): Promise<boolean> {
-  // The cluster carries on with the restore of a command that was interrupted.
+  // If an earlier run of this command was interrupted, the cluster may still be restoring the volume.
   while (
     (await api.call('listVolumeBackupStates')).volumes.some(
       (each) => each.volume === volume && each.running === 'restore',
@@ -87,7 +87,7 @@ interface ShownTask {
   Status: { State: string };
 }
 
-/** Returns the IDs of the services that do not run after some minutes, or that keep failing. */
+/** Returns the IDs of the services that keep failing or are still not running after five minutes. */
 export async function waitForServices(api: ApiClient, isOld: (taskId: string) => boolean): Promise<string[]> {
   const untilMs = performance.now() + servicesWaitMs;
   for (;;) {
@@ -106,7 +106,7 @@ export function judgeServices(tasks: readonly ShownTask[]): { down: string[]; is
   const failed = servicesOf(({ Status }) => ['failed', 'rejected'].includes(Status.State));
   const waiting = servicesOf((task) => !['shutdown', 'remove'].includes(task.DesiredState) && !isUp(task));
   return {
-    // A task that is not restarted leaves nothing to wait for.
+    // A failed task that is not restarted has no waiting replacement, but its service is down too.
     down: [...new Set([...waiting, ...failed.filter((id) => !up.has(id))])],
     isFinal: waiting.every((id) => failed.filter((each) => each === id).length > failuresMax),
   };

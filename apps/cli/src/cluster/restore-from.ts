@@ -1,6 +1,7 @@
 /**
- * `enxame restore --from`: the whole cluster on a new machine, from its backup target. The node runs no task, and the cluster backs up
- * nothing, until images and volumes are back. Running the command again continues a restore that was interrupted or incomplete.
+ * `enxame restore --from`: restores the whole cluster on a new machine from its backup target. The node runs no tasks,
+ * and the cluster makes no backups, until the images and volumes are restored. Running the command again resumes an
+ * interrupted or incomplete restore.
  */
 import type { ApiClient } from '#libs/api-client';
 import { forEachLimited } from '#libs/concurrency';
@@ -73,7 +74,7 @@ export interface RestoreFromOptions extends RestoreOptions {
   allowOutside?: boolean;
 }
 
-/** A node is silent while it unpacks a large image. */
+/** A node sends no output while it unpacks a large image. */
 const answerWaitMs = 1_800_000;
 const probesAtOnce = 64;
 
@@ -148,7 +149,7 @@ const choiceOf = ({ at, cluster, revokeTokens, line, rehearse, allowOutside }: R
 
 const hashOf = (target: Target): string => createHash('sha256').update(JSON.stringify(target)).digest('hex');
 
-/** Writes the node's state. Nothing is changed before this. */
+/** Writes the node's state. This is the first step of the restore that changes anything. */
 async function begin(
   config: NodeConfig,
   backup: OpenBackup,
@@ -157,7 +158,7 @@ async function begin(
 ): Promise<Recovery> {
   const { takeOver = false } = options;
   const rehearsal = options.rehearse ? { allowsOutside: options.allowOutside === true } : undefined;
-  // A rehearsal runs beside the original cluster, and has nothing to do with its machines.
+  // A rehearsal runs alongside the original cluster, so it does not probe that cluster's machines.
   const [answered, survivors] = await Promise.all([
     takeOver || rehearsal ? undefined : findLivingManager(backup.managers, backup.cluster.id),
     rehearsal ? new Set<string>() : findSurvivors(backup),
@@ -200,7 +201,7 @@ async function begin(
   };
   mkdirSync(config.stateDir, { recursive: true, mode: 0o700 });
   replaceDurablySync(join(config.stateDir, recoveryFile), JSON.stringify(recovery));
-  // The managers were asked a moment ago, so the node need not ask them again.
+  // The former managers were probed above, so the node need not probe them again.
   await writeState(config, { ...changed(adjusted, changes), managers: [] }, { takeOver, rehearsal });
   return recovery;
 }
@@ -218,7 +219,10 @@ async function findSurvivors({ state }: OpenBackup): Promise<Set<string>> {
   return survivors;
 }
 
-/** Notes each success in `recovery`, and returns the failures. One failure does not keep the other services down. */
+/**
+ * Restores images and volumes. Records each success in `recovery` and returns the failures, so that one failure does
+ * not keep the other services down.
+ */
 async function restoreData(
   api: ApiClient,
   source: TargetBackups,
@@ -230,7 +234,7 @@ async function restoreData(
   const images = source.images.filter(({ id }) => recovery.snapshot.images.includes(id));
   if (images.length < recovery.snapshot.images.length)
     failures.push("Some of the backup's images have been deleted from the target.");
-  // An older image may bring a tag along, so the images that services name by tag come last.
+  // Loading an older image may also set a tag, so the images that services refer to by tag are loaded last.
   for (const image of images.sort(
     (a, b) => Number(b.reference.includes('@')) - Number(a.reference.includes('@')),
   )) {

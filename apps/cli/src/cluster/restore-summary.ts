@@ -1,4 +1,4 @@
-/** What `enxame restore --from` has done so far, and the summary that it ends with. */
+/** The progress of `enxame restore --from`, and its final summary. */
 import { isJob, stackLabel, type ClusterView } from '#libs/model';
 import { servicesMounting } from '#libs/orchestrator';
 import type { StateSnapshot } from '#libs/restic';
@@ -62,7 +62,10 @@ export function summaryOf(
   ].join('\n');
 }
 
-/** The state may be newer than a volume, and then shows a migration as done that the restored database has never seen. */
+/**
+ * Warns about jobs that completed after the volume's backup. The state may show a migration as done although the
+ * restored database has never seen it.
+ */
 function laterJobs(view: ClusterView, volume: string, atMs: number): string[] {
   const stacks = servicesMounting(view, volume).map(({ spec }) => spec.Labels?.[stackLabel]);
   return [...view.services.all()]

@@ -1,7 +1,7 @@
 /**
- * `enxame restore`: makes the state folder of a node that of the only manager of a cluster, as a backup has it.
- * The cluster keeps its id, CA, services and nodes; workers come back by their certificates, other managers have to
- * leave and join again.
+ * `enxame restore`: writes a backup into a node's state directory, which makes the node the only manager of the
+ * restored cluster. The cluster keeps its ID, CA, services and nodes. Workers reconnect with their certificates, and
+ * other managers must leave and rejoin.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
@@ -42,21 +42,27 @@ import { readBackupAt } from './backup-place.js';
 import { nodeOfState, readJson, type NodeChoice } from './node-of-state.js';
 import { planOlderState, returningTokens, type Adjustment } from './older-state.js';
 
-/** Raft terms that are skipped: generations that the old cluster gave out after the backup must be lower than new ones. */
+/**
+ * The number of Raft terms to skip, so that new generations are higher than any that the original cluster issued after
+ * the backup.
+ */
 const termsSkipped = 100_000;
 const pingWaitMs = 3_000;
 
-/** Files that make a folder that of a node in a cluster. The mark of an unfinished restore is the last to go. */
+/**
+ * The files that make a state directory belong to a cluster member. The marker of an unfinished restore is removed
+ * last.
+ */
 const swarmFile = 'swarm.json';
 const stateOfMember = [swarmFile, 'certificates', 'raft', 'raft-id', storageKeysFile, 'tasks', restoredFile];
 
 export interface RestoreOptions extends NodeChoice {
-  /** Restores although the cluster that the backup was made of may still run. */
+  /** Restore even if the original cluster may still be running. */
   takeOver?: boolean;
   revokeTokens?: boolean;
 }
 
-/** Resolves with what the user is to know now. */
+/** Returns a message for the user. */
 export async function restore(file: string, options: RestoreOptions): Promise<string> {
   const { takeOver = false } = options;
   const bytes = await readBackupAt(file);
@@ -113,7 +119,10 @@ export function changed(backup: OpenBackup, changes: readonly Change[]): OpenBac
   return { ...backup, state, cluster: state.cluster! };
 }
 
-/** Asks about the tokens before the cluster starts, so that a revoked one is never valid. */
+/**
+ * Asks whether to revoke the API tokens before the cluster starts, so that a token revoked after the backup need never
+ * become valid again.
+ */
 export async function adjustToPresent({ state }: OpenBackup, options: RestoreOptions): Promise<Adjustment> {
   const tokens = returningTokens(state, Date.now()).join(', ');
   const question = `The backup has these API tokens, including any that you revoked later: ${tokens}.\nRevoke them all?`;
@@ -121,7 +130,7 @@ export async function adjustToPresent({ state }: OpenBackup, options: RestoreOpt
   return planOlderState(state, { nowMs: Date.now(), revokeTokens });
 }
 
-/** `answered`: a manager of the original cluster that still runs. */
+/** `answered` is the address of a manager of the original cluster that is still running. */
 export async function writeState(
   config: NodeConfig,
   { head, managers, ...before }: OpenBackup,
@@ -183,14 +192,14 @@ export async function isRunning({ apiSocket: socketPath }: NodeConfig): Promise<
     await callEngine({ socketPath, method: 'GET', path: '/_ping', timeoutMs: pingWaitMs });
     return true;
   } catch (error) {
-    // A daemon that hangs is running, too.
+    // A daemon that hangs also counts as running.
     return !['ENOENT', 'ECONNREFUSED'].includes((error as NodeJS.ErrnoException).code ?? '');
   }
 }
 
 /**
- * Signs a certificate with the key in the backup; where it has none, an external CA signs, which knows the manager that
- * made the backup.
+ * Issues the node's certificate with the CA key in the backup. If the backup has no key, the external CA signs it, and
+ * the request uses the credentials of the manager that made the backup.
  */
 async function certify(
   cluster: Readonly<Cluster>,
@@ -207,11 +216,15 @@ async function certify(
   return { keyPem, certificatePem, rootCertificatePem: cluster.rootCa.certificatePem };
 }
 
-/** Finds the remains of an interrupted restore, to begin anew. Refuses the state of any other member. */
+/**
+ * Returns the state files that an earlier restore left behind, which may be removed. Throws if the directory holds the
+ * state of any other cluster member.
+ */
 export function requireRoom(stateDir: string): string[] {
   const present = stateOfMember.filter((name) => existsSync(join(stateDir, name)));
   const isOfMember = present.some((name) => name !== swarmFile) || isInCluster(stateDir);
-  // A copy that has never taken its place is worth no more than the backup.
+  // A restored state that never replaced the original cluster holds nothing beyond the backup, so it may be
+  // overwritten.
   const isCopy = [unfinishedRestoreFile, restoredFile].some((name) => existsSync(join(stateDir, name)));
   if (isOfMember && !isCopy) {
     throw new UserError(
@@ -221,7 +234,7 @@ export function requireRoom(stateDir: string): string[] {
   return present;
 }
 
-/** A node that has left its cluster says so in its file. */
+/** A node that has left its cluster still has the file, with the membership `none`. */
 export function isInCluster(stateDir: string): boolean {
   const file = join(stateDir, swarmFile);
   return existsSync(file) && readJson<Pick<NodeConfig, 'membership'>>(file).membership.kind !== 'none';
@@ -236,7 +249,7 @@ function managersIn(state: StoreState): string[] {
   return [...state.nodes.all()].flatMap(({ manager }) => manager?.address ?? []);
 }
 
-/** The other managers of before are not waited for: they are workers until they have joined again. */
+/** Demotes all other managers to workers until they rejoin, so that the restored cluster does not wait for them. */
 export function asOnlyManager(
   state: StoreState,
   own: { nodeId: string; raftId: string; address: string },

@@ -1,4 +1,4 @@
-/** The node that `enxame restore --from` fills: finding it, and starting it on the restored state. */
+/** Finds the node that `enxame restore --from` restores into, and starts it on the restored state. */
 import type { DockerNode } from '#libs/api-client';
 import { describeError, type NodeConfig } from '#libs/model';
 import { spawnSync } from 'node:child_process';
@@ -15,7 +15,7 @@ const startWaitMs = 600_000;
 
 export interface RestoredNode {
   config: NodeConfig;
-  /** systemd runs it, as enxame.service. */
+  /** Whether systemd runs the node as enxame.service. */
   isInstalled: boolean;
 }
 

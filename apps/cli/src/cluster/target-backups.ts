@@ -61,7 +61,7 @@ export function describeState({ writer, ancestors, host, services, bytes, atMs }
   return printable(`line ${writer}: ${facts.join(', ')}`);
 }
 
-/** Asks if several lines could be meant, and stops if there is no terminal to ask on. */
+/** Prompts if several backup lines match. Throws if there is no terminal to prompt on. */
 export async function chooseState(
   states: readonly StateSnapshot[],
   choice: StateChoice,
@@ -84,7 +84,7 @@ export async function chooseState(
   );
 }
 
-/** The chosen state, and the newer ones that are not used. */
+/** Returns output lines that describe the chosen state and the newer states that are not used. */
 export function planLines(states: readonly StateSnapshot[], chosen: StateSnapshot): string[] {
   const newer = latestOfEachLine(states.slice(states.findIndex(({ id }) => id === chosen.id) + 1));
   return [

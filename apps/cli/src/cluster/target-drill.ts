@@ -1,4 +1,4 @@
-/** `enxame restore --from --drill`: reads all that a restore would read, and stores none of it. */
+/** `enxame restore --from --drill`: reads everything that a restore would read, without storing it. */
 import { describeError, formatBytes, settingsOf, writerOf, type ClusterView } from '#libs/model';
 import { servicesMounting } from '#libs/orchestrator';
 import { explainFailedRead, imageFile, type Repository, type StateSnapshot } from '#libs/restic';
@@ -64,7 +64,10 @@ export async function drillTarget(
   console.log('\nThe backup is good.');
 }
 
-/** A command's output is stored under one of its service's volumes, and stands for all of them. */
+/**
+ * Whether the volume should have a backup. The output of a backup command is stored under one of the service's volumes,
+ * and covers all of them.
+ */
 function isExpected(view: ClusterView, volume: string): boolean {
   return servicesMounting(view, volume).some(({ spec }) => {
     const { schedule, command } = settingsOf(spec).backup;

@@ -1,4 +1,4 @@
-/** Which backup of each volume a restore of the whole cluster takes. Pure. */
+/** Chooses the backup of each volume that a whole-cluster restore uses. Pure. */
 import {
   chooseVolumeBackup,
   lineOf,
@@ -9,8 +9,9 @@ import {
 } from '#libs/model';
 
 /**
- * The latest backup in the lines of `writer`, the cluster that is being restored. `listed` has the backups of this volume and of those
- * that its services mount with it. Undefined if the target has no backup of the volume, and throws if none of them fits.
+ * Chooses the latest backup in the backup lines of `writer`, the cluster that is being restored. `listed` has the
+ * backups of this volume and of the other volumes that its services mount. Returns undefined if the target has no
+ * backup of the volume, and throws if none is suitable.
  */
 export function chooseForCluster(
   volume: string,
@@ -33,7 +34,8 @@ export function chooseForCluster(
   const others = [...listed.keys()].filter(
     (name) => name !== volume && (latest.set?.volumes.includes(name) ?? true),
   );
-  // A service's volumes are completed one by one, so the machine may have died in between. Its data and its log must still match.
+  // The backups of a service's volumes finish one at a time, so the machine may have died between two of them. Prefer
+  // backups that were taken together, because a database's data and log must match.
   const matching = others.flatMap((name) => {
     const theirs = ofWriter(name).at(-1);
     return own.filter((each) => theirs !== undefined && wereTakenTogether(each, theirs, latest));
@@ -44,6 +46,7 @@ export function chooseForCluster(
 
 function wereTakenTogether(own: VolumeBackup, theirs: VolumeBackup, latest: VolumeBackup): boolean {
   if (own.set !== undefined) return own.set.id === theirs.set?.id;
-  // Version 0.6.0 recorded no sets. The backups of a service's other volumes stop when it changes to dumps, or loses the label.
+  // Version 0.6.0 recorded no sets. The backups of a service's other volumes stop when the service switches to dumps or
+  // loses its backup label.
   return own.atMs === theirs.atMs && latest.kind === 'files' && own.service === latest.service;
 }

@@ -18,7 +18,7 @@ interface DevUpOptions {
   usernsRemap?: string;
   bare: boolean;
   demo: boolean;
-  /** Print a login link. It is a token, so it opens the HTTPS port. */
+  /** Print a login link. The link is an API token, so creating it opens the HTTPS port. */
   dashboard?: boolean;
   detach: boolean;
 }

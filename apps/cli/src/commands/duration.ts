@@ -1,7 +1,7 @@
 import { parseDurationMs } from '#libs/model';
 import { InvalidArgumentError } from 'commander';
 
-/** An option's value, such as `1h30m`, in whole seconds. */
+/** Parses a duration such as `1h30m` into whole seconds. */
 export function parseDuration(text: string): number {
   const ms = parseDurationMs(text) ?? 0;
   if (ms < 1_000)

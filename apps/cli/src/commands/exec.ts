@@ -1,4 +1,4 @@
-/** Commands that reach into a service. */
+/** Commands that run programs in a service and forward ports to it. */
 import { withFullName } from '../service-name.js';
 import type { CliCommand } from './command.js';
 import { lazy } from './lazy.js';

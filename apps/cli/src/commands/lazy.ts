@@ -4,7 +4,10 @@ type Actions<Module> = {
     : never;
 };
 
-/** The functions of a module that is loaded when one of them is called, so that a command does not load the code of all others. */
+/**
+ * Returns proxies for a module's functions that load the module when called, so that a command does not load the code
+ * of all the others.
+ */
 export function lazy<Module>(load: () => Promise<Module>): Actions<Module> {
   return new Proxy({} as Actions<Module>, {
     get:

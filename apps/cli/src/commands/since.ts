@@ -1,7 +1,7 @@
 import { parseDurationMs } from '#libs/model';
 import { InvalidArgumentError } from 'commander';
 
-/** A duration ago (`3d`) or a time (`2026-01-31 03:00`, local unless it has a zone), in RFC 3339. */
+/** Converts a duration before now (`3d`) or a time (`2026-01-31 03:00`, local unless it has a zone) to RFC 3339. */
 export function parseSince(given: string): string {
   const text = given.trim();
   const agoMs = parseDurationMs(text.toLowerCase());

@@ -1,4 +1,4 @@
-/** Asks the cluster whether it would accept the whole plan, so that a refusal comes before the first change. */
+/** Asks the cluster whether it would accept the whole plan, so that a rejection comes before the first change. */
 import type { ApiClient, Operations } from '#libs/api-client';
 import { unexpectedWarnings, type Leftover, type Plan, type Position, type Warning } from '#libs/compose';
 import { inComposeTerms } from './compose-advice.js';

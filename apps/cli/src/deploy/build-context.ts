@@ -1,4 +1,4 @@
-/** The files of a build on this machine: which are sent, their hash, and their archive. */
+/** A build context on this machine: selects the files to send, hashes them and archives them. */
 import { ComposeError, type Build } from '#libs/compose';
 import {
   isIgnored,
@@ -15,7 +15,7 @@ import { createReadStream, existsSync, lstatSync, readdirSync, readFileSync, rea
 import { join, resolve } from 'node:path';
 import { diskFiles } from './read-project.js';
 
-/** The Dockerfile travels under a name of its own, because it may be inline, ignored or outside the context. */
+/** The Dockerfile is sent under a separate name, because it may be inline, ignored or outside the context. */
 export const sentDockerfile = '.enxame.Dockerfile';
 const ignoreFile = '.dockerignore';
 const smallFileBytes = 1024 * 1024;
@@ -34,7 +34,7 @@ export class BuildContext {
   readonly #dockerfile: string;
   readonly #entries: Entry[] = [];
 
-  /** Throws `ComposeError` with the line of the build. */
+  /** Throws a `ComposeError` that points to the build's line in the Compose file. */
   static read(build: Build): BuildContext {
     try {
       return new BuildContext(build);
@@ -61,7 +61,9 @@ export class BuildContext {
     return this.#entries.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   }
 
-  /** Times and the group's and others' permissions do not count, so that every checkout of one commit has the same hash. */
+  /**
+   * Ignores timestamps and the permissions of group and others, so that every checkout of a commit has the same hash.
+   */
   async hash(): Promise<string> {
     const hash = createHash('sha256').update(JSON.stringify(this.#dockerfile));
     for (const entry of this.#entries) {

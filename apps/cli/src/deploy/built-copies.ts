@@ -10,7 +10,7 @@ import type { Terminal } from './terminal.js';
 const copyWaitMsMax = 60_000;
 const pollMs = 250;
 
-/** Each as `NAME:TAG@DIGEST`. */
+/** Returns each image as `NAME:TAG@DIGEST`. */
 export function builtImagesIn({ services }: Plan): Set<string> {
   return new Set(
     services.flatMap(({ service, needsBuild, spec }) =>
@@ -56,7 +56,10 @@ export async function awaitCopies(api: ApiClient, plan: Plan, terminal: Terminal
   }
 }
 
-/** Spare copies have no tag, but `--no-build` and `docker run` look for one. Only admins may pull and tag. */
+/**
+ * Restores the image's tag. Spare copies have no tag, but `--no-build` and `docker run` look for one. Only admins may
+ * pull and tag.
+ */
 async function restoreName(api: ApiClient, image: string, name: string): Promise<void> {
   if ((await unless(404, api.json('GET', `/images/${name}/json`))) !== undefined) return;
   const { body } = await api.open('POST', '/images/create', { query: { fromImage: image } });

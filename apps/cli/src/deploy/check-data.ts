@@ -1,10 +1,13 @@
-/** The plan's data comes from the cluster's records. This corrects it where the nodes have something else. */
+/**
+ * Corrects the plan's description of data, which comes from the cluster's records, where the nodes' actual volumes
+ * differ.
+ */
 import type { ApiClient } from '#libs/api-client';
 import type { ClusterState, DataPlan } from '#libs/compose';
 
 type Places = Pick<ClusterState, 'volumes' | 'hostnames'>;
 
-/** The list makes every node measure its volumes, and a deployment must not depend on that. */
+/** Listing volumes makes every node measure them, and a deployment must not be held up by that. */
 const listWaitMs = 10_000;
 
 const isNewVolume = ({ kind, state }: DataPlan): boolean => kind === 'volume' && state === 'new';
@@ -26,7 +29,10 @@ export async function checkData(
   return Promise.all(checked.map((each) => withBackup(api, each)));
 }
 
-/** The cluster may have no record of a backup that the target has, for example after it was attached. */
+/**
+ * The target may have a backup that the cluster has no record of, for example if an existing target was attached to the
+ * cluster.
+ */
 async function withBackup(api: ApiClient, data: DataPlan): Promise<DataPlan> {
   if (data.kind !== 'volume' || !['new', 'missing', 'node-removed'].includes(data.state)) return data;
   const request = { params: { name: data.name }, signal: AbortSignal.timeout(listWaitMs) };

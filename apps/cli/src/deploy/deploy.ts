@@ -1,4 +1,7 @@
-/** `enxame deploy`: load, plan, ask and build. Then it hands the deployment to the cluster, and only watches it. */
+/**
+ * `enxame deploy`: loads the project, plans, asks for confirmation and builds. Then it submits the deployment to the
+ * cluster and only watches it.
+ */
 import { ApiError } from '#libs/api-client';
 import { changeBetween, ComposeError, convertProject, planStack, unexpectedWarnings } from '#libs/compose';
 import type { ClusterState, Plan, Stack } from '#libs/compose';

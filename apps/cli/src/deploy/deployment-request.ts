@@ -1,4 +1,4 @@
-/** A plan as the request that starts a deployment. */
+/** Converts a plan into the request that starts a deployment. */
 import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
 import { ComposeError, imageNameOf, type Plan } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
@@ -8,7 +8,7 @@ import { requestsAtOnce } from './stack-client.js';
 
 type Request = Operations['createDeployment']['request']['body'];
 
-/** A request may have 4 MiB, and the specs need room too. */
+/** A request is limited to 4 MiB, and the specs need room too. */
 const payloadBytesMax = 2 * 1024 * 1024;
 
 export async function requestOf(
@@ -40,7 +40,10 @@ export async function requestOf(
   };
 }
 
-/** Running tasks keep the content that they have, so this changes nothing for them. */
+/**
+ * Stores the secrets and configs before the deployment starts. Running tasks keep their current content, so they are
+ * not affected.
+ */
 async function storeAhead(api: ApiClient, { payloads }: Plan): Promise<void> {
   await forEachLimited(payloads, requestsAtOnce, async ({ payload: { kind, at, spec }, live }) => {
     const path = `/${kind}s/${live ? `${live.ID}/update` : 'create'}`;
@@ -53,7 +56,10 @@ async function storeAhead(api: ApiClient, { payloads }: Plan): Promise<void> {
   });
 }
 
-/** With `-dirty` if tracked files have uncommitted changes. Undefined outside a git repository, or without git. */
+/**
+ * Returns the git commit, with `-dirty` if tracked files have uncommitted changes. Undefined outside a git repository,
+ * or without git.
+ */
 export function commitOf(directory: string): string | undefined {
   const command = ['describe', '--always', '--dirty', '--abbrev=40', '--exclude=*'];
   try {

@@ -33,7 +33,10 @@ async function readVolumes(
   return { volumes: [...nodes].map(([name, names]) => ({ name, nodes: [...names] })) };
 }
 
-/** Where the data of the plan is. Tokens that are limited to stacks may not be allowed to list nodes. */
+/**
+ * Reads the volumes and the nodes' hostnames, to locate the plan's data. Tokens that are limited to stacks may not be
+ * allowed to list nodes.
+ */
 export async function readDataPlaces(
   api: ApiClient,
 ): Promise<Pick<ClusterState, 'volumes' | 'withAnonymousVolumes' | 'hostnames'>> {
@@ -53,7 +56,7 @@ export async function readExistingData(api: ApiClient, stack: string): Promise<E
   };
 }
 
-/** Undefined if the cluster answers with that status. */
+/** Returns undefined if the request fails with the given HTTP status. */
 export async function unless<T>(status: number, request: Promise<T>): Promise<T | undefined> {
   try {
     return await request;

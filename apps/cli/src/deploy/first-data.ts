@@ -82,7 +82,8 @@ function hasFiles(path: string): boolean {
   try {
     return readdirSync(path).some((name) => !['.gitkeep', '.gitignore', '.keep', '.DS_Store'].includes(name));
   } catch {
-    // A database's directory often belongs to another user. Copying it reports that.
+    // A database's directory often belongs to another user. Assume that it has files, and let the copy report the
+    // error.
     return true;
   }
 }

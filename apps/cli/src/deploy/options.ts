@@ -9,7 +9,7 @@ export interface DeployOptions {
   json: boolean;
   yes: boolean;
   prune: boolean;
-  /** Absent: build what has changed. */
+  /** If undefined, only images whose sources have changed are built. */
   build?: boolean;
   bindsAsVolumes: boolean;
   copyData?: boolean;

@@ -1,4 +1,4 @@
-/** A plan as text and as JSON. Neither has the content of a secret or config. */
+/** Formats a plan as text and as JSON. Neither includes the content of a secret or config. */
 import type { Operations } from '#libs/api-client';
 import { consequencesOf, type Plan, type ServicePlan, type Stack, type Warning } from '#libs/compose';
 import { isJob } from '#libs/model';
@@ -12,9 +12,9 @@ export interface Report {
   buildCount: number;
   prunes: boolean;
   warnings: Warning[];
-  /** Images that run already, and whose registry did not say which digest their tag has now. */
+  /** Images that are already running, and whose tag could not be resolved to its current digest. */
   unchecked?: string[];
-  /** Absent: no service changes. */
+  /** Undefined if no service changes. */
   fit: Operations['checkPlacement']['response'] | undefined;
 }
 
@@ -48,7 +48,7 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
       ...(isDetailed ? (changing[index] as ServicePlan).differences.map(changeLine) : []),
     ],
   );
-  // Without details, a secret or config is mentioned only if no service's line stands for it.
+  // The short form lists networks, secrets and configs only if no service changes.
   const resources =
     !isDetailed && changing.length > 0
       ? []
@@ -143,7 +143,7 @@ export function planDocument(report: Report): object {
   };
 }
 
-/** A secret's value may also be in a variable, a command or a label. */
+/** Hides the values of secrets, which may also appear in a variable, a command or a label. */
 function withoutSecrets(report: Report): Report {
   const secrets = report.stack.payloads
     .filter(({ kind }) => kind === 'secret')

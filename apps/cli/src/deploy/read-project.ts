@@ -5,7 +5,10 @@ import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { DeployOptions } from './options.js';
 
-/** Above every limit of the library. A pipe or a device has no size, so reading has to stop by itself. */
+/**
+ * Larger than every size limit of the Compose library. A pipe or device has no size to check first, so the read itself
+ * must be bounded.
+ */
 const readBytesMax = 4 * 1024 * 1024 + 4;
 
 function readBounded(path: string): Buffer {

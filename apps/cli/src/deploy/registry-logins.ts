@@ -19,7 +19,7 @@ export class RegistryLogins {
   readonly #config: DockerConfig = {};
   readonly #known = new Map<string, RegistryAuth | undefined>();
 
-  /** Without `isEnabled`, there are no credentials. */
+  /** If `isEnabled` is false, no credentials are loaded. */
   constructor(isEnabled: boolean, directory = dockerConfigDirectory()) {
     const file = join(directory, 'config.json');
     if (!isEnabled || !existsSync(file)) return;

@@ -5,7 +5,7 @@ import type { ClusterState, LiveNetwork, LivePayload, LiveService, LiveTask } fr
 import { forEachLimited } from '#libs/concurrency';
 import { isCommandRun, serviceLabels } from '#libs/model';
 
-/** Each request is a session of one ssh connection, and sshd allows ten by default. */
+/** Over ssh, each request is a session on one shared connection, and sshd allows ten sessions by default. */
 export const requestsAtOnce = 4;
 
 export class StackClient {
@@ -37,7 +37,7 @@ export class StackClient {
     };
   }
 
-  /** The stack's own, and those of other owners that it names. */
+  /** Reads the stack's own secrets or configs, and those that it refers to by name but does not own. */
   async #readPayloads(kind: PayloadKind): Promise<LivePayload[]> {
     const wanted = new Map(
       this.#stack.payloads.filter((each) => each.kind === kind).map(({ spec }) => [spec.Name, spec]),

@@ -106,7 +106,7 @@ export class StackImages implements Images {
     });
   }
 
-  /** Notes the images of earlier builds that must be built again. */
+  /** Records the previously built images that no connected node has, so that they are built again. */
   async findLost(api: ApiClient, cluster: ClusterState): Promise<void> {
     if (this.fingerprints.size === 0) return;
     const plan = planStack(this.#stack, cluster, this);

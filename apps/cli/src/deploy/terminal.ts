@@ -1,4 +1,4 @@
-/** Output of a deployment: lines that stay and, on a terminal, a block below them that is redrawn. */
+/** The output of a deployment: permanent lines and, on a terminal, a live block below them that is redrawn. */
 import { printable, warningLine } from '../output.js';
 
 export class Terminal {
@@ -19,7 +19,7 @@ export class Terminal {
     this.#above(() => this.#output.write(textOf(lines)));
   }
 
-  /** The dry run and the write give the same warnings, so each is printed once. */
+  /** Prints each warning only once, because the dry run and the real write return the same warnings. */
   warn(message: string): void {
     if (this.#warned.has(message)) return;
     this.#warned.add(message);

@@ -1,12 +1,15 @@
-/** A local cluster's directory is beside those of this machine's own node. Earlier versions let it have the name of one. */
+/**
+ * Removes a local cluster's data. Its directory is next to the directories of this machine's own node, and earlier
+ * versions allowed it to have the same name as one of those.
+ */
 import { readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { takenFolders } from './layout.js';
 
-/** What a local cluster creates in its directory, with temporary and rotated files. */
+/** Matches the entries that a local cluster creates in its directory, including temporary and rotated files. */
 const ownEntry = /^(node-\d+$|cluster\.json|supervisor\.log|underlay\.nft)/;
 
-/** From a directory that the machine's node uses too, it removes only the cluster's own files. */
+/** If the machine's node uses the directory too, removes only the cluster's own files. */
 export function removeClusterData(directory: string): void {
   const paths = takenFolders.includes(basename(directory))
     ? readdirSync(directory)

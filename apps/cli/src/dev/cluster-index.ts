@@ -1,4 +1,4 @@
-/** Gives every local cluster a small number of its own, which its kernel names and subnets derive from. */
+/** Assigns each local cluster a small unique index, from which its kernel object names and subnets are derived. */
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { replaceDurablySync } from '#libs/files';
 import { devClusterIndexMax, runRoot, stateRoot } from './layout.js';
@@ -8,7 +8,7 @@ export interface ClusterRecord {
   index: number;
   managers: number;
   workers: number;
-  /** The nodes join no cluster by themselves. */
+  /** The nodes do not form a cluster automatically. */
   bare?: boolean;
   heartbeatPeriodMs: number;
   telemetryUrl?: string;
@@ -18,7 +18,7 @@ export interface ClusterRecord {
 const claimGraceMs = 60_000;
 const indexFolder = `${stateRoot}/.index`;
 
-/** The record of a cluster that was made before, running or not. */
+/** Returns the record of an existing cluster, whether or not it is running. */
 export function readClusterRecord(name: string): ClusterRecord | undefined {
   const file = `${stateRoot}/${name}/cluster.json`;
   return existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as ClusterRecord) : undefined;
@@ -38,8 +38,8 @@ export function listClusterRecords(): ClusterRecord[] {
 }
 
 /**
- * Claims the lowest free index by creating its file exclusively: two clusters started at once cannot get the same.
- * The claim lasts as long as the cluster's state does.
+ * Claims the lowest free index by creating its file exclusively, so that two clusters started at once cannot get the
+ * same index. The claim lasts as long as the cluster's state.
  */
 export function claimClusterIndex(name: string): number {
   mkdirSync(indexFolder, { recursive: true });
@@ -63,12 +63,12 @@ export function claimClusterIndex(name: string): number {
   );
 }
 
-/** Frees the places of clusters whose state was removed by hand. */
+/** Releases the indexes of clusters whose state was removed by hand. */
 function forgetAbandonedClaims(): void {
   for (const entry of readdirSync(indexFolder)) {
     const file = `${indexFolder}/${entry}`;
     const name = readFileSync(file, 'utf8');
-    // A claim comes a moment before the state it is for.
+    // An index is claimed shortly before the cluster's state is created.
     const isFresh = Date.now() - statSync(file).mtimeMs < claimGraceMs;
     if (isFresh || existsSync(`${stateRoot}/${name}`) || existsSync(`${runRoot}/${name}`)) continue;
     rmSync(file, { force: true });

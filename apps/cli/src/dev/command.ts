@@ -1,6 +1,9 @@
 import { spawnSync } from 'node:child_process';
 
-/** Runs a short command to its end. Throws with the command and what it said. */
+/**
+ * Runs a short command synchronously and returns its output. On failure, throws an error with the command and its
+ * stderr.
+ */
 export function runCommand(command: string, args: readonly string[], input?: string): string {
   const result = spawnSync(command, args, { encoding: 'utf8', ...(input === undefined ? {} : { input }) });
   if (result.error) throw new Error(`${command}: ${result.error.message}`);
@@ -12,7 +15,7 @@ export function runCommand(command: string, args: readonly string[], input?: str
   return result.stdout;
 }
 
-/** Runs a clean-up command, which may fail because the thing is gone already. */
+/** Runs a clean-up command and returns whether it succeeded. It may fail because the object was already removed. */
 export function tryCommand(command: string, args: readonly string[]): boolean {
   return spawnSync(command, args, { stdio: 'ignore' }).status === 0;
 }

@@ -1,4 +1,4 @@
-/** `enxame dev down`: ends a local cluster, whoever started it and however it ended before. */
+/** `enxame dev down`: stops a local cluster, even if another process started it or its supervisor was killed. */
 import { existsSync, readFileSync } from 'node:fs';
 import { removeClusterData } from './cluster-data.js';
 import { readClusterRecord, releaseClusterIndex } from './cluster-index.js';

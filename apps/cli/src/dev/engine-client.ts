@@ -1,4 +1,4 @@
-/** A few calls of a node's own Docker API, for showing and ending a local cluster. */
+/** Helpers that call a node's Docker API on its local socket. */
 import type { TextResponse } from '#libs/api-client';
 import { socketClient } from '../api.js';
 import { UserError } from '../user-error.js';
@@ -18,7 +18,10 @@ export function readEngine<T>(socketPath: string, path: string): Promise<T> {
   return socketClient(socketPath).json<T>('GET', path);
 }
 
-/** Asks until the answer satisfies, or says what the last try gave. A `UserError` of the probe ends it at once. */
+/**
+ * Calls `probe` until it returns a value. On timeout, throws an error that includes the probe's last error. A
+ * `UserError` from the probe is rethrown immediately.
+ */
 export async function waitFor<T>(
   what: string,
   timeoutMs: number,
@@ -34,7 +37,7 @@ export async function waitFor<T>(
       if (error instanceof UserError) throw error;
       last = error instanceof Error ? error.message : String(error);
     }
-    // On a slow machine, frequent probes would take the processor from what is being waited for.
+    // Back off, because on a slow machine frequent probes would take CPU time from the work that we are waiting for.
     const waitedMs = performance.now() - (deadline - timeoutMs);
     await new Promise((resolve) => setTimeout(resolve, Math.min(Math.max(50, waitedMs / 20), 1000)));
   }

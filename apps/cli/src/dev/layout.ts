@@ -1,8 +1,8 @@
 import type { NodeConfig } from '#libs/model';
 
 /**
- * Where everything of a local cluster lives, worked out from its name and index alone. Node 1 plays the machine
- * itself; every other node is a network namespace with a veth to one bridge.
+ * Computes the paths, addresses and device names of a local cluster from its name and index alone. Node 1 uses the
+ * host's network namespace. Every other node has its own namespace, connected to one bridge by a veth pair.
  */
 export interface DevClusterOptions {
   name: string;
@@ -19,7 +19,7 @@ export interface DevNode {
   address: string;
   /** Absent for node 1, which lives in the machine's own namespace. */
   namespace?: string;
-  /** The veth's end on the bridge. */
+  /** The name of the veth pair's end that is attached to the bridge. */
   hostLink?: string;
   configFile: string;
   logFile: string;
@@ -37,8 +37,8 @@ export interface DevLayout {
   underlaySubnet: string;
   nftTable: string;
   /**
-   * Where the cluster takes subnets from first, before all that a real one has: containers of clusters side by side rarely share
-   * an address then.
+   * The pool from which the cluster allocates subnets first, before the usual default pool. This makes it rare for
+   * containers of different local clusters to have the same address.
    */
   addressPool: string;
   dataPathPort: number;
@@ -46,7 +46,10 @@ export interface DevLayout {
 }
 
 export const clusterNamePattern = /^[a-z][a-z0-9-]{0,19}$/;
-/** Names that the machine's own node uses beside those of local clusters. e2e/growth.spec.ts checks them against the code. */
+/**
+ * Names that the machine's own node uses in the directories that also hold local clusters. e2e/growth.spec.ts checks
+ * this list against the code.
+ */
 export const takenFolders: readonly string[] = [
   'backup-cache',
   'build-cache',
@@ -79,7 +82,7 @@ const firstContainerId = 2 ** 31;
 const idsPerContainer = 65_536;
 const idsPerCluster = 2_047 * idsPerContainer;
 
-/** Ids for containers with user namespaces: no two nodes of this machine share any. */
+/** Returns a node's range of IDs for user namespaces. The ranges of the nodes on this machine never overlap. */
 function idsOf(cluster: number, position: number, nodes: number): string {
   const perNode = Math.floor(idsPerCluster / idsPerContainer / nodes) * idsPerContainer;
   const first = firstContainerId + cluster * idsPerCluster + position * perNode;
@@ -87,8 +90,8 @@ function idsOf(cluster: number, position: number, nodes: number): string {
 }
 
 /**
- * Clusters side by side share the machine's namespace (each one's node 1 lives there), so whatever the kernel
- * knows by name or number differs by the cluster's index: bridge, subnets, VXLAN port, marks, link-local gateway.
+ * Node 1 of every local cluster runs in the host's network namespace, so all kernel names and numbers depend on the
+ * cluster's index: bridge, subnets, VXLAN port, packet marks and link-local gateway.
  */
 export function layOutDevCluster(options: DevClusterOptions, index: number): DevLayout {
   const { name } = options;
@@ -120,7 +123,7 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
         enginePort: 2378,
         // The first nodes of all local clusters share the machine's ports.
         publicApi: { address: `${underlay}.${number}`, ...(first ? { loopbackPort: 7480 + index } : {}) },
-        // For the same reason only the cluster of `npm start` answers at localhost.
+        // For the same reason, only the cluster of `npm start` listens on localhost.
         ...(first
           ? { gatewayAddresses: [`${underlay}.1`, ...(name === 'dev' ? ['127.0.0.1', '::1'] : [])] }
           : {}),
@@ -131,7 +134,7 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
           tag: `d${index}n${number}`,
           linkLocalGateway: `169.254.1.${index + 1}`,
           markBase: (0x0e0 + index) << 20,
-          // Behind the other nodes' default route is the machine, and no private network of theirs.
+          // The default route of the other nodes leads to the host, not to a private network of their own.
           ...(first ? {} : { siteNetworks: [`${underlay}.0/24`] }),
         },
         insecureRegistries: [`${underlay}.0/24`],

@@ -1,4 +1,4 @@
-/** `enxame dev ls`: the local clusters this machine knows. */
+/** `enxame dev ls`: lists the local clusters on this machine. */
 import { aligned } from '../output.js';
 import { printJson } from '../print-json.js';
 import { listClusterRecords } from './cluster-index.js';

@@ -10,7 +10,7 @@ import type { DevNode } from './layout.js';
 const agentMain = fileURLToPath(new URL('./agent.js', import.meta.url));
 const restartDelayMinMs = 100;
 const restartDelayMaxMs = 5_000;
-/** A daemon that ran this long starts over with the shortest delay. */
+/** After a daemon has run this long, its restart delay is reset to the minimum. */
 const steadyAfterMs = 10_000;
 const shutdownTimeoutMs = 40_000;
 
@@ -40,7 +40,8 @@ export class NodeProcess {
       : daemon;
     const startedAt = performance.now();
     const child = spawn(command[0] as string, command.slice(1), {
-      // A session of its own: Ctrl-C in the terminal must reach the supervisor only, which ends nodes in order.
+      // Start a new session, so that Ctrl-C in the terminal reaches only the supervisor, which stops the nodes in
+      // order.
       detached: true,
       stdio: ['ignore', log, log],
       // As in enxame.service.
@@ -81,7 +82,10 @@ export class NodeProcess {
   }
 }
 
-/** Asks a daemon to end with everything it started. False when none answers. */
+/**
+ * Asks a node's daemon to stop its containers and exit. Returns false if the daemon does not respond or reports an
+ * error.
+ */
 export async function shutDownNode(node: DevNode): Promise<boolean> {
   try {
     const answer = await callEngine({
@@ -92,7 +96,7 @@ export async function shutDownNode(node: DevNode): Promise<boolean> {
     });
     return answer.status < 300;
   } catch {
-    // No answer: the daemon is gone already, and the sweep that follows removes what it left.
+    // The daemon has already exited. The sweep that follows removes anything that it left behind.
     return false;
   }
 }

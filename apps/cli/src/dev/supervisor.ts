@@ -1,4 +1,7 @@
-/** The process behind a local cluster: makes its machines, keeps their daemons running, and ends them in order. */
+/**
+ * The supervisor process of a local cluster: creates the nodes' networks, keeps their daemons running, and stops them
+ * in order.
+ */
 import type { DockerNode } from '#libs/api-client';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { takeLock, type ProcessLock } from '#libs/files';
@@ -37,7 +40,7 @@ export class Supervisor {
     this.#processes = this.layout.nodes.map((node) => new NodeProcess(node, say));
   }
 
-  /** Resolves when every node is ready in the eyes of the manager. */
+  /** Resolves when the manager reports every node as ready. */
   async start(): Promise<void> {
     await sweep(this.layout);
     mkdirSync(this.layout.runDir, { recursive: true });
@@ -53,7 +56,8 @@ export class Supervisor {
       heartbeatPeriodMs: this.#record.heartbeatPeriodMs,
     });
     first.start();
-    // Managers of a cluster that was made before need each other to answer anything, a token least of all.
+    // Start existing members first: the managers of an existing cluster need a quorum to answer any request, including
+    // that for the join tokens.
     const known = others.filter(({ node }) => hasJoined(node));
     for (const other of known) other.start();
     const fresh = others.filter((other) => !known.includes(other));
@@ -61,7 +65,7 @@ export class Supervisor {
     await this.#allReady(first.node);
   }
 
-  /** Nodes that join for the first time; the managers come first in the layout. */
+  /** Starts the nodes that join for the first time. Managers come first in the layout. */
   async #startFresh(first: NodeProcess, fresh: readonly NodeProcess[]): Promise<void> {
     const tokens = await this.#joinTokens(first.node);
     const remoteAddresses = [`${first.node.address}:${first.node.config.clusterPort}`];
@@ -94,14 +98,17 @@ export class Supervisor {
     return swarm.JoinTokens;
   }
 
-  /** Undefined while the node's API is not there; a UserError for what does not get better by waiting. */
+  /**
+   * Returns undefined while the node's API socket does not exist. Throws a `UserError` for failures that a retry would
+   * not fix.
+   */
   async #read<T>(node: DevNode, path: string): Promise<T | undefined> {
     const socketPath = node.config.apiSocket;
     if (!existsSync(socketPath)) return undefined;
     const answer = await callEngine({ socketPath, method: 'GET', path, timeoutMs: 10_000 });
     if (answer.status === 200) return JSON.parse(answer.body) as T;
     const { message } = JSON.parse(answer.body) as { message: string };
-    // 503 is a manager that is still starting.
+    // A manager that is still starting returns 503.
     if (answer.status !== 503) throw new UserError(`${node.name}: ${message} (log: ${node.logFile})`);
     throw new Error(message);
   }
@@ -124,7 +131,7 @@ export class Supervisor {
     );
   }
 
-  /** Stops workers before managers, so that the cluster does not start to heal what is being ended. */
+  /** Stops workers before managers, so that the cluster does not start to reschedule tasks during the shutdown. */
   stop(): Promise<void> {
     this.#stopped ??= (async () => {
       const managers = this.#processes.slice(0, this.#record.managers);
@@ -138,7 +145,7 @@ export class Supervisor {
   }
 }
 
-/** The node has an identity: it comes back by what is in its state folder. */
+/** Whether the node has a certificate, and so can rejoin by itself from its state directory. */
 function hasJoined(node: DevNode): boolean {
   return existsSync(join(node.config.stateDir, 'certificates', 'node-identity.pem'));
 }

@@ -1,4 +1,4 @@
-/** Removes whatever a local cluster left in the kernel and in /run when its own daemons could not. */
+/** Removes whatever a local cluster's daemons failed to clean up in the kernel and in /run. */
 import { rmSync } from 'node:fs';
 import { endProcessesOf, removeMountsAndCgroupsOf, removeNetworkOf } from '../leftovers.js';
 import type { DevLayout, DevNode } from './layout.js';

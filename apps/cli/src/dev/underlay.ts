@@ -1,4 +1,6 @@
-/** The machines' network of a local cluster: one bridge, a namespace per node but the first, a way out for them. */
+/**
+ * The underlay network of a local cluster: one bridge, a namespace for each node except the first, and outbound NAT.
+ */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { hostMacAddress } from '#libs/model';
 import { runCommand, tryCommand } from './command.js';
@@ -32,8 +34,8 @@ export function createUnderlay(layout: DevLayout): void {
 }
 
 /**
- * Nodes in namespaces reach registries through the machine; the masquerade is for what they send there alone. What
- * clients on the bridge send to published ports is translated already and keeps its sender.
+ * Nodes in namespaces reach registries through the host, and only that outbound traffic is masqueraded. Connections
+ * from the bridge to published ports have already been through DNAT, and keep their source address.
  */
 function allowOutbound(layout: DevLayout): void {
   writeFileSync('/proc/sys/net/ipv4/ip_forward', '1');
@@ -53,7 +55,7 @@ function allowOutbound(layout: DevLayout): void {
   rmSync(script);
 }
 
-/** Works on whatever is there, so it also cleans up after a run that was killed. */
+/** Removes only what exists, so it also cleans up after a run that was killed. */
 export function removeUnderlay(layout: DevLayout): void {
   for (const node of layout.nodes) {
     if (node.namespace && existsSync(`/run/netns/${node.namespace}`))

@@ -32,7 +32,7 @@ export interface UpOptions {
   /** The nodes wait for `docker swarm init` and `join`. */
   bare?: boolean;
   detach: boolean;
-  /** Run when all nodes are ready: deploys the demo, prints the screen. */
+  /** Called when all nodes are ready, to deploy the demo and print the start screen. */
   afterReady: (supervisor: Supervisor) => Promise<void>;
 }
 
@@ -72,7 +72,7 @@ export async function up(options: UpOptions): Promise<void> {
   if (options.detach) return upDetached(options);
   const lock = await lockCluster(options.name);
   if (!lock) throw new UserError(alreadyRunning(options.name));
-  // A supervisor in the background writes to its own log, which is limited here.
+  // A detached supervisor writes to its own log file, so limit that file's size.
   if (process.env['ENXAME_DETACHED'] === '1') new LogLimiter(supervisorLog(options.name)).start();
   const supervisor = new Supervisor(prepareRecord(options), lock, (line) => console.log(line));
   const stopped = new Promise<void>((resolve) => {
@@ -106,7 +106,7 @@ function alreadyRunning(name: string): string {
   return `cluster "${name}" is already running${pid}. Stop it with: ${stop}`;
 }
 
-/** A cluster that was made before keeps its size: its state on disk is that of those nodes. */
+/** An existing cluster must keep its size, because its state on disk belongs to those nodes. */
 function prepareRecord(options: UpOptions): ClusterRecord {
   const before = readClusterRecord(options.name);
   const sameSize = before?.managers === options.managers && before.workers === options.workers;
@@ -129,7 +129,7 @@ function prepareRecord(options: UpOptions): ClusterRecord {
   return record;
 }
 
-/** Runs this same command in the background and stays until its screen has been printed. */
+/** Runs the same command in the background, and relays its output until the start screen has been printed. */
 async function upDetached(options: UpOptions): Promise<void> {
   const probe = await lockCluster(options.name);
   if (!probe) throw new UserError(alreadyRunning(options.name));
@@ -137,7 +137,7 @@ async function upDetached(options: UpOptions): Promise<void> {
   mkdirSync(`${stateRoot}/${options.name}`, { recursive: true });
   const logFile = supervisorLog(options.name);
   writeFileSync(logFile, '');
-  // The screen in it has an admin's login link.
+  // The start screen in this log contains an admin login link.
   chmodSync(logFile, 0o600);
   const log = openSync(logFile, 'a');
   const [, main = '', ...given] = process.argv;
@@ -165,5 +165,5 @@ async function upDetached(options: UpOptions): Promise<void> {
   child.unref();
 }
 
-/** The last line of the screen, by which a detached start knows that all is up. */
+/** Marks the last line of the start screen. A detached start waits for it to know that the cluster is ready. */
 export const readyMark = 'Stop it with:';

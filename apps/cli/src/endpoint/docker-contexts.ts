@@ -70,7 +70,7 @@ export function writeContext(
   }
 }
 
-/** The docker CLI's own rule. */
+/** Applies the same rule as the docker CLI. */
 export function checkContextName(name: string): void {
   if (name === 'default' || !/^[a-zA-Z0-9][a-zA-Z0-9_.+-]+$/.test(name)) {
     throw new UserError(

@@ -1,4 +1,4 @@
-/** Which API endpoint the current Docker context names, and how to connect to it. */
+/** Resolves the current Docker context to an API endpoint, and connects to it. */
 import { nodeSocket } from '#libs/configuration';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';

@@ -8,7 +8,7 @@ const prefix = 'Enxame managers: ';
 
 export const describeManagers = (hosts: readonly string[]): string => prefix + hosts.join(' ');
 
-/** Undefined if somebody else wrote the description. */
+/** Returns undefined if the description was not written by Enxame. */
 export function managersIn(description: string): string[] | undefined {
   if (description === '') return [];
   return description.startsWith(prefix)

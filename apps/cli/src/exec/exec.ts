@@ -56,7 +56,7 @@ function terminalSize(): TerminalSize {
   return { rows: process.stdout.rows || 24, columns: process.stdout.columns || 80 };
 }
 
-/** As with docker, a name alone passes on this shell's variable. */
+/** As with docker, a name without a value takes its value from the current environment. */
 function withValue(variable: string): string[] {
   if (variable.includes('=')) return [variable];
   return process.env[variable] === undefined ? [] : [`${variable}=${process.env[variable]}`];

@@ -17,7 +17,10 @@ export interface LocalEnd {
   onOutputEnd?(): void;
 }
 
-/** Resolves when the channel has ended. Only the other side's own word counts as success. Throws `ApiError` for a refusal. */
+/**
+ * Resolves when the channel has ended. The result is a success only if the remote side reports one. Throws `ApiError`
+ * if the request is rejected.
+ */
 export async function useChannel(
   endpoint: Endpoint,
   path: string,

@@ -109,7 +109,7 @@ export async function importCertificates(file: string): Promise<void> {
       hasUsable ||= result.outcome !== 'skipped';
       for (const warning of result.warnings) warnings.add(warning);
     } catch (error) {
-      // One damaged entry must not keep the others out.
+      // One damaged entry must not prevent the others from being imported.
       if (!(error instanceof ApiError) || error.status !== 400) throw error;
       failures.push(`cannot import ${name}: ${error.message}`);
     }

@@ -53,7 +53,7 @@ function shownState({ state, tasks }: Route): string {
   return state.replace('-', ' ');
 }
 
-/** Of several certificates, the one that expires first. */
+/** If the route has several certificates, shows the one that expires first. */
 function shownCertificate({ certificates }: Route): string {
   const [first] = certificates.toSorted((a, b) => (a.expiresAt ?? '').localeCompare(b.expiresAt ?? ''));
   if (first === undefined) return '-';

@@ -20,7 +20,7 @@ export async function printLogs(given: string, { json, ...query }: LogsOptions):
   // A project's name means the whole stack, even if one of its services has that name too.
   const params = { name: given === (await currentProject())?.name ? given : await fullServiceName(given) };
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    // A reader such as `head` has seen enough.
+    // A reader such as `head` has closed the pipe.
     if (error.code === 'EPIPE') process.exit();
     throw error;
   });
@@ -43,6 +43,6 @@ export async function printLogs(given: string, { json, ...query }: LogsOptions):
 
 function formatLine({ time, service, slot, taskId, node, text }: ServiceLogLine): string {
   const task = [service, ...(slot === 0 ? [] : [slot]), taskId.slice(0, 6)].join('.');
-  // Tabs indent stack traces.
+  // Keep tabs, because they indent stack traces.
   return `${time.slice(0, 23)}Z ${task}@${node} | ${text}`.split('\t').map(printable).join('\t');
 }

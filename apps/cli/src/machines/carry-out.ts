@@ -1,4 +1,4 @@
-/** Runs one step of a plan: with a shell on the machine, or through a manager's API. */
+/** Runs one step of a plan, either in a shell on the machine or through a manager's API. */
 import type { DockerNode } from '#libs/api-client';
 import type { TrafficEncryption } from '#libs/model';
 import { disconnect } from '../ssh.js';
@@ -17,10 +17,13 @@ export interface Reach {
 
 const drainWaitMs = 120_000;
 const roleWaitMs = 60_000;
-/** List of the ports that `enxame up` has opened, for their removal. */
+/** The file that lists the ports opened by `enxame up`, so that they can be closed again. */
 const openedPorts = '/etc/enxame/opened-ports';
 
-/** Something may restart the node after apt has run, as needrestart does with packages before 0.7.0. */
+/**
+ * A script that waits until the node responds. The node may be restarted after apt has run, as needrestart does with
+ * packages before 0.7.0.
+ */
 export const awaitingNode = (seconds: number): string => `deadline=$(($(date +%s) + ${seconds}))
 until error=$(enxame engine GET /_ping 2>&1 > /dev/null); do
   [ "$(date +%s)" -lt "$deadline" ] || { echo "$error" >&2; exit 1; }
@@ -131,7 +134,7 @@ export async function carryOut(step: Step, reach: Reach): Promise<void> {
   }
 }
 
-/** Docker's API returns after 20 seconds while the node keeps trying. A busy machine needs longer. */
+/** The API request returns after 20 seconds while the node keeps trying, and a busy machine needs longer. */
 async function enterSwarm(machine: Machine, how: 'init' | 'join', body: object): Promise<void> {
   const state = async (): Promise<string> =>
     (await callNode<{ Swarm: { LocalNodeState: string } }>(machine, 'GET', '/info')).Swarm.LocalNodeState;

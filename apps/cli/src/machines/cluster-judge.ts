@@ -9,7 +9,7 @@ import { callNode, type Machine } from './machine.js';
 const wholeWaitMs = 120_000;
 const answerWaitMs = 30_000;
 
-/** Prints a line for each path: JSON, or nothing. */
+/** A script that requests each API path and prints one line for it: the JSON response, or an empty line. */
 const question = 'for path; do enxame engine GET "$path" 2> /dev/null | tr -d "\\n"; echo; done';
 
 export class ClusterJudge {
@@ -32,7 +32,10 @@ export class ClusterJudge {
     return found.flatMap(findingLines);
   }
 
-  /** Resolves once the node of this machine runs its new version, starts containers, and nothing is wrong that was not before. */
+  /**
+   * Resolves once the machine's node runs its new version and can start containers, and the cluster has no new
+   * problems.
+   */
   async untilWhole(machine: Machine, name: string): Promise<void> {
     const build = await machine.run('enxame --version');
     const shown = build.replace('+', '.');
@@ -49,7 +52,7 @@ export class ClusterJudge {
     if (startFault !== undefined) throw new Error(`the node cannot start containers: ${startFault}`);
   }
 
-  /** Asks the managers in turn: one may be restarting. */
+  /** Queries the managers in turn, because one of them may be restarting. */
   async #look(): Promise<ClusterFacts | undefined> {
     for (const manager of this.#managers) {
       const lines = (await manager.run(question, clusterPaths).catch(() => '')).split('\n');
@@ -66,5 +69,5 @@ export class ClusterJudge {
 
 const wrongIn = (facts: ClusterFacts): Finding[] => findingsOf(facts).filter(({ kind }) => kind === 'wrong');
 
-/** Numbers in a message change, but the suggested fix stays the same. */
+/** Identifies a finding by its suggested fix, which stays the same when the numbers in its message change. */
 const keyOf = ({ what, commands }: Finding): string => (commands.length === 0 ? what : commands.join('\n'));

@@ -1,4 +1,4 @@
-/** The Docker context that leads from this machine to a cluster, over ssh. */
+/** Manages the Docker context that connects this machine to a cluster over ssh. */
 import { nodeSocket } from '#libs/configuration';
 import { describeError } from '#libs/model';
 import { callEndpoint } from '../endpoint/call-endpoint.js';
@@ -9,14 +9,14 @@ import { UserError } from '../user-error.js';
 import { sshArgumentsOf } from './machine.js';
 
 export interface ContextResult {
-  /** What the user types to reach the cluster. */
+  /** Commands that the user can run to reach the cluster. */
   commands: string[];
   warnings: string[];
 }
 
 const answerWaitMs = 120_000;
 
-/** `ssh://root@10.0.1.11` for `root@10.0.1.11`, and without a socket path. */
+/** Converts `root@10.0.1.11` to `ssh://root@10.0.1.11`. Strips the socket path from an ssh:// URL. */
 export function sshUrlOf(host: string): string {
   if (host.startsWith('ssh://')) return host.replace(/^(ssh:\/\/[^/]*)\/.*/, '$1');
   return `ssh://${host.replace(/[^@]*:.*$/, '[$&]')}`;
@@ -84,7 +84,10 @@ function save(
   writeContext({ name, host, description: isOurs ? describeManagers(managers) : description });
 }
 
-/** Connects as the docker CLI will: as the login user, without sudo. Where dockerd has the default socket, the path is needed. */
+/**
+ * Connects as the docker CLI will: as the login user, without sudo. If dockerd has the default socket, the URL must
+ * include the path of Enxame's socket.
+ */
 async function findUsableHost(urls: readonly string[]): Promise<{ host: string } | { failure: string }> {
   const quietFirst = [...urls].sort((a, b) => Number(isNoisy(a)) - Number(isNoisy(b)));
   let failure: string | undefined;

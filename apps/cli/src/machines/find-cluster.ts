@@ -13,7 +13,10 @@ import { machineAt } from './machine.js';
 /** The context that `enxame up` creates by default. */
 export const defaultContext = 'enxame';
 
-/** The context given with --name, else the current one if it leads to another machine, else the one of `enxame up`. */
+/**
+ * Uses the context given with --name. Otherwise uses the current context if it points to another machine, and else the
+ * default context of `enxame up`.
+ */
 export function clusterEndpoint(name: string | undefined): Endpoint | undefined {
   if (name === undefined) {
     const current = currentEndpoint();
@@ -29,11 +32,17 @@ export function loginOf({ host }: Endpoint): string | undefined {
   return host.startsWith('tcp://') && URL.canParse(host) ? `ssh://${new URL(host).hostname}` : undefined;
 }
 
-/** Checked first, so that a laptop is never asked for its own sudo password. Earlier versions only had the usual socket. */
+/**
+ * Checked before using sudo locally, so that users are never asked for their laptop's password. Earlier versions
+ * listened only on Docker's usual socket.
+ */
 export const hasLocalNode = (): boolean =>
   existsSync(nodeSocket) || (existsSync(usualSocket) && existsSync('/run/enxame/node'));
 
-/** The manager at the endpoint. Without a remote endpoint: this machine, if it is a manager. */
+/**
+ * Inspects the machine at the endpoint, or this machine if the endpoint is not remote. Returns undefined if it is not a
+ * manager.
+ */
 export async function managerAt(endpoint: Endpoint | undefined): Promise<MachineFacts | undefined> {
   const login = endpoint === undefined ? undefined : loginOf(endpoint);
   if (login === undefined && !hasLocalNode()) return undefined;
@@ -43,7 +52,7 @@ export async function managerAt(endpoint: Endpoint | undefined): Promise<Machine
   return isManager(facts) ? facts : undefined;
 }
 
-/** One after the other, because ssh and sudo may prompt for each. */
+/** Inspects the machines one at a time, because ssh and sudo may prompt for each. */
 export async function inspectAll(hosts: readonly string[]): Promise<MachineFacts[]> {
   const machines: MachineFacts[] = [];
   for (const host of new Set(hosts)) machines.push(await inspect(host));

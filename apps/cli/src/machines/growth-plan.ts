@@ -11,7 +11,7 @@ export interface GrowthRequest {
   /** A manager of the cluster to join, if none of the machines is one. */
   known?: MachineFacts;
   version: string;
-  /** Absent: as the cluster has it; `auto` for a new one. */
+  /** Defaults to the cluster's current setting, or to `auto` for a new cluster. */
   encryption?: TrafficEncryption;
   /** The package's file for an architecture. */
   packageFor(architecture: string): string | undefined;
@@ -62,7 +62,7 @@ export function planGrowth(request: GrowthRequest): GrowthPlan {
   const workers = others.slice(roles.joiningManagers);
   const blocked = (others.length === 0 ? [] : joining).flatMap((machine) => {
     if (machine.manualFirewall === undefined) return [];
-    // `enxame up` opens these two in advance where it can, but a cluster works without them.
+    // `enxame up` opens these two ports in advance where it can, but the cluster works without them.
     const needed = neededPorts(machine, wanted);
     const spare = [
       ...(needed === clusterPorts ? ['2378/udp'] : []),
@@ -145,7 +145,10 @@ function isAtLeast(version: string, [major, minor]: readonly [number, number]): 
   return ownMajor > major || (ownMajor === major && ownMinor >= minor);
 }
 
-/** Problems of a machine that belongs to another cluster, or to another engine's. */
+/**
+ * Returns the problems of a machine that belongs to another cluster, or whose cluster ports are in use by another
+ * program.
+ */
 function occupied({ host, node, takenPorts }: MachineFacts, manager: MachineFacts | undefined): string[] {
   if (node !== undefined && node.state !== 'inactive') {
     const whose =
@@ -180,7 +183,8 @@ function portsOf(
   manages: boolean,
 ): string[] {
   const ofCluster = neededPorts(machine, cluster);
-  // Like 2377/tcp it is opened on workers too, which may be promoted later, unless they expose only WireGuard.
+  // Like 2377/tcp, the API port is also opened on workers, because they may be promoted later. The exception is workers
+  // that expose only WireGuard.
   const needed = manages || ofCluster === clusterPorts ? [...ofCluster, apiPort] : ofCluster;
   return (machine.firewall?.closedPorts ?? []).filter((port) => needed.includes(port));
 }
@@ -206,7 +210,10 @@ function begin({ host, name }: MachineFacts, { machines, encryption }: GrowthReq
   return { do: 'begin', host, name, ...pool, ...(encryption === undefined ? {} : { encryption }) };
 }
 
-/** Empty if Docker's default pool is free. `instead`: the machines' network that overlaps it. */
+/**
+ * Chooses an address pool that does not overlap the machines' networks. Returns an empty object if Docker's default
+ * pool is free. `instead` is the network that overlaps the default pool.
+ */
 function addressPoolBeside(networks: readonly string[]): { addressPool?: string; instead?: string } {
   const overlapping = (pool: string): string | undefined =>
     networks.find((network) => {

@@ -6,7 +6,7 @@ import { listFirewalls, manualFirewallIn, type ManualFirewall } from './manual-f
 
 /** Ports on which nodes reach each other. All encrypted traffic uses 2378/udp. */
 export const clusterPorts = ['2377/tcp', '2378/tcp', '2378/udp', '4789/udp'] as const;
-/** Where managers accept API tokens. Nothing listens there until the first token exists. */
+/** The port on which managers accept API tokens. Nothing listens on it until the first token exists. */
 export const apiPort = `${publicApiPort}/tcp`;
 
 /** Where machines keep the packages that they were installed from. */
@@ -21,32 +21,32 @@ export interface MachineFacts {
   architecture: string;
   kernel: string;
   cgroups: string;
-  /** `2.36`; empty without the GNU C library. */
+  /** The glibc version, such as `2.36`. Empty without glibc. */
   libc: string;
   hasSystemd: boolean;
   hasApt: boolean;
-  /** The kernel has it. */
+  /** Whether the kernel supports WireGuard. */
   hasWireGuard: boolean;
   /** Source address of the default route; empty without one. */
   address: string;
-  /** Networks that it reaches without a router, and by routes of its own. */
+  /** The destination networks in the machine's routing table, except the default route. */
   networks: string[];
   firewall?: { kind: 'ufw' | 'firewalld'; closedPorts: string[] };
-  /** Without either of those: other rules that close some of the cluster's ports. */
+  /** Set if the machine has neither ufw nor firewalld, but other rules block some of the cluster's ports. */
   manualFirewall?: ManualFirewall;
-  /** Programs that listen where the cluster's nodes do: `2377 dockerd`. */
+  /** Cluster ports that are in use, each with its program: `2377 dockerd`. */
   takenPorts: string[];
   /** The login user, if that is neither root nor in the docker group. */
   userWithoutDocker?: string;
-  /** Version of Enxame. Absent: not installed. */
+  /** The installed version of Enxame. Undefined if it is not installed. */
   version?: string;
-  /** SHA-256 of the package that it was installed from, where `enxame up` or `upgrade` did that. */
+  /** The SHA-256 of the installed package, if `enxame up` or `enxame upgrade` installed it. */
   packageSum?: string;
-  /** Versions whose packages it keeps for rollbacks. */
+  /** The versions whose packages the machine keeps for rollbacks. */
   kept?: string[];
-  /** Absent: no node answers there. */
+  /** Undefined if no node responds on the machine. */
   node?: NodeFacts;
-  /** All nodes of its cluster, where it is a manager. */
+  /** All nodes of the cluster. Set only if the machine is a manager. */
   nodes?: ClusterNode[];
 }
 
@@ -56,10 +56,10 @@ export interface NodeFacts {
   id: string;
   isManager: boolean;
   address: string;
-  /** host:port */
+  /** The managers' addresses, as `host:port`. */
   managers: string[];
   containers: number;
-  /** Of traffic between the cluster's nodes, where the node is a manager. */
+  /** The setting for encrypting traffic between nodes. Set only if the node is a manager. */
   encryption?: TrafficEncryption;
 }
 
@@ -69,13 +69,13 @@ export interface ClusterNode {
   address: string;
   isManager: boolean;
   isLeader: boolean;
-  /** The node's agent has a session; a manager is reached by the others. */
+  /** The node's agent has a session. A manager must also be reachable by the other managers. */
   isUp: boolean;
-  /** The node is up, and gets new containers. */
+  /** The node is up and accepts new tasks. */
   isWell: boolean;
 }
 
-/** Prints `name=value` lines, and changes nothing. */
+/** The script that inspects a machine. It prints `name=value` lines and changes nothing. */
 const question = `
 say() { printf '%s=%s\\n' "$1" "$2"; }
 has() { command -v "$1" > /dev/null 2>&1; }
@@ -132,7 +132,7 @@ interface Info {
   };
 }
 
-/** `answer`: what the question prints. */
+/** Parses `answer`, the output of the `question` script. */
 export function factsIn(host: string, answer: string): MachineFacts {
   const values = new Map(
     answer.split('\n').map((line) => {

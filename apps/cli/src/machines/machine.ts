@@ -31,10 +31,10 @@ else echo password; fi`;
 const sudoWithPassword = "sudo -k -S -p '' sh";
 
 const machines = new Map<string, Machine>();
-/** By ssh arguments: `ana@m1` and `ssh://ana@m1` need one password. */
+/** Keyed by ssh arguments, so that `ana@m1` and `ssh://ana@m1` prompt for the password only once. */
 const accesses = new Map<string, Promise<RootAccess>>();
 
-/** `localhost`, `root@10.0.1.11`, `ssh://root@host:2222`, or a host from ssh's configuration. */
+/** `host` is `localhost`, `root@10.0.1.11`, `ssh://root@host:2222`, or a host from ssh's configuration. */
 export function machineAt(host: string): Machine {
   const machine = machines.get(host) ?? createMachine(host);
   machines.set(host, machine);

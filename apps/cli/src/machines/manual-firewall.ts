@@ -6,7 +6,7 @@ import { findClosedPorts, type NodePort } from '#libs/network';
 
 export interface ManualFirewall {
   kind: 'iptables' | 'nftables';
-  /** `2377/tcp` */
+  /** For example `2377/tcp`. */
   closedPorts: string[];
 }
 
@@ -16,7 +16,7 @@ export const listFirewalls = `say iptables "$(iptables -w 5 -S 2> /dev/null | tr
     nft -j list table "$family" "$table" 2> /dev/null
   done | tr '\\n' '\\t')"`;
 
-/** `value`: reads what `listFirewalls` said. */
+/** `value` returns a named value from the output of `listFirewalls`. */
 export function manualFirewallIn(
   value: (name: string) => string,
   ports: readonly string[],

@@ -1,4 +1,4 @@
-/** The package for machines of an architecture. */
+/** Finds the .deb package for an architecture. */
 import { productVersion } from '#libs/configuration';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { UserError } from '../user-error.js';
 import { packageFolder } from './machine-facts.js';
 
-/** Version of the package of a release and of each commit after it. */
+/** The package version, which a release shares with the commits that follow it. */
 export const packageVersion = productVersion.replace(/\+.*/, '');
 
 /** `given`: the file from --package, whose name may end in its architecture. Otherwise the usual directories are searched. */

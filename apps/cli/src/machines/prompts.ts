@@ -14,7 +14,7 @@ export async function askYesOrNo(question: string): Promise<boolean> {
   return /^y(es)?$/i.test((await ask(`${question} [y/N] `, process.stdout)).trim());
 }
 
-/** A question whose answer is no unless somebody at a terminal says yes. */
+/** Asks a yes-or-no question. Returns false without asking if there is no terminal. */
 export async function offer(question: string): Promise<boolean> {
   if (!process.stdin.isTTY || !process.stdout.isTTY) return false;
   return /^y(es)?$/i.test((await ask(`${question} [y/N] `, process.stdout)).trim());
@@ -31,7 +31,7 @@ export async function askWhichOne(question: string, items: readonly string[]): P
 }
 
 export async function askForPassword(prompt: string): Promise<string> {
-  // Echo is off once the question is asked, so the prompt is printed after that.
+  // `ask` turns echo off, so print the prompt only after calling it.
   const password = ask('', new Writable({ write: (_chunk, _encoding, done) => done() }), true);
   process.stderr.write(prompt);
   return password.finally(() => process.stderr.write('\n'));

@@ -7,7 +7,7 @@ export interface RemovalPlan {
   steps: Step[];
 }
 
-/** `nodes`: of its cluster, as a manager that stays sees them; absent where none was found. */
+/** `nodes` lists the cluster's nodes as seen by a manager that stays. It is undefined if no such manager was found. */
 export function planRemoval(options: {
   machine: MachineFacts;
   nodes?: ClusterNode[];

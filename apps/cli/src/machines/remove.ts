@@ -1,4 +1,7 @@
-/** `enxame machine rm HOST`: moves its services, removes it from the cluster and uninstalls Enxame. */
+/**
+ * `enxame machine rm HOST`: moves the machine's tasks to other nodes, removes it from the cluster and uninstalls
+ * Enxame.
+ */
 import { currentContextName } from '../endpoint/docker-contexts.js';
 import { otherManagersOf } from '../endpoint/managers-of-context.js';
 import { LoginError } from '../ssh.js';

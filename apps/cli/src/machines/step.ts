@@ -3,7 +3,7 @@ import { columns } from '../output.js';
 
 /** Steps are data, so that a plan can be shown before it runs. */
 export type Step =
-  /** Without `file`, the machine has kept the package. `from`: the installed version. */
+  /** Without `file`, installs a package that the machine has kept. `from` is the version that is installed now. */
   | { do: 'install'; host: string; name: string; version: string; file?: string; from?: string; leads?: true }
   | { do: 'open-ports'; host: string; name: string; firewall: 'ufw' | 'firewalld'; ports: string[] }
   | {

@@ -74,7 +74,7 @@ function machineTable(machines: readonly MachineFacts[]): string[] {
 
 const isPreparation = (step: Step): boolean => ['install', 'open-ports', 'add-user'].includes(step.do);
 
-/** All machines at the same time, and each machine's steps in order. */
+/** Prepares all machines in parallel, and runs each machine's steps in order. */
 async function prepareAll(steps: readonly Step[], reach: Reach): Promise<void> {
   const preparations = steps.filter(isPreparation);
   const names = new Set(preparations.map(({ name }) => name));
@@ -101,8 +101,9 @@ function waitUntilReady(manager: Machine): Promise<DockerNode[]> {
 }
 
 /**
- * For the context: the logins of all managers, starting with `first`. A manager that was not named keeps the login that the
- * context has for it; otherwise it is assumed to accept the same user at its cluster address.
+ * Returns the ssh logins of all managers for the Docker context, starting with `first`. A manager that the user did not
+ * name keeps its login from the context. If it has none there, it is assumed to accept the same user at its cluster
+ * address.
  */
 function managerLogins(nodes: DockerNode[], named: MachineFacts[], first: string, context: string): string[] {
   const listed = managersIn(readContext(context)?.description ?? '') ?? [];

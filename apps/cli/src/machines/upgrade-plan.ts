@@ -4,7 +4,7 @@ import type { Step } from './step.js';
 
 export interface Member {
   node: ClusterNode;
-  /** Or the reason why its machine is unreachable. */
+  /** The machine's facts, or the reason why it is unreachable. */
   machine: MachineFacts | string;
 }
 
@@ -12,7 +12,7 @@ export interface Target {
   version: string;
   /** Output of `enxame --version`, where that is known. */
   build: string;
-  /** The package for an architecture, where it is here. */
+  /** Returns the package for an architecture, if this computer has it. */
   packageFor(architecture: string): { file: string; sum: string } | undefined;
 }
 
@@ -69,7 +69,10 @@ function stepOf(
   };
 }
 
-/** Builds between two releases have the same version: their packages tell them apart. */
+/**
+ * Whether the machine already has the target version. Builds between two releases have the same version, so package
+ * checksums are compared if both are known.
+ */
 function hasTarget({ version, packageSum }: MachineFacts, target: Target, sum: string | undefined): boolean {
   if (packageSum !== undefined && sum !== undefined) return packageSum === sum;
   return version === target.build || (sum === undefined && releaseOf(version) === target.version);
@@ -79,7 +82,10 @@ export function releaseOf(version: string | undefined): string | undefined {
   return version?.replace(/\+.*/, '');
 }
 
-/** Why managers must not go to this version: they would exit on data that the cluster has stored. */
+/**
+ * Returns the reasons why managers must not be downgraded to this version: they would exit on reading data that the
+ * cluster has stored.
+ */
 export function downgradeProblems(
   features: readonly { name: string; since: string; used: boolean }[],
   version: string,

@@ -50,7 +50,7 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);
 }
 
-/** Asks every manager, because one of 0.2.0 has no such route and a broken one does not answer. */
+/** Asks every manager, because version 0.2.0 lacks this route and a broken manager does not respond. */
 async function featuresOf(managers: readonly Machine[]): Promise<Features> {
   const ask = (manager: Machine): Promise<{ items: Features }> =>
     callNode(manager, 'GET', '/enxame/v1/features');

@@ -1,4 +1,7 @@
-/** Completion for bash, zsh and fish: each knows the command that the words before lead to, and offers what may follow. */
+/**
+ * Completion scripts for bash, zsh and fish. Each script works out the current command from the preceding words, and
+ * offers its subcommands and options.
+ */
 import type { Command } from 'commander';
 import { wordsOf, type CommandHelp, type Word } from './words.js';
 
@@ -9,7 +12,7 @@ export function completion(program: Command, shell: Shell): string {
   return { bash, zsh, fish }[shell](program.name(), wordsOf(program));
 }
 
-/** Quotes text for all three shells: nothing ends it but its own quote. */
+/** Single-quotes text for a shell script. Only a single quote needs escaping. */
 function quoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }
@@ -103,7 +106,7 @@ ${lines.join('\n')}
 `;
 }
 
-/** Escapes quotes inside quotes, as fish wants it. */
+/** Single-quotes text for fish, which escapes quotes and backslashes with a backslash. */
 function fishText(text: string): string {
   return `'${text.replaceAll('\\', '\\\\').replaceAll("'", "\\'")}'`;
 }

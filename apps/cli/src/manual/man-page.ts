@@ -42,7 +42,7 @@ function sectionOf({ path, meaning, operands, options, examples }: CommandHelp):
   ];
 }
 
-/** A hyphen that is typed, and no line that begins with a command of the typesetter. */
+/** Escapes text for roff: backslashes, hyphens, and a leading dot or apostrophe, which would start a roff request. */
 function plain(text: string): string {
   return text
     .replaceAll('\\', '\\e')

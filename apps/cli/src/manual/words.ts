@@ -8,18 +8,21 @@ export interface Word {
 }
 
 export interface CommandHelp {
-  /** `enxame dev up`. */
+  /** For example `enxame dev up`. */
   path: string;
   meaning: string;
   usage: string;
   examples: string[];
   commands: Word[];
   operands: Word[];
-  /** `-d`, `--detach` and `--name <name>` as they are typed. `details`: the meaning, with choices and default. */
+  /**
+   * `text` and `flags` are as the user types them, such as `-d`, `--detach` or `--name <name>`. `details` is the
+   * description with the choices and default.
+   */
   options: (Word & { flags: string[]; takesValue: boolean; details: string })[];
 }
 
-/** The program's own first, then each of its commands before those below it. */
+/** Returns the help of the program and all its commands, with each command before its subcommands. */
 export function wordsOf(program: Command, before = ''): CommandHelp[] {
   const path = `${before}${program.name()}`;
   const help = program.createHelp();

@@ -1,7 +1,9 @@
-/** From `docker inspect` of a container to the body of `POST /containers/create` that makes it again. Pure. */
+/**
+ * Converts a container's `docker inspect` output into the body of a `POST /containers/create` that recreates it. Pure.
+ */
 import type { Container, Endpoint } from './facts.js';
 
-/** `nameOf`: the name of another container, by its id. */
+/** `nameOf` returns the name of another container, given its ID. */
 export function containerBody(container: Container, image: string, nameOf: (id: string) => string): object {
   const { Id, Config, HostConfig } = container;
   const shortId = Id.slice(0, 12);
@@ -20,7 +22,7 @@ export function containerBody(container: Container, image: string, nameOf: (id: 
     Image: image,
     HostConfig: {
       ...host,
-      // Docker's usual one; Enxame has its own.
+      // runc is Docker's default runtime. Drop it, so that Enxame uses its own.
       ...(Runtime === undefined || Runtime === 'runc' ? {} : { Runtime }),
       NetworkMode: namespace(HostConfig.NetworkMode),
       PidMode: namespace(HostConfig.PidMode),
@@ -32,7 +34,10 @@ export function containerBody(container: Container, image: string, nameOf: (id: 
   };
 }
 
-/** Volumes of `-v /data`, of the image and of `--volumes-from`: only here are they known by their names. */
+/**
+ * Returns binds for the volumes of `-v /data`, the image and `--volumes-from`. Their names appear only in `Mounts`, not
+ * in `HostConfig`.
+ */
 function namelessVolumes({ Mounts, HostConfig }: Container): string[] {
   const places = new Set([
     ...(HostConfig.Binds ?? []).map((bind) => bind.split(':')[1]),

@@ -1,10 +1,10 @@
-/** Calls of one engine's Docker API: dockerd's or Enxame's, on a unix socket. */
+/** A client for the Docker API of dockerd or Enxame, on a Unix socket. */
 import { ApiError, messageOf } from '#libs/api-client';
 import { socketClient } from '../api.js';
 import { callEngine } from '../dev/engine-client.js';
 import { UserError } from '../user-error.js';
 
-/** Sizes of volumes are counted file by file. */
+/** Long, because the engine measures volumes file by file. */
 const answerWaitMs = 600_000;
 /** dockerd exports all images before it sends the first byte. */
 const transferWaitMs = 6 * 3_600_000;
@@ -19,7 +19,7 @@ export class Engine {
     return this.call<T>('GET', path);
   }
 
-  /** Undefined where it cannot be told now: an engine may be busy, or choose its leader. */
+  /** Returns undefined if the engine responds with an error, for example because it is busy or is electing a leader. */
   async tryGet<T>(path: string): Promise<T | undefined> {
     return this.get<T>(path).catch((error: unknown) => {
       if (error instanceof UserError) return undefined;
@@ -45,7 +45,7 @@ export class Engine {
     ) as T;
   }
 
-  /** `docker save | docker load`. Resolves with what the other engine says of it. */
+  /** Does the equivalent of `docker save | docker load`. Returns the response of the receiving engine. */
   async sendImages(names: readonly string[], to: Engine): Promise<string> {
     const archive = await socketClient(this.socket, transferWaitMs)
       .open('GET', '/images/get', { query: { names } })

@@ -15,7 +15,7 @@ export interface ServiceSpec {
     Networks?: { Target: string }[];
     Placement?: { Constraints?: string[] };
   };
-  /** Where older clients put them. */
+  /** Older clients put the networks here instead of in `TaskTemplate`. */
   Networks?: { Target: string }[];
   EndpointSpec?: { Ports?: object[] };
 }
@@ -105,14 +105,14 @@ export interface Endpoint {
 
 export interface OldEngine {
   version: string;
-  /** Absent: a dockerd by itself. */
+  /** Undefined if dockerd is not in a Swarm. */
   swarm?: { nodeId: string; isManager: boolean; nodes: number; labels: Record<string, string> };
-  /** The ids that containers' files have are not those on disk. */
+  /** Whether dockerd remaps user IDs, so that file owners on disk differ from those in containers. */
   mapsUsers: boolean;
   images: Image[];
   volumes: Volume[];
   volumeBytes: Record<string, number>;
-  /** Of all layers, each once. */
+  /** The total size of all image layers, counting shared layers once. */
   layerBytes: number;
   networks: Network[];
   configs: Payload[];
@@ -121,7 +121,7 @@ export interface OldEngine {
   containers: Container[];
 }
 
-/** Names of what Enxame has. */
+/** The state of the Enxame node, with the names of the objects that it already has. */
 export interface NewEngine {
   clusterState: string;
   isManager: boolean;

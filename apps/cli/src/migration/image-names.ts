@@ -1,12 +1,12 @@
-/** By which names Enxame finds the images that services and containers are made of. Pure. */
+/** Chooses the names under which Enxame finds the images of migrated services and containers. Pure. */
 import type { Image } from './facts.js';
 
 /**
- * Swarm asks for `nginx:1@sha256:...`, and the image that its tasks got has no tag. An archive has no digests, so the image
- * gets the tag as its name, or one of its own where another image has that.
+ * Swarm pulls `nginx:1@sha256:...`, which leaves the image without a tag. An image archive carries no digests, so the
+ * image is given that tag, or a unique name if another image has the tag.
  */
 export class ImageNames {
-  /** Names that images get besides those they had, by their ids in dockerd. */
+  /** The additional names given to images, with each image's ID in dockerd. */
   readonly given: { id: string; name: string }[] = [];
   readonly #images: readonly Image[];
   readonly #owners: Map<string, string>;
@@ -16,7 +16,7 @@ export class ImageNames {
     this.#owners = new Map(images.flatMap(({ Id, RepoTags }) => tagsOf(RepoTags).map((tag) => [tag, Id])));
   }
 
-  /** The image of a service, by its reference; of a container, by the id that it was made of, too. */
+  /** Finds an image by `id` if given, as for a container, and otherwise by its reference, as for a service. */
   find(reference: string, id?: string): Image | undefined {
     const [named = '', digest] = reference.split('@');
     return this.#images.find((image) => {
@@ -27,7 +27,10 @@ export class ImageNames {
     });
   }
 
-  /** Reference of the image in Enxame. An image that dockerd lacks keeps its reference and comes from its registry. */
+  /**
+   * Returns the image's reference in Enxame. An image that dockerd lacks keeps its reference and is pulled from its
+   * registry.
+   */
   nameFor(reference: string, id?: string): string {
     const image = this.find(reference, id);
     if (image === undefined) return reference;
@@ -47,7 +50,7 @@ function tagged(name: string): string {
   return /:[^/]+$/.test(name) ? name : `${name}:latest`;
 }
 
-/** As engines list it. */
+/** Returns the short form of an image name, as engines list it. */
 function familiar(name: string): string {
   return name.replace(/^docker\.io\//, '').replace(/^library\//, '');
 }

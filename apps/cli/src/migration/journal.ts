@@ -1,4 +1,6 @@
-/** How far a migration has come, on disk before each step that cannot be told from what the engines have. */
+/**
+ * Records a migration's progress on disk, before each step that could not be inferred later from the engines' state.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { makeFolderSync, replaceDurablySync, takeLock } from '#libs/files';
@@ -8,13 +10,14 @@ import type { Workload } from './switch-over.js';
 
 export interface Journal {
   /**
-   * preparing: dockerd's run. stopping: they end, and the volumes are copied for the last time. moved: Enxame's volumes are
-   * the true ones, and nothing is copied over them any more. returning: the way back, from wherever it was taken.
+   * preparing: dockerd's containers are still running. stopping: they are being stopped, and the volumes are copied for
+   * the last time. moved: Enxame's volumes are authoritative and are never overwritten again. returning: the migration
+   * is being undone, from any phase.
    */
   phase: 'none' | 'preparing' | 'stopping' | 'moved' | 'done' | 'returning';
   /** Names and ids of objects that migrations have created in Enxame. */
   made: Record<Kind, string[]>;
-  /** As dockerd had it while it ran. */
+  /** The stopped services and containers, as dockerd had them while they ran. */
   stopped: Workload;
 }
 
@@ -30,7 +33,7 @@ export class JournalFile {
   readonly folder: string;
   readonly #file: string;
 
-  /** `stateDir`: of the node that things come to. */
+  /** `stateDir` is the state directory of the Enxame node. */
   constructor(stateDir: string) {
     this.folder = join(stateDir, 'migration');
     this.#file = join(this.folder, 'journal.json');
@@ -43,7 +46,7 @@ export class JournalFile {
   }
 
   write(journal: Journal): void {
-    // Environments of services are in it, and often passwords in those.
+    // The journal contains the services' environment variables, which often include passwords.
     makeFolderSync(this.folder, 0o700);
     replaceDurablySync(this.#file, JSON.stringify(journal));
   }

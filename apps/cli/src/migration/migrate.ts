@@ -1,4 +1,7 @@
-/** `enxame migrate`: what dockerd runs on this machine comes to Enxame. Run again, it goes on where it stopped. */
+/**
+ * `enxame migrate`: moves the workloads of this machine's dockerd to Enxame. Running it again resumes an interrupted
+ * migration.
+ */
 import { formatSpan } from '#libs/model';
 import { nodeSocket } from '#libs/configuration';
 import { readdirSync, rmSync } from 'node:fs';
@@ -43,7 +46,7 @@ export async function migrate(options: MigrateOptions): Promise<void> {
   const secrets = await secretValues(old, options, secretsThere(target, journal));
   const plan = planMigration({
     old,
-    // Where a run was broken off, part of it is there.
+    // Skip the check of free space when resuming, because part of the data has been copied already.
     new: journal.phase === 'none' ? target : { ...target, freeBytes: Infinity },
     except: hasStopped(journal) ? othersThan(journal, old) : (options.except ?? []),
     made: journal.made,
@@ -71,7 +74,10 @@ export async function migrate(options: MigrateOptions): Promise<void> {
 
 const hasStopped = ({ phase }: Journal): boolean => phase === 'stopping' || phase === 'moved';
 
-/** Containers outside the migration; those already stopped belong to it. */
+/**
+ * Returns the services and containers that are not part of the migration, which is all except those that it has
+ * stopped.
+ */
 function othersThan({ stopped }: Journal, old: OldEngine): string[] {
   const chosen = new Set([...stopped.services, ...stopped.containers].map(({ name }) => name));
   const names = [...old.services.map(({ Spec }) => Spec.Name), ...old.containers.map(nameOf)];
@@ -120,7 +126,7 @@ function tellPlan(
   console.log(lines.join('\n'));
 }
 
-/** Resolves with what does not run at its end. */
+/** Returns messages about the services and containers that are not running at the end. */
 async function carryOut(
   preparation: Preparation,
   { file, journal, target }: { file: JournalFile; journal: Journal; target: NewEngine },

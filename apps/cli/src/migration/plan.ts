@@ -1,4 +1,7 @@
-/** `enxame migrate`: what comes along to Enxame, what stays and why nothing is done. Pure. */
+/**
+ * Plans `enxame migrate`: what moves to Enxame, what stays with dockerd, and which problems prevent the migration.
+ * Pure.
+ */
 import { formatBytes } from '#libs/model';
 import { containerBody } from './container-body.js';
 import type {
@@ -19,7 +22,7 @@ import { isJob } from './service-spec.js';
 export interface MigrationRequest {
   old: OldEngine;
   new: NewEngine;
-  /** Names of services and containers that the user leaves where they are. */
+  /** The names of the services and containers that the user excluded. */
   except: readonly string[];
   /** Objects that an earlier, interrupted run created in Enxame; this run continues with them. */
   made: Readonly<Record<Kind, readonly string[]>>;
@@ -32,7 +35,7 @@ type NetworkBody = Pick<Network, 'Name'> & Partial<Network>;
 
 export interface MigrationPlan {
   problems: string[];
-  /** Absent: Enxame is in a cluster already, or needs none. */
+  /** Undefined if Enxame is already in a cluster or needs none. */
   cluster?: { port: number; dataPathPort: number };
   images: Image[];
   /** Names for images that had none, by their ids in dockerd. */
@@ -41,17 +44,17 @@ export interface MigrationPlan {
   networks: NetworkBody[];
   configs: Payload[];
   secrets: Payload[];
-  /** With the ids of dockerd's networks, configs and secrets. */
+  /** The specs still contain dockerd's IDs of networks, configs and secrets. */
   services: Service[];
   containers: { name: string; body: object; restart: RestartPolicy; isRunning: boolean }[];
-  /** Names of what stays with dockerd. */
+  /** The names of the services and containers that stay with dockerd. */
   staying: string[];
   bytes: number;
-  /** The longest that something may take to stop. */
+  /** The longest stop grace period of any service or container. */
   graceSeconds: number;
 }
 
-/** The Swarm has 2377 and 4789. */
+/** Docker's Swarm already uses ports 2377 and 4789. */
 const portsBesideSwarm = { port: 2387, dataPathPort: 4799 };
 const graceSecondsDefault = 10;
 const ownNetworks = ['bridge', 'host', 'none', 'docker_gwbridge'];
@@ -108,7 +111,7 @@ export function planMigration(request: MigrationRequest): MigrationPlan {
     staying,
     bytes:
       volumes.reduce((sum, { Name, isCopied }) => sum + (isCopied ? (old.volumeBytes[Name] ?? 0) : 0), 0) +
-      // Enxame keeps an image's archives beside its files.
+      // Enxame stores both an image's layer archives and its unpacked files.
       2 * old.layerBytes,
     graceSeconds: Math.max(
       0,
@@ -141,7 +144,7 @@ function renamed(service: Service, names: ImageNames): Service {
   return { ...service, Spec: { ...Spec, TaskTemplate } };
 }
 
-/** Volumes without a name belong to a container: they come with it, or not at all. */
+/** An anonymous volume is migrated only together with a container that mounts it. */
 function volumesFor(old: OldEngine, containers: readonly Container[]): MigrationPlan['volumes'] {
   const mounted = new Set(containers.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name)));
   return old.volumes
@@ -151,7 +154,8 @@ function volumesFor(old: OldEngine, containers: readonly Container[]): Migration
       Options,
       Labels,
       Mountpoint,
-      // Volumes with a type or device name a share or folder that both engines can mount: nothing to copy.
+      // A volume with a type or device refers to a share or directory that both engines can mount, so there is nothing
+      // to copy.
       isCopied: Options?.['type'] === undefined && Options?.['device'] === undefined,
     }));
 }
@@ -163,7 +167,7 @@ function networkBody(network: OldEngine['networks'][number]): NetworkBody {
   const Options = Object.fromEntries(
     Object.entries(network.Options ?? {}).filter(
       ([option]) =>
-        // dockerd has the device; the list is of its own numbers.
+        // The bridge device belongs to dockerd, and the VXLAN IDs are dockerd's own allocation.
         option !== 'com.docker.network.bridge.name' &&
         !(isOverlay && (option === 'encrypted' || option.endsWith('.vxlanid_list'))),
     ),

@@ -1,4 +1,7 @@
-/** Makes in Enxame what a plan says, at rest, while dockerd's containers run. Every step may be repeated. */
+/**
+ * Creates the plan's objects in Enxame without starting them, while dockerd's containers keep running. Every step is
+ * idempotent.
+ */
 import { join } from 'node:path';
 import { waitFor } from '../dev/engine-client.js';
 import { UserError } from '../user-error.js';
@@ -17,7 +20,7 @@ export interface Preparation {
   old: OldEngine;
   plan: MigrationPlan;
   secrets: ReadonlyMap<string, SecretValue>;
-  /** Where the state of volumes' copies is. */
+  /** The directory that holds the state of the volume copies. */
   folder: string;
   tell(words: string): void;
 }
@@ -58,7 +61,7 @@ export async function prepare(preparation: Preparation, taken: Record<Kind, stri
   }
 }
 
-/** Adds to a refusal whose it is, and the option that leaves that one with dockerd. */
+/** If `make` is rejected, adds the object's name to the error, and the option that excludes the object. */
 async function explainingRefusal(name: string, make: () => Promise<unknown>): Promise<void> {
   try {
     await make();
@@ -88,7 +91,7 @@ async function beginCluster(engine: Engine, ports: NonNullable<MigrationPlan['cl
   });
 }
 
-/** Constraints of services may ask for them. */
+/** Copies the Swarm node's labels, because services' constraints may refer to them. */
 async function labelNode({ to, old }: Preparation): Promise<void> {
   if (Object.keys(old.swarm?.labels ?? {}).length === 0) return;
   const { Swarm } = await to.get<{ Swarm: { NodeID: string } }>('/info');
@@ -100,7 +103,7 @@ async function labelNode({ to, old }: Preparation): Promise<void> {
   await to.post(`/nodes/${Swarm.NodeID}/update?version=${Version.Index}`, { ...Spec, Labels });
 }
 
-/** Of networks, configs, secrets and the node: Enxame's by dockerd's. */
+/** Maps dockerd's IDs of networks, configs, secrets and the node to Enxame's. */
 async function newIds({ to, old, plan }: Preparation): Promise<Map<string, string>> {
   const ids = new Map<string, string>();
   if (plan.services.length === 0) return ids;

@@ -1,4 +1,4 @@
-/** An example backup that no cluster has made. */
+/** A synthetic backup for tests. */
 import { backupFormat, type BackupHead, type ClusterId, type NodeId } from '#libs/model';
 import { encodeSnapshot, viewOf, type PlainObjects } from '#libs/store';
 import { createHash } from 'node:crypto';
