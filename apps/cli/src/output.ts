@@ -1,4 +1,4 @@
-/** The one way to print tables, warnings and other people's text. */
+/** Shared formatting of tables, warnings and untrusted text. */
 import { stripVTControlCharacters } from 'node:util';
 
 /** Text from files, containers and other users must not forge lines, reverse their direction or control the terminal. */
@@ -6,7 +6,7 @@ export function printable(text: string): string {
   return stripVTControlCharacters(text).replace(/[\p{Cc}\p{Bidi_Control}]/gu, ' ');
 }
 
-/** The lines of a table. */
+/** Formats rows as the lines of a table with aligned columns. */
 export function aligned(rows: readonly (readonly string[])[]): string[] {
   const cells = rows.map((row) => row.map(printable));
   const widths: number[] = [];
@@ -20,7 +20,7 @@ export function aligned(rows: readonly (readonly string[])[]): string[] {
   );
 }
 
-/** A table below a heading. */
+/** Formats an indented table, for use below a heading. */
 export const columns = (rows: readonly (readonly string[])[]): string[] =>
   aligned(rows).map((line) => `  ${line}`);
 

@@ -1,4 +1,4 @@
-/** The short screen a started cluster ends on. */
+/** The start screen: the summary that is printed when a local cluster is up. */
 import type { DockerNode } from '#libs/api-client';
 import { demoGatewayProblem, demoHost, demoPort } from './demo.js';
 import { socketClient } from './api.js';
@@ -54,11 +54,11 @@ export async function printScreen(
   console.log(`\n${readyMark} ${options.foreground ? 'Ctrl-C, or ' : ''}${stop}`);
 }
 
-/** Nodes that belong to no cluster yet. */
+/** Prints the start screen for nodes that are not in a cluster yet. */
 export function printBareScreen(layout: DevLayout): void {
   console.log(`\nThe nodes of "${layout.name}" are up and not yet in a cluster.\n\nNodes`);
   printTable(layout.nodes.map(({ name, address, config }) => [name, address, `unix://${config.apiSocket}`]));
-  // The first nodes of all clusters share this machine's namespace, and can not share their port there.
+  // Node 1 of every local cluster runs in the host's network namespace, so each cluster needs its own data path port.
   const apart = ` --data-path-port ${layout.dataPathPort}`;
   const init = `docker swarm init${layout.index === 0 ? '' : apart}`;
   console.log(`\nTry next\n  DOCKER_HOST=unix://${layout.nodes[0]!.config.apiSocket} ${init}`);

@@ -4,7 +4,7 @@ import { warn } from './output.js';
 
 export interface CurrentProject {
   name: string;
-  /** Short names. */
+  /** The services' short names. */
   services: string[];
 }
 
@@ -29,7 +29,7 @@ export function chooseName(name: string, project: CurrentProject, deployed: read
     : name;
 }
 
-/** Returns anything but a short name unchanged. */
+/** Expands a short service name to its full name. Returns any other name unchanged. */
 export async function fullServiceName(name: string): Promise<string> {
   const project = await currentProject();
   if (project === undefined) return name;
@@ -43,7 +43,7 @@ export async function fullServiceName(name: string): Promise<string> {
   return chooseName(name, project, deployed);
 }
 
-/** For a command whose first argument is a service. */
+/** Wraps the action of a command whose first argument is a service, to expand a short name. */
 export function withFullName<Rest extends unknown[]>(
   action: (service: string, ...rest: Rest) => Promise<void>,
 ): (service: string, ...rest: Rest) => Promise<void> {

@@ -6,7 +6,7 @@ import { UserError } from './user-error.js';
 /** Longer than an election. */
 const outageMsMax = 60_000;
 
-/** Repeats a read through a restart of the manager or a change of leader. */
+/** Retries a read while the manager restarts or the leader changes. */
 export async function throughOutage<T>(read: () => Promise<T>): Promise<T> {
   const untilMs = performance.now() + outageMsMax;
   for (;;) {

@@ -1,10 +1,10 @@
 import { describeError } from '#libs/model';
 import { readFileSync } from 'node:fs';
 
-/** Something the user can put right: printed as one line, without a stack. */
+/** An error that the user can fix. It is printed without a stack trace. */
 export class UserError extends Error {}
 
-/** A file that the user has named. */
+/** Reads a file that the user has named. Throws a `UserError` on failure. */
 export function readFileOf(file: string): Buffer {
   try {
     return readFileSync(file);

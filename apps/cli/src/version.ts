@@ -11,7 +11,10 @@ interface Component {
   purl: string;
 }
 
-/** Relative to the bundle: in the client, in an npm package, and in the .deb and the tarball. A clone has none. */
+/**
+ * The locations of the SBOM relative to the bundle: in the client package, in an npm package, and in the .deb and the
+ * tarball. A source checkout has no SBOM.
+ */
 const sbomPlaces = ['sbom.cdx.json', '../package/sbom.cdx.json', '../../sbom.cdx.json'];
 
 export function verboseVersion(): string {

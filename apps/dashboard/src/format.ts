@@ -16,7 +16,7 @@ export function relativeTime(atMs: number, nowMs: number): string {
   return atMs > nowMs ? `in ${duration(atMs - nowMs)}` : `${duration(nowMs - atMs)} ago`;
 }
 
-/** Without the digest that the docker CLI adds to a tag. */
+/** Strips the digest that the docker CLI adds to a tag. */
 export const shortImage = (image = ''): string => image.replace(/(:[^/@]+)@sha256:\w+$/, '$1');
 
 /** `web.2` for the task `web.2.TASKID`. A global service's task has its node's ID in place of the slot. */
@@ -30,7 +30,7 @@ export const withWarnings = (text: string, warnings: string[] = []): string =>
 const collator = new Intl.Collator('en', { numeric: true });
 export const byName = (a: { name: string }, b: { name: string }): number => collator.compare(a.name, b.name);
 
-/** True if any of the texts contains what the user typed, in any case. */
+/** Whether any of the texts contains the search text, ignoring case. */
 export function matches(search: string, ...texts: (string | undefined)[]): boolean {
   const wanted = search.trim().toLowerCase();
   return texts.some((text) => text?.toLowerCase().includes(wanted));

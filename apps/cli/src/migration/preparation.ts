@@ -155,7 +155,7 @@ export async function volumeCopies({ to, plan, folder }: Preparation): Promise<V
   );
 }
 
-/** Containers and services that Enxame takes over. */
+/** Returns the containers and services that Enxame takes over. */
 export async function newWorkload(preparation: Preparation): Promise<Workload> {
   const ids = await newIds(preparation);
   const { plan } = preparation;

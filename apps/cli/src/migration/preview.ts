@@ -71,7 +71,10 @@ export function differences(plan: MigrationPlan, old: OldEngine, socket: string)
   return said;
 }
 
-/** Volumes are copied while all runs; what has changed then is copied again in the pause. */
+/**
+ * Volumes are first copied while the containers run. Files that changed since then are copied again during the
+ * downtime.
+ */
 export function downtimeNotice({ graceSeconds, volumes, services, containers }: MigrationPlan): string {
   if (services.length + containers.length === 0) return 'Nothing is stopped.';
   const copies = volumes.some(({ isCopied }) => isCopied)

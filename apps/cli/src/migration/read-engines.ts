@@ -1,4 +1,4 @@
-/** Asks both engines for all that the plan needs. Nothing is changed. */
+/** Reads the facts that the plan needs from both engines, without changing anything. */
 import { productName } from '#libs/configuration';
 import { statfsSync } from 'node:fs';
 import { UserError } from '../user-error.js';
@@ -28,7 +28,7 @@ interface DiskUsage {
   Volumes: { Name: string; UsageData?: { Size: number } }[] | null;
 }
 
-/** The engine at a socket, which must be Enxame or must not be. */
+/** Returns the engine at a socket. Throws if it is unreachable or is not the expected product. */
 export async function engineAt(socket: string, product: 'dockerd' | 'Enxame'): Promise<Engine> {
   const engine = new Engine(product, socket);
   let version: Version;

@@ -1,4 +1,7 @@
-/** Values of a Swarm's secrets: as files that the user names, or from memory of the containers that have them. */
+/**
+ * Obtains the values of a Swarm's secrets, from files that the user names or from the tmpfs mounts of running
+ * containers.
+ */
 import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
 import { readFileOf, UserError } from '../user-error.js';
@@ -6,11 +9,11 @@ import type { Container, Payload } from './facts.js';
 
 export interface SecretValue {
   value: Buffer;
-  /** A container's name, or the file that the user named. */
+  /** The name of the container or file that the value was read from. */
   from: string;
 }
 
-/** `given`: `NAME=FILE`. */
+/** Each item of `given` is `NAME=FILE`. */
 export function readGiven(given: readonly string[], secrets: readonly Payload[]): Map<string, SecretValue> {
   return new Map(
     given.map((text) => {
@@ -23,7 +26,9 @@ export function readGiven(given: readonly string[], secrets: readonly Payload[])
   );
 }
 
-/** Values of secrets found in running containers. Templates are left out: containers hold them filled in. */
+/**
+ * Reads the values of secrets from running containers. Skips templates, because containers hold only the expanded text.
+ */
 export function readFromContainers(
   secrets: readonly Payload[],
   containers: readonly Container[],
@@ -41,7 +46,10 @@ export function readFromContainers(
   return found;
 }
 
-/** dockerd mounts the file of each secret, which has its id as its name, from a file system in memory. */
+/**
+ * Finds a secret's mount in a container. dockerd mounts each secret from a file on a tmpfs, named after the secret's
+ * ID.
+ */
 export function secretPlace(mountinfo: string, id: string): { path: string; device: number } | undefined {
   for (const line of mountinfo.split('\n')) {
     const [, , device = '', root, path = ''] = line.split(' ');
@@ -55,13 +63,16 @@ export function secretPlace(mountinfo: string, id: string): { path: string; devi
   return undefined;
 }
 
-/** A program in the container may lay other files on the way: what is not on the secrets' file system is not one. */
+/**
+ * A process in the container could redirect the path to another file, so this accepts only a regular file on the
+ * secrets' tmpfs.
+ */
 function readMounted(path: string, device: number): Buffer | undefined {
   let file: number;
   try {
     file = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   } catch {
-    // The container has ended.
+    // The container has exited.
     return undefined;
   }
   try {
@@ -80,7 +91,7 @@ function textOf(file: string): string {
   }
 }
 
-/** Values of several lines, or none that one can type, are in files. */
+/** Asks for a file rather than for the value, because a secret may be binary or have several lines. */
 export async function askFor(names: readonly string[]): Promise<Map<string, SecretValue>> {
   const values = new Map<string, SecretValue>();
   if (names.length === 0) return values;

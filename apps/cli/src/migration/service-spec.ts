@@ -1,7 +1,10 @@
-/** Services as they run, as they rest (no task, no port), and with another engine's ids. Pure. */
+/**
+ * Derives two variants of a service spec: an idle one without tasks or published ports, and one with another engine's
+ * IDs. Pure.
+ */
 import type { ServiceSpec } from './facts.js';
 
-/** No node has this id. */
+/** A constraint that no node satisfies. */
 const nowhere = 'node.id==resting';
 
 export function atRest(spec: ServiceSpec): ServiceSpec {
@@ -13,7 +16,7 @@ export function atRest(spec: ServiceSpec): ServiceSpec {
   return { ...spec, ...ports, TaskTemplate: { ...TaskTemplate, Placement: { ...Placement, Constraints } } };
 }
 
-/** `ids`: of networks, configs, secrets and nodes. What is not among them stays. */
+/** `ids` maps old to new IDs of networks, configs, secrets and nodes. Other IDs are left unchanged. */
 export function withIds(spec: ServiceSpec, ids: ReadonlyMap<string, string>): ServiceSpec {
   const { Networks, ...rest } = spec;
   const { ContainerSpec, Placement, ...task } = spec.TaskTemplate;

@@ -1,11 +1,14 @@
-/** Ends services and containers in one engine and begins them in the other, in either direction. Every step may be repeated. */
+/**
+ * Stops services and containers on one engine and starts them on the other, in either direction. Every step is
+ * idempotent.
+ */
 import { waitFor } from '../dev/engine-client.js';
 import { UserError } from '../user-error.js';
 import type { Engine } from './engine.js';
 import type { RestartPolicy, Service, ServiceSpec } from './facts.js';
 import { atRest } from './service-spec.js';
 
-/** Running containers and services of one engine, by names that both engines share. */
+/** The services and containers to switch over. They are identified by name, which is the same on both engines. */
 export interface Workload {
   services: { name: string; spec: ServiceSpec }[];
   containers: { name: string; restart: RestartPolicy; isRunning: boolean }[];
@@ -21,7 +24,7 @@ interface ShownService {
   ServiceStatus?: { RunningTasks: number; DesiredTasks: number };
 }
 
-/** Programs may have long to stop. */
+/** Containers may have long stop grace periods. */
 const endWaitMs = 600_000;
 const startWaitMs = 60_000;
 const noRestart: RestartPolicy = { Name: 'no', MaximumRetryCount: 0 };
@@ -31,12 +34,12 @@ export async function changeService(engine: Engine, spec: ServiceSpec): Promise<
   await engine.post(`/services/${ID}/update?version=${Version.Index}`, spec);
 }
 
-/** Resolves when nothing of it runs any more. */
+/** Resolves when all of the workload's containers have stopped. */
 export async function end(engine: Engine, { services, containers }: Workload): Promise<void> {
   for (const { spec } of services) await changeService(engine, atRest(spec));
   await Promise.all(
     containers.map(async ({ name }) => {
-      // With its restart policy the container would come back at dockerd's next start.
+      // Clear the restart policy, or the container would run again at dockerd's next start.
       await engine.post(`/containers/${name}/update`, { RestartPolicy: noRestart });
       await engine.post(`/containers/${name}/stop`);
     }),
@@ -54,7 +57,7 @@ export async function end(engine: Engine, { services, containers }: Workload): P
   });
 }
 
-/** Resolves with what does not run by then. */
+/** Starts the workload. Returns messages about the containers and services that did not start in time. */
 export async function begin(engine: Engine, { services, containers }: Workload): Promise<string[]> {
   for (const { spec } of services) await changeService(engine, spec);
   const failed: string[] = [];

@@ -1,16 +1,17 @@
 /**
- * Copies a volume's files in two passes: all of them while they are in use, then what has changed since. GNU tar's incremental
- * archives compare times to the nanosecond, and take away what is gone.
+ * Copies a volume's files in two passes: all files while they are in use, then those that have changed since. GNU tar's
+ * incremental archives compare times to the nanosecond, and also remove deleted files.
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { UserError } from '../user-error.js';
 
 /**
- * Arguments: the folders, the file for the state of the first pass, which pass it is.
+ * Arguments: the source and destination directories, the file for the first pass's state, and the name of the pass.
  *
- * Where this program is killed, tar goes on: whoever comes next waits for its end. A page that is mapped and written changes its
- * file's time when it is next written back, so all are before the first pass. Its state is kept for another try of the second.
+ * If this program is killed, tar keeps running, so the next run waits for it on a lock. A write to a dirty
+ * memory-mapped page changes the file's time only after the page has been written back, so all pages are synced before
+ * the first pass. The first pass's state is kept, so that the second pass can be retried.
  */
 const copy = `set -e
 from=$1 to=$2 state=$3 pass=$4
@@ -47,7 +48,8 @@ export async function copyChanges(volume: VolumeCopy): Promise<void> {
   try {
     await run(volume, 'changes');
   } catch {
-    // A pass that was broken off may have renamed folders, which the next one misses.
+    // An interrupted pass may have renamed directories, which another incremental pass would miss. Copy everything
+    // again.
     await run(volume, 'anew');
   }
 }

@@ -54,7 +54,10 @@ function hasServiceFailed(): boolean {
   return restarts >= restartsMax || /^ActiveState=(failed|inactive)/m.test(state);
 }
 
-/** Says how the docker command reaches the node, and creates a context if the default socket is not the node's. */
+/**
+ * Returns a hint on how to reach the node with the docker command. Creates a Docker context if the default socket is
+ * not the node's.
+ */
 export async function dockerHint(socket: string): Promise<string> {
   if (await isEnxameAt(usualSocket)) {
     const user = process.env.SUDO_USER;

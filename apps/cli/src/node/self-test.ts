@@ -92,7 +92,6 @@ export async function testCluster(endpoint: Endpoint, login: string): Promise<Se
   return result === undefined ? { summary: [tooOld], findings: [], nodesPassed: 0 } : reportOf(result, login);
 }
 
-/** Pure. */
 export function reportOf({ nodes, nodesReady }: ClusterSelfTest, login: string): SelfTestReport {
   const passed = nodes.filter(
     ({ failures, error, isTooOld }) => failures.length === 0 && !error && !isTooOld,

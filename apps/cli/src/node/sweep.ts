@@ -42,7 +42,10 @@ export async function sweepNode(): Promise<void> {
   console.log(`Stopped the node and its containers. Its data is still in ${config.stateDir}.`);
 }
 
-/** Containers get their own stop signals and times. Without an agent they are killed below. */
+/**
+ * Stops the containers with their own stop signals and grace periods. If the agent is not running, the caller kills
+ * them afterwards.
+ */
 async function endContainers(socketPath: string): Promise<void> {
   try {
     const path = '/_enxame/shutdown?containers=stop';
@@ -59,7 +62,7 @@ function isRunByThisProgram(cluster: string): boolean {
     const pid = readFileSync(`${runRoot}/${cluster}/supervisor.pid`, 'utf8').trim();
     return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(programs);
   } catch {
-    // The supervisor does not run.
+    // The supervisor is not running.
     return false;
   }
 }

@@ -1,4 +1,7 @@
-/** `enxame raft inspect`: what a manager's data folder holds. Nothing is changed, and the manager may be running. */
+/**
+ * `enxame raft inspect`: shows the contents of a manager's Raft data directory. It only reads, so the manager may be
+ * running.
+ */
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Change } from '#libs/model';
@@ -16,12 +19,12 @@ import { UserError } from '../user-error.js';
 
 export interface InspectCommand {
   key?: string;
-  /** True: all of them. */
+  /** A range of log indexes, or true for all entries. */
   entries?: string | true;
   json: boolean;
 }
 
-/** Printed as stars, whatever they hold: the output of this command is pasted into reports. */
+/** These fields are always masked, because this command's output gets pasted into bug reports. */
 const secretFields = new Set(['keyPem', 'joinTokens', 'unlockKey', 'SigningCAKey', 'Data', 'registryAuth']);
 const filesGoneTriesMax = 3;
 
@@ -44,7 +47,10 @@ export function inspect(folder: string, options: InspectCommand): void {
   visitRaftEntries(nodeDisk, { dir, keys, ...range }, (entry) => console.log(entryLine(entry)));
 }
 
-/** The writer may remove a segment between two looks at the folder. */
+/**
+ * Retries a read that hits a missing file, because a running manager may remove a segment after the directory was
+ * listed.
+ */
 function whileFilesStay<T>(read: () => T): T {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -71,7 +77,7 @@ function keysFor(dir: string, given: string | undefined): readonly StorageKey[] 
   return found.open(unlockKey).keys;
 }
 
-/** `FROM-TO`, `FROM-` or one index. */
+/** Parses `FROM-TO`, `FROM-` or a single index. */
 function rangeOf(entries: string | true | undefined): { from: number; to: number } | undefined {
   if (entries === undefined) return undefined;
   if (entries === true) return { from: 0, to: Number.MAX_SAFE_INTEGER };
@@ -147,7 +153,7 @@ function jsonEntry({ data, ...entry }: InspectedEntry): unknown {
   );
 }
 
-/** Undefined when the bytes are not the store's. */
+/** Returns undefined if the entry's data cannot be decoded as store changes. */
 function changesOf({ data }: InspectedEntry): Change[][] | undefined {
   try {
     return decodeEntry(data).map(({ changes }) => changes);

@@ -48,7 +48,7 @@ async function carryOut(client: ApiClient, say: (line: string) => void): Promise
     await sleep(pollMs);
     const { moves, requestedAfter } = await throughOutage(() => client.call('getRebalance'));
     const isOver = requestedAfter !== after;
-    // Once the request is done, a move in progress belongs to somebody else.
+    // Once this request is done, a move in progress was not started by it.
     for (const move of moves.filter(
       ({ number, state }) => number > after && !(isOver && state === 'moving'),
     )) {

@@ -1,4 +1,4 @@
-/** A rollout and a history as text. Pure. */
+/** Formats a rollout and a service's history as text. Pure. */
 import type { Operations } from '#libs/api-client';
 import { aligned, printable } from '../output.js';
 import { shownTime } from '../tokens/tokens.js';
@@ -23,7 +23,7 @@ export function outcomeLine({ id, to, state, reason }: RolloutRecord): string {
 export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
   const { service, number, restores, state, message, percent, steps, currentStep, stepEndsAt } = rollout;
   const { record } = rollout;
-  // `state` has no words for these.
+  // The service's `state` cannot express these two outcomes, so show the record's state.
   const shownState =
     record?.state === 'untried' || (record?.state === 'failed' && !message.includes('paused due to'))
       ? record.state

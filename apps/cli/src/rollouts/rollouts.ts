@@ -34,7 +34,10 @@ export async function showRollout(service: string, options: Named & { watch: boo
   await watch(client, rollout, { id: id ?? (await watchedId(client, rollout)), json });
 }
 
-/** If the latest rollout takes back an update that did not succeed, the question is still whether that update worked. */
+/**
+ * If the latest rollout undoes an update that did not succeed, returns that update's ID, because the user wants to know
+ * whether the update worked.
+ */
 async function watchedId(client: ApiClient, { record }: Rollout): Promise<string | undefined> {
   if (record?.undoes === undefined) return record?.id;
   const { id, state } = await client.call('getRolloutRecord', { params: { id: record.undoes } });

@@ -1,4 +1,4 @@
-/** What every command that starts a deployment does first. */
+/** Helpers shared by the commands that start or watch a deployment. */
 import type { ApiClient, Operations } from '#libs/api-client';
 import { features } from '#libs/model';
 import { randomUUID } from 'node:crypto';
@@ -11,7 +11,7 @@ import { UserError } from '../user-error.js';
 export type Deployment = Operations['getDeployment']['response'];
 export type Step = Deployment['steps'][number];
 
-/** Well below the time after which the client gives a request up. */
+/** Well below the client's request timeout. */
 const pollSecondsMax = 20;
 
 export async function requireDeployments(api: ApiClient): Promise<void> {
@@ -23,7 +23,7 @@ export async function requireDeployments(api: ApiClient): Promise<void> {
   );
 }
 
-/** The ID makes it safe to repeat the request when its answer was lost. */
+/** The request ID makes it safe to retry the request if its response was lost. */
 export function origin(): { client: string; requestId: string } {
   const user = process.env['SUDO_USER'] ?? process.env['USER'] ?? process.env['USERNAME'];
   return { client: `${user ? `${user}@` : ''}${hostname()}`.slice(0, 100), requestId: randomUUID() };

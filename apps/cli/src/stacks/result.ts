@@ -1,4 +1,4 @@
-/** What the user reads at the end of a deployment. */
+/** Prints the result of a deployment. */
 import type { ApiClient, Operations } from '#libs/api-client';
 import { describeError } from '#libs/model';
 import { inComposeTerms } from '../deploy/compose-advice.js';
@@ -34,7 +34,7 @@ export async function printSuccess(
   terminal.print(`${name} ${result}${urls.size > 0 ? `: ${[...urls].join(' ')}` : ''}`);
 }
 
-/** The causes with their log lines, then what became of each service. */
+/** Prints the causes of the failure with their log lines, then the outcome for each service. */
 export async function printFailure(
   api: ApiClient,
   deployment: Deployment,

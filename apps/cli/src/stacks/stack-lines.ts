@@ -1,4 +1,4 @@
-/** Stacks and deployments as text. Pure. */
+/** Formats stacks and deployments as text. Pure. */
 import type { Operations } from '#libs/api-client';
 import { aligned, columns, printable } from '../output.js';
 import { shownTime } from '../tokens/tokens.js';

@@ -48,7 +48,7 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
   while (watch && deployment.state === 'running') deployment = await nextVersion(api, deployment, Infinity);
   if (json) printJson(deployment);
   else console.log(statusLines(deployment).join('\n'));
-  // An automatic undo means that the deployment which somebody asked for has failed.
+  // An automatic undo means that the deployment that the user requested has failed.
   if (!['running', 'waiting', 'succeeded'].includes(deployment.state) || deployment.causedBy !== undefined)
     process.exitCode = 1;
 }

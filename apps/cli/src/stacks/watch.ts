@@ -1,4 +1,4 @@
-/** Shows a deployment's progress and result. The cluster carries it out, whatever happens to this process. */
+/** Shows a deployment's progress and result. The cluster runs the deployment, even if this process exits. */
 import type { ApiClient } from '#libs/api-client';
 import type { Position } from '#libs/compose';
 import { inComposeTerms } from '../deploy/compose-advice.js';

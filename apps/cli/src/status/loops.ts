@@ -1,4 +1,4 @@
-/** `enxame debug loops`: what the loops of the cluster's leader did last. */
+/** `enxame debug loops`: shows the last run of each of the leader's control loops. */
 import type { ReconcilerReport } from '#libs/concurrency';
 import { formatSpan, managerLoops } from '#libs/model';
 import { aligned } from '../output.js';
@@ -22,7 +22,6 @@ export async function showLoops({ json }: { json: boolean }): Promise<void> {
   else console.log(loopsScreen(loops).join('\n'));
 }
 
-/** Pure. */
 export function loopsScreen(loops: readonly ReconcilerReport[]): string[] {
   if (loops.every(({ state }) => state === 'off'))
     return ['This manager is not the leader. `docker node ls` shows the leader.'];

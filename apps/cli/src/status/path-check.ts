@@ -1,4 +1,7 @@
-/** What `enxame check` says about the paths between nodes. Each path has passed, has failed or was not tested. Pure. */
+/**
+ * Summarizes the connectivity tests of `enxame check`. Each path between two nodes has passed, has failed or was not
+ * tested. Pure.
+ */
 import { connectivityFindings, listed, type ClusterFacts, type Finding, type NodeFacts } from '#libs/status';
 import { printable } from '../output.js';
 import { counted, findingLines } from './screen.js';

@@ -1,4 +1,4 @@
-/** Asks a node, and through it the cluster, for all that `enxame status` judges. */
+/** Collects the facts that `enxame status` evaluates, from a node and, through it, from the cluster. */
 import { messageOf } from '#libs/api-client';
 import { nodeSocket, productName } from '#libs/configuration';
 import { clusterHealth, nodeHealth, type ClusterHealth, type NodeHealth } from '#libs/model';
@@ -11,7 +11,7 @@ import { isClientOnly } from '../node/client-only.js';
 import { UserError } from '../user-error.js';
 import type { BackupState } from './volume-backup-lines.js';
 
-/** Long: `enxame check` waits for ports that do not answer. */
+/** Long, because `enxame check` waits for ports that do not respond. */
 const answerWaitMs = 90_000;
 const firstAnswerWaitMs = 30_000;
 const unitFiles = ['/usr/lib/systemd/system/enxame.service', '/etc/systemd/system/enxame.service'];
@@ -21,7 +21,7 @@ interface Version {
   Components?: { Name: string; Version: string }[];
 }
 
-/** `isCheck`: all ways between the nodes are tried now. */
+/** With `isCheck`, all paths between the nodes are tested now. */
 export async function readFacts(endpoint: Endpoint, isCheck = false): Promise<Facts> {
   const socket = endpoint.host.replace(/^unix:\/\//, '');
   const isLocal = socket !== endpoint.host;

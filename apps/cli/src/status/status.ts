@@ -62,12 +62,15 @@ export async function check({ json }: { json: boolean }): Promise<void> {
   if (!ok) process.exitCode = 1;
 }
 
-/** The user that suggested ssh commands log in as: that of the Docker context, or whoever runs this command, before sudo. */
+/**
+ * Returns the user for suggested ssh commands: the user in the Docker context, or else the user who ran this command
+ * (or sudo).
+ */
 export function sshLogin(env: NodeJS.ProcessEnv, host = ''): string {
   return /^ssh:\/\/([^@/]+)@/.exec(host)?.[1] || env.SUDO_USER || env.USER || 'root';
 }
 
-/** Lists fields one by one: scripts depend on them, while the facts may change. */
+/** Lists the fields explicitly, because scripts depend on this output while the `Facts` type may change. */
 function inventoryOf(facts: Facts): { nodes: object[]; services: object[] } {
   if (facts.kind !== 'cluster') return { nodes: [], services: [] };
   return {

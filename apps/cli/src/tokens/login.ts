@@ -80,7 +80,7 @@ export async function login(address: string, options: LoginOptions): Promise<voi
 }
 
 function parseUrl(address: string): { hostname: string; port: string } {
-  // With another scheme the parser keeps an explicit port 443.
+  // Parse with another scheme, because with https:// the URL parser would drop an explicit port 443.
   const text = `tcp://${address.replace(/^https:\/\//i, '')}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (!url?.hostname || url.username !== '' || !['', '/'].includes(url.pathname))
@@ -88,7 +88,7 @@ function parseUrl(address: string): { hostname: string; port: string } {
   return { hostname: url.hostname, port: url.port || String(publicApiPort) };
 }
 
-/** The first line of stdin. A terminal does not echo it. */
+/** Reads the first line of stdin, without echo on a terminal. */
 async function readToken(): Promise<string> {
   const terminal = process.stdin.isTTY;
   if (terminal) process.stderr.write('Token: ');
@@ -108,7 +108,7 @@ function writeTlsFiles(directory: string, files: Record<string, Buffer | undefin
   }
 }
 
-/** What `docker context use` does. */
+/** Does the same as `docker context use`. */
 function useContext(name: string): void {
   const path = join(dockerConfigDirectory(), 'config.json');
   const file = existsSync(path) ? realpathSync(path) : path;

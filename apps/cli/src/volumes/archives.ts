@@ -107,7 +107,7 @@ export async function exportVolume(
   if (output !== '-') console.error(`Exported volume ${name} to ${output}.`);
 }
 
-/** `output` is a file, or `-` for stdout. `failure` begins the error. */
+/** `output` is a file, or `-` for stdout. `failure` is the prefix of the error message. */
 export async function download(
   body: AsyncIterable<Uint8Array>,
   output: string,
@@ -125,7 +125,7 @@ export async function download(
   }
 }
 
-/** An earlier file of that name stays until the new one is complete. */
+/** An existing file is replaced only once the new one is complete. */
 async function save(archive: AsyncIterable<Uint8Array>, file: string): Promise<void> {
   // A rename would replace a pipe or /dev/null.
   if (statSync(file, { throwIfNoEntry: false })?.isFile() === false)

@@ -1,4 +1,4 @@
-/** A directory on this machine as a tar archive. It needs no tar program, whose versions differ between systems. */
+/** Archives a local directory as tar. It does not use the tar program, whose versions differ between systems. */
 import { tarEnd, tarHeader, tarPadding } from '#libs/images/build-context';
 import { describeError } from '#libs/model';
 import {
@@ -13,9 +13,12 @@ import { join } from 'node:path';
 import { UserError } from '../user-error.js';
 
 export interface Ownership {
-  /** Absent: the owners on this machine. */
+  /** Defaults to the files' owners on this machine. */
   owner?: { uid: number; gid: number } | undefined;
-  /** What everybody may read, everybody may also write: many images switch to a user that only their entrypoint knows. */
+  /**
+   * Make world-readable files world-writable too, because many images switch to a user that only their entrypoint
+   * knows.
+   */
   isForAnyUser?: boolean;
 }
 
@@ -30,7 +33,10 @@ export function parseOwner(text: string): Ownership['owner'] {
   return uid === undefined ? undefined : { uid: Number(uid), gid: Number(gid) };
 }
 
-/** Throws instead of ending the archive if the directory changes meanwhile, because a copy of a running database is damaged. */
+/**
+ * If the directory changes while it is read, throws instead of ending the archive, because a copy of a running database
+ * is corrupt.
+ */
 export async function* directoryArchive(directory: string, ownership: Ownership): AsyncGenerator<Buffer> {
   try {
     const root = realpathSync(directory);

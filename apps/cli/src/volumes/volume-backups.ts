@@ -15,10 +15,10 @@ type Operation = Operations['getVolumeOperation']['response'];
 
 const pollMs = 250;
 const startWaitMs = 120_000;
-/** As long as a rolling update watches a new task by default. */
+/** The time for which a rolling update monitors a new task by default. */
 const steadyMs = 5_000;
 const failuresMax = 2;
-/** Every operation waits for a moment, which is not worth a line. */
+/** Every operation waits briefly before it starts, so report the wait only after this many polls. */
 const quietPolls = 12;
 
 const time = (at: string): string => at.replace(/\.\d+Z$/, 'Z');
@@ -174,7 +174,10 @@ export async function restoreVolumes(
   await untilServicesRun(client, operation);
 }
 
-/** A program that cannot read the restored files often starts, and exits a moment later. */
+/**
+ * Waits until the tasks have run steadily, because a program that cannot read the restored files often starts and then
+ * exits a moment later.
+ */
 async function untilServicesRun(client: ApiClient, done: Operation): Promise<void> {
   const untilMs = performance.now() + startWaitMs;
   let steady = { sinceMs: performance.now(), failures: 0 };
@@ -193,7 +196,7 @@ async function untilServicesRun(client: ApiClient, done: Operation): Promise<voi
   }
 }
 
-/** False if the volume has none. */
+/** Returns false if the volume has no operation to cancel. */
 export async function cancelOperations(name: string): Promise<boolean> {
   try {
     await apiClient().call('cancelVolumeOperations', { params: { name } });

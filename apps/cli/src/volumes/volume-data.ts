@@ -1,4 +1,4 @@
-/** Tells the user where a volume's data is, before a command gives some of it up. */
+/** Tells the user where a volume's data is, before a command abandons some of it. */
 import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
 import { formatBytes } from '#libs/model';
 import { askWhetherToGoOn } from '../machines/prompts.js';
@@ -50,7 +50,7 @@ export function backupLines({ backup, targetError }: VolumeData, nowMs: number):
   ];
 }
 
-/** These commands never asked before 0.7.0, so they go on without a terminal. */
+/** Without a terminal, continues without asking, because these commands never prompted before 0.7.0. */
 export function askOnTerminal(yes: boolean, question?: string): Promise<void> {
   return askWhetherToGoOn({ yes: yes || !process.stdin.isTTY || !process.stdout.isTTY }, question);
 }

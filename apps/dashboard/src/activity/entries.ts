@@ -1,12 +1,15 @@
-/** Events and audit entries as the lines of one timeline. Pure. */
+/** Merges events and audit entries into one timeline. Pure. */
 import type { AuditEntry, StoredEvent } from '#libs/api-client';
 
 export interface Entry extends Omit<StoredEvent, 'name'> {
-  /** Who did it. Only the audit log knows. */
+  /** The user or token that made the change. Only audit entries have it. */
   actor?: string;
 }
 
-/** Both lists and the result are newest first. Events come folded; equal audit entries in a row are folded here. */
+/**
+ * Both lists and the result are newest first. Repeated events arrive already merged, and consecutive equal audit
+ * entries are merged here.
+ */
 export function timeline(events: readonly Entry[], audit: readonly AuditEntry[]): Entry[] {
   const folded: Entry[] = [];
   for (const entry of audit.map(entryOfAudit)) {

@@ -20,13 +20,13 @@ export function useNodeNames(): Map<string | undefined, string> {
   return useMemo(() => new Map(data?.map(({ id, name }) => [id, name])), [data]);
 }
 
-/** By ID. */
+/** Keyed by node or service ID. */
 export function useStats(of: 'nodes' | 'services'): Map<string, Stats> {
   const { data } = useLiveList('getStats', { of }, measured);
   return useMemo(() => new Map(data?.map((stats) => [stats.id, stats])), [data]);
 }
 
-/** By service ID. */
+/** Keyed by service ID. */
 export function useCronJobs(): Map<string, CronJob> {
   const { data } = useLive('listCronJobs', {});
   return useMemo(() => new Map(data?.items.map((job) => [job.serviceId, job])), [data]);
@@ -45,7 +45,7 @@ export function useRestarts(): Map<string, Restarts> {
   return useMemo(() => new Map(data?.restarts.map((each) => [each.service, each])), [data]);
 }
 
-/** A service's problems. */
+/** Returns a function that lists a service's problems. */
 export function useProblems(): (service: string) => Status['problems'] {
   const problems = useStatus().data?.problems ?? [];
   return (name) => problems.filter(({ service }) => service === name);

@@ -1,4 +1,4 @@
-/** A WebSocket with channels. It reconnects by itself and finds out why it was lost. */
+/** A WebSocket with multiplexed channels. It reconnects automatically, and finds out why the connection was lost. */
 import {
   ApiError,
   liveFrame,
@@ -29,7 +29,7 @@ interface Browser {
 export interface ChannelListener {
   response(status: number, body?: string): void;
   data?(chunk: Uint8Array): void;
-  /** Also when the connection is lost, but not after `close()`. */
+  /** Also called when the connection is lost, but not after `close()`. */
   end?(): void;
 }
 
@@ -45,18 +45,18 @@ export type Connection = ReturnType<typeof createConnection>;
 
 export function createConnection(browser: Browser) {
   const connectionState = signal<ConnectionState>('connecting');
-  /** When the data on screen was last known to be current. Absent while it is. */
+  /** When the data on screen was last known to be current. Undefined while the data is current. */
   const staleSinceMs = signal<number | undefined>(undefined);
 
   let clockOffsetMs = 0;
-  /** By the manager's clock, which dates everything that the screens show. */
+  /** The current time by the manager's clock, which all timestamps on the screens come from. */
   const nowMs = (): number => Date.now() + clockOffsetMs;
 
   const listeners = new Map<number, ChannelListener>();
   let socket: Socket | undefined;
   let lastId = 0;
 
-  /** Only while `connectionState` is `live`. */
+  /** May be called only while `connectionState` is `live`. */
   function openChannel(
     request: Omit<WatchRequest, 'id'> | Omit<StreamRequest, 'id'>,
     listener: ChannelListener,
@@ -87,7 +87,7 @@ export function createConnection(browser: Browser) {
     }
   }
 
-  /** Resolves when the connection is lost: with true if it had worked. */
+  /** Resolves when the connection is lost. The result is true if any message was received. */
   function connect(): Promise<boolean> {
     const own = browser.openSocket();
     return new Promise((resolve) => {

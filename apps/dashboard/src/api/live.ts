@@ -1,4 +1,7 @@
-/** Hooks that keep a response current. The manager sends it again when it changes; the page never asks twice. */
+/**
+ * Hooks that keep an API response current. The manager pushes the response again when it changes, so the page never
+ * polls.
+ */
 import { ApiError, messageOf, pathOf, type Operations } from '#libs/api-client';
 import { signal } from '@preact/signals';
 import { useEffect, useMemo, useState } from 'preact/hooks';
@@ -41,7 +44,7 @@ export function useLive<Name extends keyof Operations>(
 
 const pageSize = 500;
 
-/** All pages of a list. */
+/** Watches all pages of a list. */
 export function useLiveList<Name extends 'listServices' | 'listNodes' | 'getStats'>(
   name: Name,
   query: Operations[Name]['request']['query'],
@@ -67,7 +70,7 @@ export function useLiveList<Name extends 'listServices' | 'listNodes' | 'getStat
 
 export interface StreamReader {
   push(chunk: Uint8Array): void;
-  /** For a stream that is meant to end. It is not opened again then. */
+  /** Define this for a stream that is expected to end. Such a stream is not reopened. */
   end?(): void;
 }
 

@@ -47,11 +47,11 @@ export async function logOut(): Promise<void> {
     if (!(error instanceof ApiError && error.status === 401)) throw error;
   });
   localStorage.removeItem(keyItem);
-  // Reloading also forgets everything that the session has seen.
+  // Reloading also discards all data that the session has loaded.
   location.reload();
 }
 
-/** The manager no longer accepts the session. */
+/** Called when the manager no longer accepts the session. */
 export function endSession(): void {
   localStorage.removeItem(keyItem);
   identity.value = undefined;
@@ -68,13 +68,13 @@ export async function startSession(): Promise<void> {
       (error: Error) => error.message,
     );
   }
-  // Opening a used link again does not end the session that it began.
+  // Opening an already used link does not end the session that the link started.
   session.value = sessionKey() === null ? { state: 'out', reason } : { state: 'in' };
 }
 
 const roles: readonly Role[] = ['viewer', 'operator', 'deployer', 'admin'];
 
-/** Why the user may not do what needs this role; undefined if they may. The manager checks again. */
+/** Returns a message if the user lacks the role, and otherwise undefined. The manager enforces the role too. */
 export function refusalFor(needed: Role): string | undefined {
   const role = identity.value?.role ?? 'viewer';
   return roles.indexOf(role) >= roles.indexOf(needed)

@@ -1,4 +1,4 @@
-/** The responses that screens show. Screens that want the same path share one channel. */
+/** The watched API responses. Screens that watch the same path share one channel. */
 import { ApiError, messageOf, type WatchRequest } from '#libs/api-client';
 import { effect, signal, type ReadonlySignal, type Signal } from '@preact/signals';
 import type { Connection } from './live-connection.js';
@@ -44,7 +44,7 @@ export function createWatches(
           response(status, body = '') {
             isRefused = status === 400 || status === 403;
             if (status < 400) state.value = { data: JSON.parse(body) };
-            // What is on screen stays while the manager has trouble.
+            // Keep the data on screen during a server or authentication error.
             else
               state.value = {
                 data: status >= 500 || status === 401 ? state.peek().data : undefined,

@@ -8,9 +8,9 @@ interface ActionProps {
   label: string;
   icon: IconName;
   needs: Role;
-  /** What to do, or where to go. */
+  /** The function to call, or the URL to open. */
   run: (() => void) | string;
-  /** Another reason why it cannot be used. */
+  /** Disables the button for a reason other than the role. */
   refusal?: string | false;
   /** In a table: only the icon is shown, and screen readers hear the label and this name. */
   rowName?: string;

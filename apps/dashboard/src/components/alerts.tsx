@@ -1,4 +1,4 @@
-/** The open alerts, and who has been told. */
+/** The open alerts, and the destinations that were notified. */
 import { seesWholeCluster } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';

@@ -19,12 +19,12 @@ interface ChartProps<Point> {
   points: readonly Point[] | undefined;
   value(point: Point): number;
   format(value: number): string;
-  /** A CSS variable. */
+  /** The name of a CSS variable. */
   color: string;
   /** The axis reaches at least this far, so that noise near zero looks flat. */
   floor: number;
   isBinary?: boolean;
-  /** A fixed end for the axis. */
+  /** A fixed maximum for the Y axis. */
   top?: number;
   /** How far apart the points are in the last hour, if that is over 10 s. */
   stepSeconds?: number;

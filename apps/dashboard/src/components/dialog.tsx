@@ -1,4 +1,4 @@
-/** Questions before an action, and short messages after it. */
+/** Confirmation dialogs before an action, and short notifications after it. */
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
@@ -10,9 +10,9 @@ export interface Question {
   text: string;
   /** Inputs and details. The input named `value` is the first argument of `run`. */
   field?: ComponentChildren;
-  /** Without it, the dialog only informs. */
+  /** The label of the confirm button. Without it, the dialog only shows information. */
   confirm?: string;
-  /** Something has been done already, which closing does not cancel. */
+  /** The change has already been made, so the dialog offers "Close" instead of "Cancel". */
   isAfterChange?: boolean;
   isDestructive?: boolean;
   /** Resolves with the message to show, or with the next question. If it fails, the dialog stays open and shows why. */

@@ -110,7 +110,7 @@ export function Choice({
   );
 }
 
-/** Its text is the URL's parameter `q`. */
+/** A search field whose text is kept in the URL parameter `q`. */
 export function Filter({ label }: { label: string }) {
   return (
     <label class="filter">
@@ -173,7 +173,7 @@ export function Empty({
 
 export const NoMatch = () => <Empty icon="search" title={`Nothing matches “${parameter('q')}”`} />;
 
-/** Stands in for data that has not arrived, or says why it will not. */
+/** A placeholder for data that is still loading, or the error that prevents it from loading. */
 export function Missing({ error }: Pick<Live<unknown>, 'error'>) {
   if (error === undefined)
     return (

@@ -1,4 +1,4 @@
-/** What a dialog shows before a change is confirmed. */
+/** The differences and warnings that a dialog shows before a change is confirmed. */
 import type { HistoryEntry } from '#libs/api-client';
 import { sentence } from '../format.js';
 import { Icon } from './icons.js';

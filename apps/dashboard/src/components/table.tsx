@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 
-/** Also in tables.css. */
+/** Must match tables.css. */
 const rowHeight = 52;
 /** The rendered range moves in steps of this many rows, and reaches at least one step beyond the window. */
 const step = 10;
@@ -10,9 +10,9 @@ const step = 10;
 export interface Column<Row> {
   title: string;
   cell(row: Row): ComponentChildren;
-  /** In pixels. Absent: a share of what is left. */
+  /** In pixels. If undefined, the column shares the remaining width. */
   width?: number;
-  /** `wide` columns go first when the window narrows, then `minor` ones, and on a phone `roomy` ones. */
+  /** As the window narrows, `wide` columns are hidden first, then `minor` columns, and on a phone `roomy` columns. */
   class?: string;
 }
 

@@ -7,7 +7,7 @@ const charactersMax = 40_000_000;
 const prefixLengthMax = 1_000;
 
 export interface LogLine {
-  /** Counts all lines, also the dropped ones. */
+  /** The line's sequence number, which also counts dropped lines. */
   number: number;
   time: string;
   taskId: string;
@@ -46,11 +46,11 @@ export class LogBuffer {
     this.#isFramed ??= chunk[0]! <= 2;
     if (this.#isFramed) this.#readFrames(chunk);
     else this.#readText(chunk, false);
-    // Trimmed in batches, so that a line costs the same however many there are.
+    // Trim in batches, so that the cost per line does not grow with the size of the buffer.
     if (this.#lines.length > linesMax * 1.1 || this.#characters > charactersMax * 1.1) this.#trim();
   }
 
-  /** The lines that contain the text, in any case. Asking again for the same text looks only at new lines. */
+  /** Returns the lines that contain the text, ignoring case. Repeating a search scans only the new lines. */
   lines(text = ''): readonly LogLine[] {
     const search = text.toLowerCase();
     if (search === '') return this.#lines;

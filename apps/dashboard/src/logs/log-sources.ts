@@ -7,7 +7,7 @@ import { LogBuffer, linesMax, type LogLine } from './log-buffer.js';
 
 interface Logs {
   lines: readonly LogLine[];
-  /** Until then, an empty list says nothing about the logs. */
+  /** While this is false, an empty list does not mean that there are no logs. */
   isLoaded: boolean;
   hasOlder: boolean;
   missing?: readonly MissingLogs[];
@@ -16,7 +16,10 @@ interface Logs {
 
 const typingPauseMs = 300;
 
-/** A followed stream of Docker's does not say where the past ends, so a second request finds out whether there is any. */
+/**
+ * Docker's followed log stream does not mark the end of the existing lines, so a second request checks whether there
+ * are any.
+ */
 class EmptyCheck {
   isEmpty: boolean | undefined;
 
@@ -29,7 +32,7 @@ class EmptyCheck {
   }
 }
 
-/** The tasks that the cluster still lists. The browser searches their lines. */
+/** Streams the logs of the tasks that the cluster still lists. The search runs in the browser. */
 export function useCurrentLogs(route: string | false, search: string, isAll: boolean): Logs {
   const pathFor = (query: string) => (route ? `${route}?stdout=1&stderr=1&${query}` : undefined);
   const { data, error } = useStream(
@@ -46,7 +49,7 @@ export function useCurrentLogs(route: string | false, search: string, isAll: boo
   };
 }
 
-/** All that the nodes have kept of a service. The nodes search it. */
+/** Streams all logs that the nodes have kept for a service. The search runs on the nodes. */
 export function useLogHistory(name: string | false, search: string): Logs {
   const [grep, setGrep] = useState(search);
   useEffect(() => {

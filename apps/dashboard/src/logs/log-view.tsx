@@ -9,7 +9,7 @@ import { counted, shortTaskName } from '../format.js';
 import { parameter, setParameter } from '../shell/router.js';
 import { useCurrentLogs, useLogHistory } from './log-sources.js';
 
-/** Also in logs.css. */
+/** Must match logs.css. */
 const lineHeight = 20;
 const overscan = 20;
 const taskColors = 6;

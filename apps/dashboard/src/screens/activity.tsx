@@ -1,4 +1,4 @@
-/** What happened: the stored events and the audit log. */
+/** The activity screen: the stored events and the audit log. */
 import { useMemo, useState } from 'preact/hooks';
 import { timeline, type Entry } from '../activity/entries.js';
 import { nowMs } from '../api/connection.js';
@@ -9,7 +9,7 @@ import { Choice, Empty, Filter, Missing, NoMatch, Page, Section, Time } from '..
 import { matches, number } from '../format.js';
 import { href, parameter } from '../shell/router.js';
 
-/** By level, or else by kind. */
+/** Icons are looked up by an entry's level, or else by its kind. */
 const icons = new Map<string, IconName>([
   ['problem', 'alert'],
   ['resolved', 'check'],

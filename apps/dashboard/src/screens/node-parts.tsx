@@ -1,4 +1,4 @@
-/** What the overview and the node screens show about a node, and what can be done to it. */
+/** A node's status, meters and actions, shared by the overview and the node screens. */
 import type { Disk, NodeSummary, Usage } from '#libs/api-client';
 import { useStats, useStatus } from '../api/cluster.js';
 import { updateNode } from '../api/updates.js';
@@ -88,7 +88,7 @@ export function NodeActions({ node, isRow }: { node: NodeSummary; isRow?: boolea
       confirm: 'Save',
       async run(text) {
         const edited = parseLabels(text);
-        // Labels that somebody else added while the dialog was open stay.
+        // Keep labels that another user added while the dialog was open.
         await updateNode(id, (spec) => {
           const others = Object.entries(spec.Labels ?? {}).filter(([key]) => !Object.hasOwn(labels, key));
           spec.Labels = { ...Object.fromEntries(others), ...edited };

@@ -10,7 +10,9 @@ import { byName, bytes, counted, matches, percent } from '../format.js';
 import { href, parameter } from '../shell/router.js';
 import { NodeActions, NodeBadge, NodeMeters, roleOf, useNodeUsage } from './node-parts.js';
 
-/** `28.2.2+enxame.0.4.0` names the Docker version whose API it has, and then its own. */
+/**
+ * An engine version such as `28.2.2+enxame.0.4.0` is the compatible Docker version followed by Enxame's own version.
+ */
 const versionOf = ({ engineVersion }: NodeSummary): string => engineVersion.split('+enxame.').at(-1)!;
 const labelText = ({ labels }: NodeSummary): string =>
   Object.entries(labels)
@@ -122,7 +124,7 @@ export function NodeScreen({ id }: { id: string }) {
   );
 }
 
-/** Without a name: of all nodes. */
+/** Without a name, shows the findings of all nodes. */
 function NodeFindings({ name }: { name?: string }) {
   const { data } = useStatus();
   const [problems = [], suggestions = []] = [data?.problems, data?.suggestions].map((findings) =>

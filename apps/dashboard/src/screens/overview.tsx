@@ -1,4 +1,4 @@
-/** Is everything fine, and if not, why? */
+/** The overview screen: the cluster's health and the causes of its problems. */
 import type { NodeSummary, ServiceSummary } from '#libs/api-client';
 import { seesWholeCluster, useNodes, useServices, useStatus } from '../api/cluster.js';
 import { OpenAlerts } from '../components/alerts.js';
@@ -20,7 +20,7 @@ export function OverviewScreen() {
   const nodes = useNodes();
   const usageOf = useNodeUsage();
   const stats = useHistory('cluster');
-  // Nodes in trouble are never the ones left out.
+  // Nodes that are not ready come first, so that the limit cuts healthy nodes first.
   const shown = nodes.data
     ?.toSorted((a, b) => Number(a.state === 'ready') - Number(b.state === 'ready'))
     .slice(0, nodeCardsMax);

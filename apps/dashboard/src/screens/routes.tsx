@@ -27,7 +27,7 @@ const states: Record<Route['state'], State> = {
 const expiryWarningMs = 7 * 86_400_000;
 const problemsMax = 20;
 
-/** Labels decide the URL, so only web addresses become links. */
+/** The URL comes from service labels, so only http and https URLs become links. */
 export function RouteLink({
   route: {
     urls: [url],
@@ -51,7 +51,7 @@ export function RouteLink({
 const ruleOf = ({ rule, hosts }: Route): string | undefined => (rule === hosts[0] ? undefined : rule);
 
 function Certificate({ route }: { route: Route }) {
-  // The one that needs attention first.
+  // Show the certificate that most needs attention: one with an error, or else the one that expires first.
   const [first] = route.certificates.toSorted(
     (a, b) => Number(!a.error) - Number(!b.error) || (a.expiresAt ?? '').localeCompare(b.expiresAt ?? ''),
   );

@@ -94,7 +94,7 @@ async function reviewRestore(volume: string, id: string, as: string | undefined)
   const { node, nodeId, backups, services, warnings } = await api.call('planVolumeRestore', {
     body: { volumes: [volume], as, ...(id && { backupIds: [id] }) },
   });
-  // Exactly what the dialog shows, even if a newer backup is made meanwhile.
+  // Restore exactly the backups that the dialog shows, even if a newer backup is made meanwhile.
   const body = {
     volumes: backups.map((each) => each.volume),
     as,

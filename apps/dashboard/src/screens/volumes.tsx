@@ -1,4 +1,4 @@
-/** Where the services' data lives, and whether it could be restored. */
+/** The volumes screen: where the services' data is stored, and the state of its backups and drills. */
 import type { VolumeBackupState } from '#libs/api-client';
 import { useStatus } from '../api/cluster.js';
 import { useLive } from '../api/live.js';

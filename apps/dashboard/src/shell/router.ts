@@ -11,7 +11,7 @@ export function pathParts(): string[] {
   try {
     return parts.map(decodeURIComponent);
   } catch {
-    // A mistyped URL names nothing, and its screen says so.
+    // A malformed URL matches nothing, and its screen reports that.
     return parts;
   }
 }
@@ -24,7 +24,7 @@ export function navigate(to: string): void {
 
 export const parameter = (name: string): string => url.value.searchParams.get(name) ?? '';
 
-/** Replaces the history entry: typing into a filter is not worth going back through. */
+/** Replaces the history entry, so that the Back button does not step through the text typed into a filter. */
 export function setParameter(name: string, value: string): void {
   const next = new URL(location.href);
   if (value === '') next.searchParams.delete(name);

@@ -1,4 +1,4 @@
-/** Who is told about problems, and what is muted. */
+/** The alerts screen: open alerts, destinations and mutes. */
 import type { AlertDestination, AlertMute } from '#libs/api-client';
 import { useLive } from '../../api/live.js';
 import { api } from '../../api/session.js';

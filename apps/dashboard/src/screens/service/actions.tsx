@@ -1,4 +1,4 @@
-/** What can be done to a service, from its page and from its row. */
+/** The actions on a service, for its page and for its table row. */
 import type { ServiceSummary } from '#libs/api-client';
 import { useLive, useLivePath } from '../../api/live.js';
 import { updateService, type ServiceSpec } from '../../api/updates.js';

@@ -1,4 +1,4 @@
-/** What a change to a service means for its users. Pure. */
+/** Helpers that apply a change to a service and describe its effects. Pure. */
 import type { HistoryEntry } from '#libs/api-client';
 
 type Differences = HistoryEntry['differences'];
@@ -28,7 +28,7 @@ export function splitVariable(entry: string): { name: string; value: string } {
   return { name, value: rest.join('=') };
 }
 
-/** The last entry of a name counts, as in a container. */
+/** If a name occurs several times, the last entry wins, as in a container. */
 export const variableIn = (env: readonly string[], name: string): string | undefined =>
   env.map(splitVariable).findLast((each) => each.name === name)?.value;
 
@@ -44,7 +44,7 @@ export function withVariable(env: readonly string[], name: string, value: string
 /** Docker restarts a service by raising this counter. */
 export const isRestartCounter = ({ field }: Differences[number]): boolean => /(^|\.)ForceUpdate$/.test(field);
 
-/** What going back over these revisions, oldest first, takes back. */
+/** Returns the changes that undoing these revisions would make. `later` is ordered oldest first. */
 export function undoneDifferences(later: readonly Pick<HistoryEntry, 'differences'>[]): Differences {
   const byField = new Map<string, Differences[number]>();
   for (const { field, before, after } of later.flatMap(({ differences }) => differences))

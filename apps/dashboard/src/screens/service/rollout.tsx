@@ -33,7 +33,7 @@ const verdicts: Record<RolloutStep['verdict'], State> = {
   'too-little-traffic': { tone: 'idle', text: 'Little traffic' },
 };
 
-/** After that, a rollback is only in the history. */
+/** After this time, a rollback appears only in the history. */
 const rollbackShownMs = 3_600_000;
 
 export function RolloutCard({

@@ -175,7 +175,7 @@ function Status({ service, job }: { service: ServiceSummary; job: CronJob | unde
   );
 }
 
-/** These explain a wait or a choice, and are no failure. */
+/** These causes explain a wait or a decision, and are not failures. */
 const harmless: readonly Cause['kind'][] = ['starting', 'dependency', 'placement', 'schedule'];
 
 function Causes({ service: { id, name } }: { service: ServiceSummary }) {

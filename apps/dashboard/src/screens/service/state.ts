@@ -2,7 +2,7 @@ import type { Finding, ServiceSummary } from '#libs/api-client';
 import type { CronJob } from '../../api/cluster.js';
 import type { State } from '../../components/parts.js';
 
-/** One word for a service. `problems` are those that `enxame status` reports for it. */
+/** Summarizes a service's state for its badge. `problems` are those that `enxame status` reports for the service. */
 export function serviceState(
   service: ServiceSummary,
   problems: readonly Finding[],
