@@ -27,7 +27,7 @@ export interface RequestOptions {
   query?: Record<string, QueryValue | readonly QueryValue[] | undefined>;
   /** Sent as JSON. */
   body?: unknown;
-  /** Sent as it is, instead of `body`: an archive, for example. */
+  /** A raw body, such as an archive, that is sent instead of `body`. */
   upload?: AsyncIterable<Uint8Array>;
   headers?: Record<string, string>;
   signal?: AbortSignal;
@@ -87,7 +87,7 @@ export class ApiClient {
     );
   }
 
-  /** For a caller that acts on the status itself: an error status does not throw. */
+  /** Like `open`, but returns the status and the body as text, and does not throw for an error status. */
   async text(method: string, path: string, options: RequestOptions = {}): Promise<TextResponse> {
     const response = await this.#send(method, path, options);
     return { status: response.status, body: await textOf(response) };

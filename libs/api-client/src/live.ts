@@ -17,9 +17,9 @@ export interface WatchRequest {
   type: 'watch';
   id: number;
   path: string;
-  /** For what changes without a write to the cluster's state, such as CPU use. Default: 15 */
+  /** The refresh interval for data that changes without a write to the cluster's state, such as CPU use. Default: 15 */
   everySeconds?: number;
-  /** False: writes to the cluster's state do not affect the response. */
+  /** Set to false if writes to the cluster's state need not trigger a refresh. */
   onChange?: boolean;
 }
 

@@ -1,4 +1,7 @@
-/** What the library needs from its caller, and how it reports problems in a project's files. */
+/**
+ * The file access that the library needs from its caller, and the types with which it reports problems in a project's
+ * files.
+ */
 
 /** Read access to the user's files. Paths are absolute. A method throws an error with a readable message if it fails. */
 export interface ProjectFiles {
@@ -22,17 +25,17 @@ export interface FileFacts {
 export type Environment = ReadonlyMap<string, string>;
 
 export interface Position {
-  /** As the user would type it. */
+  /** The path as the user would type it. */
   file: string;
   line: number;
 }
 
-/** Something that does not stop a deployment, but that the user should know. */
+/** A problem that does not stop the deployment. */
 export interface Warning extends Position {
   message: string;
 }
 
-/** A project cannot be deployed as it is. The message starts with file and line where there are any. */
+/** Thrown if a project cannot be deployed as it is. The message starts with the file and line, if they are known. */
 export class ComposeError extends Error {
   constructor(at: Position | undefined, message: string) {
     super(at === undefined ? message : `${at.file}:${at.line}: ${message}`);

@@ -24,11 +24,11 @@ export interface Rule {
   /** As the user wrote it: `app.example.com/api`, or a Traefik rule. */
   text: string;
   match: Match;
-  /** Of the rules that match a request, the one with the highest priority wins. */
+  /** If several rules match a request, the one with the highest priority wins. */
   priority: number;
 }
 
-/** A regular expression and what replaces its matches: literal text, and the numbers of groups. */
+/** A regular expression and its replacement, which consists of literal text and capture group numbers. */
 export interface Replacement {
   pattern: string;
   parts: (string | number)[];
@@ -51,13 +51,16 @@ export interface ForwardAuth {
   kind: 'forward-auth';
   /** An `http:` or `https:` URL. */
   address: string;
-  /** The service that the URL's host names: ask one of its endpoints, never DNS. Absent: the host is outside the cluster. */
+  /**
+   * The service that the URL's host names. The request goes to one of its endpoints, never through DNS. Undefined if
+   * the host is outside the cluster.
+   */
   serviceId?: ServiceId;
-  /** The request headers to send. Absent: all of them. */
+  /** The request headers to send. Defaults to all of them. */
   requestHeaders?: string[];
   /** Headers of a 2xx answer that are copied to the request. The client's own copies are always removed. */
   responseHeaders: string[];
-  /** The same, for all headers whose names start with this. All these names are in lower case. */
+  /** Like `responseHeaders`, for all headers whose names start with this prefix. All these names are in lower case. */
   responseHeaderPrefix?: string;
   /** The names of the cookies of a 2xx answer that are passed on to the client, such as a renewed session. */
   responseCookies?: string[];
@@ -67,7 +70,7 @@ export interface ForwardAuth {
 export interface Cors {
   origins: string[];
   originPatterns: string[];
-  /** For the answer to a preflight request, and for all other answers. */
+  /** The headers for the response to a preflight request. `response` has those for all other responses. */
   preflight: HeaderChanges;
   response: HeaderChanges;
   addsVary: boolean;
@@ -90,7 +93,7 @@ export type Middleware =
   | { kind: 'replace-pattern'; replacement: Replacement }
   | { kind: 'headers'; request: HeaderChanges; response: HeaderChanges; httpsResponse: HeaderChanges }
   | ({ kind: 'cors' } & Cors)
-  /** `admitsDirect`: if no trusted peer has named a client, the connection's address counts. */
+  /** With `admitsDirect`, the connection's address is checked if no trusted proxy has supplied a client address. */
   | ({ kind: 'allow-list'; ranges: string[]; status: number; admitsDirect?: true } & ClientSource)
   /** A token bucket for each client, or for each value of `header`. It gains a token every `intervalMs`. */
   | ({ kind: 'rate-limit'; intervalMs: number; burst: number; header?: string } & ClientSource)
@@ -108,7 +111,7 @@ export interface HealthCheck {
   method: string;
   host?: string;
   port?: number;
-  /** Absent: any status from 200 to 399. */
+  /** Defaults to any status from 200 to 399. */
   status?: number;
   intervalMs: number;
   timeoutMs: number;
@@ -117,14 +120,14 @@ export interface HealthCheck {
 /** Where a route's requests go. */
 export interface Target {
   serviceId: ServiceId;
-  /** Absent: each endpoint's `exposedPort`. */
+  /** Defaults to each endpoint's `exposedPort`. */
   port?: number;
   protocol: 'http' | 'h2c' | 'https';
-  /** How long a task may be silent during a request. Absent: the default. */
+  /** How long a task may send nothing during a request. If undefined, the gateway's default applies. */
   timeoutMs?: number;
   sticky?: StickyCookie;
   healthCheck?: HealthCheck;
-  /** `Host` is the service's name instead of what the client sent. */
+  /** The service's name, to send as the `Host` header instead of the client's value. */
   host?: string;
   /** Requests wait while the service has no task, instead of failing with 503. */
   holds?: true;
@@ -143,13 +146,16 @@ export interface Route {
   redirectsToHttps?: true;
   /** In the order that a request passes them. Chains are already expanded. */
   middlewares: Middleware[];
-  /** Absent: only the middlewares answer (`noop@internal`), or the route is closed. */
+  /** Undefined if only the middlewares respond (`noop@internal`), or if the route is closed. */
   target?: Target;
-  /** The route answers 404, and no other route gets its requests: what is missing may be its password. */
+  /**
+   * The route's configuration is incomplete, so it returns 404. Its requests do not fall through to another route,
+   * because the missing part may be its authentication.
+   */
   isClosed?: true;
 }
 
-/** The routes that one service declares, with conflicts and references to other services settled. */
+/** The routes that one service declares, with conflicts and references to other services resolved. */
 export interface RoutesItem {
   kind: 'gateway/routes';
   id: ServiceId;
@@ -161,12 +167,15 @@ export interface GatewayEndpoint {
   taskId: TaskId;
   revisionId: RevisionId;
   nodeId: NodeId;
-  /** On the task's first network, or the node's address if `isOnHost`. */
+  /** The task's address on its first network, or the node's address if `isOnHost`. */
   address: string;
   isOnHost?: true;
   /** The TCP port that the task's image exposes, if there is exactly one. */
   exposedPort?: number;
-  /** For a task of an earlier revision: where it listens instead, by the `listenerKey` of each target that has changed since. */
+  /**
+   * For a task of an earlier revision: the port and protocol that it still uses, keyed by the `listenerKey` of each
+   * target that has changed since.
+   */
   listeners?: Record<string, Listener>;
 }
 
@@ -183,31 +192,34 @@ export interface EndpointsItem {
   traffic?: { revisionId: RevisionId; percent: number };
   /** There is no endpoint because an update or a move has stopped the last task, and the next one is on its way. */
   isBeingReplaced?: true;
-  /** `enxame.balance=local` */
+  /** Set by the label `enxame.balance=local`. */
   prefersLocal?: true;
 }
 
-/** What `enxame gateway enable` sets. */
+/** The settings of `enxame gateway enable`. */
 export interface GatewaySettings {
   readsTraefikLabels: boolean;
-  /** Addresses and CIDR ranges whose `X-Forwarded-*` headers are believed. */
+  /** Addresses and CIDR ranges whose `X-Forwarded-*` headers are trusted. */
   trustedPeers: string[];
   /** Connections from trusted peers must start with a PROXY protocol header. */
   expectsProxyProtocol: boolean;
   writesAccessLog: boolean;
 }
 
-/** A node runs HAProxy while it has this item: it is a gateway, and the cluster has a route. */
+/** A node runs HAProxy while it has this item, which it gets if it is a gateway and the cluster has a route. */
 export interface GatewayItem extends Omit<GatewaySettings, 'readsTraefikLabels'> {
   kind: 'gateway/settings';
   id: 'settings';
 }
 
-/** What the agent decides. All paths are relative to HAProxy's working directory, or absolute. */
+/**
+ * The node-specific settings that the agent supplies. All paths are absolute, or relative to HAProxy's working
+ * directory.
+ */
 export interface GatewayHost {
   /** HAProxy `bind` addresses with their options, such as `:80` and `:::80 v6only`. An empty list leaves the scheme out. */
   binds: Record<Scheme, readonly string[]>;
-  /** The unprivileged user that the workers run as. Absent: the user that started HAProxy. */
+  /** The unprivileged user that the workers run as. Defaults to the user that started HAProxy. */
   user?: { uid: number; gid: number };
   connectionsMax: number;
   /** More lines for the `global` section. */
@@ -216,7 +228,7 @@ export interface GatewayHost {
   nodeId?: NodeId | undefined;
   /** The source address of connections to tasks that are not on the host network. */
   source?: string;
-  /** HAProxy's `crt-list`. Its owner writes it, with the default certificate in the first line. */
+  /** The path of HAProxy's `crt-list`. The agent writes this file, with the default certificate in the first line. */
   certificateList: string;
   /** A unix socket that gets the requests below `/.well-known/acme-challenge/` for `challengedNames`. */
   httpChallengeSocket?: string;
@@ -227,16 +239,16 @@ export interface GatewayHost {
 export interface GatewayInput {
   host: GatewayHost;
   settings: GatewayItem;
-  /** Pass unchanged items as the same objects: what was rendered from them is reused. */
+  /** Pass unchanged items as the same objects, so that their rendered output is reused. */
   routes: readonly RoutesItem[];
   endpoints: ReadonlyMap<ServiceId, EndpointsItem>;
-  /** Services whose new requests all ask the agent first, whether or not they have endpoints. */
+  /** Services whose new requests are all held until the agent allows them, even if the service has endpoints. */
   paused?: ReadonlySet<ServiceId>;
   /** Host names and wildcards that have a certificate. */
   certifiedNames: ReadonlySet<string>;
   /** Host names with an open HTTP-01 challenge. For all others, a service may answer challenges itself. */
   challengedNames: ReadonlySet<string>;
-  /** The health path fails. Routes are served as usual. */
+  /** Makes the health path fail. Routes are served as usual. */
   isShuttingDown?: boolean | undefined;
 }
 
@@ -247,7 +259,7 @@ export interface Server {
   /** `10.0.1.5:8080` */
   address: string;
   options: string;
-  /** It needs `enable health` after `add server`. */
+  /** Whether the server has a health check, and so needs `enable health` after `add server`. */
   isChecked: boolean;
 }
 
@@ -255,7 +267,7 @@ export interface Backend {
   /** The name of the route, and the service of its target. */
   route: string;
   serviceId?: ServiceId;
-  /** Its section of the configuration, without servers. */
+  /** The backend's section of the configuration, without servers. */
   section: string;
   servers: readonly Server[];
 }
@@ -271,13 +283,16 @@ export interface DesiredState {
   backends: ReadonlyMap<string, Backend>;
   /** By file name, which is also the map's name in commands. */
   maps: ReadonlyMap<string, MapEntries>;
-  /** What the agent verifies when HAProxy asks, by `Question.checkId`. */
+  /** The authentication checks that the agent performs for HAProxy, by `Question.checkId`. */
   checks: ReadonlyMap<string, BasicAuth | ForwardAuth>;
 }
 
-/** What HAProxy's Lua action asks the agent: one question and one verdict per connection to `gatewayFiles.askSocket`. */
+/**
+ * A request from HAProxy's Lua action to the agent. Each connection to `gatewayFiles.askSocket` carries one question
+ * and one verdict.
+ */
 export type Question =
-  /** Allow it once the service has a server in HAProxy that accepts connections. */
+  /** The agent allows the request once the service has a server in HAProxy that accepts connections. */
   | { kind: 'hold'; serviceId: ServiceId }
   /** `headers` are in lower case, and include the gateway's `X-Forwarded-*`. `target` is the path with the query. */
   | { kind: 'check'; checkId: string; method: string; target: string; headers: [string, string][] };
@@ -287,17 +302,17 @@ export type Verdict =
   | { isAllowed: true; requestHeaders?: [string, string][]; cookies?: string[] }
   | { isAllowed: false; status: number; headers?: [string, string][]; body?: Uint8Array };
 
-/** From HAProxy's log, which sends a line to `gatewayFiles.logSocket` when a request has ended. */
+/** Parsed from HAProxy's log, which sends a line to `gatewayFiles.logSocket` when a request has ended. */
 export interface RequestRecord {
   /** The number of requests that the record stands for: 1 for a failure or a retry. The bytes are their sum. */
   count: number;
   scheme: Scheme;
   /** The request was for the gateway's health path. */
   isHealthCheck?: true;
-  /** Absent: no open route matched. */
+  /** Undefined if no open route matched. */
   route?: string;
   serviceId?: ServiceId;
-  /** The task that was tried last. Absent: the gateway answered by itself. */
+  /** The task that was tried last. Undefined if the gateway itself responded. */
   taskId?: TaskId;
   revisionId?: RevisionId;
   /** The request failed on this new revision first, and was then retried on the old one. */
@@ -305,13 +320,13 @@ export interface RequestRecord {
   method: string;
   /** `HTTP/1.1` or `HTTP/2.0` */
   protocol: string;
-  /** 499: the client left before the answer. */
+  /** 499 means that the client disconnected before the response. */
   status: number;
   retries: number;
   /** The task refused or dropped the connection, sent something invalid or timed out. */
   isTaskFailure: boolean;
   durationMs: number;
-  /** How long the task took to send its headers. Absent: it sent none. */
+  /** How long the task took to send its response headers. Undefined if it sent none. */
   responseMs?: number;
   requestBytes: number;
   responseBytes: number;

@@ -41,7 +41,7 @@ export function openShell({ element, containerId, api, openChannel, ended }: She
   });
   const fit = new FitAddon();
   terminal.loadAddon(fit);
-  // Tab belongs to the shell, so the keyboard needs another way out.
+  // The shell receives Tab, so Shift+Tab is left to the browser to let keyboard users leave the terminal.
   terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === 'Tab' && shiftKey));
   withNonce(() => terminal.open(element));
   fit.fit();
@@ -86,11 +86,11 @@ export function openShell({ element, containerId, api, openChannel, ended }: She
       },
     );
     terminal.onData((text) => {
-      // A long paste goes in pieces: the manager limits the size of a message.
+      // Split a long paste, because the manager limits the size of a message.
       const data = new TextEncoder().encode(text);
       for (let at = 0; at < data.length; at += 65_536) channel?.write(data.subarray(at, at + 65_536));
     });
-    // It fails only when the shell has ended, which is reported above.
+    // A resize fails only when the shell has ended, which is reported above.
     terminal.onResize(
       ({ rows, cols }) =>
         void api.text('POST', `/exec/${Id}/resize`, { query: { h: rows, w: cols } }).catch(() => undefined),

@@ -4,16 +4,19 @@ import type { Field } from './field.js';
 import { filesIn, isWithin, projectPath, type ProjectFile } from './project-files.js';
 import { payloadBytesMax, type Resources } from './resources.js';
 
-/** Names that mark a writable directory as one that the container fills, on either side of the mount. */
+/** Names that mark a writable directory as container data. They are matched against both the source and the target. */
 const dataName = /(^|[-_.])(\w*data|db|storage|uploads?|logs?|backups?|cache|media|letsencrypt)$/i;
 const dataTarget = /^\/(var\/(lib|log|opt|spool)|data|bitnami)(\/|$)/;
 const dataFile = /(\.(db|sqlite3?|log)|acme\.json)$/;
 const placeholder = /^\.(git)?(keep|ignore)$/;
-/** Programs only read these. */
+/** Files that programs only read. */
 const sourceFile =
   /(\.(sql|sh|py|rb|php|exs|lua|[cm]?js|[jt]sx?|html|css|md|template|tmpl|pem|crt|key)|Caddyfile)$/;
 const sourceTarget = /^\/(etc\/|usr\/(share|lib|s?bin|local\/(etc|share|s?bin))\/|docker-entrypoint)/;
-/** Programs only read these if they are bound one by one. A whole directory of them is often one that the program manages. */
+/**
+ * These files are assumed to be only read if they are bound individually. A whole directory of them is often managed by
+ * the program.
+ */
 const settingsFile = /\.(conf|cnf|cfg|ini|ya?ml|toml|xml|env|properties)$/;
 
 export interface ProjectBind {
@@ -27,14 +30,14 @@ export interface ProjectBind {
   isReadOnly: boolean;
   isFile: boolean;
   /**
-   * - `image`: source code that the service's image has too.
+   * - `image`: source code that the service's image also contains.
    * - `read`: files that the program only reads.
    * - `edited`: a few files that the program may change.
-   * - `data`: what the program fills. Its content on the user's machine is not sent.
+   * - `data`: data that the program writes. Its content on the user's machine is not sent.
    */
   usage: 'image' | 'read' | 'edited' | 'data';
   exists: boolean;
-  /** Undefined if there are too many. */
+  /** Undefined if the directory exceeds the limits for sending files. */
   files: ProjectFile[] | undefined;
 }
 
@@ -103,19 +106,20 @@ function bindOf(field: Field, service: Field, resources: Resources): ProjectBind
   const isRead = isBuiltIn
     ? content.some(isSource)
     : content.every((file) => isSource(file) || (isFile && isSettings(file)));
-  // In a volume, the whole project would take all other bound files with it, and edits to them would no longer be deployed.
+  // A bind of the whole project is not guessed to be edited. Its volume would also contain all other bound files, and
+  // changes to those would no longer be deployed.
   const isProject = isWithin(resources.project.directory, path);
   const isEdited =
     readOnly === false || (!isProject && (!isRead || content.some((file) => dataFile.test(file.path))));
   return { ...bind, usage: isEdited ? 'edited' : 'read', files };
 }
 
-/** Without the files that only keep an empty directory in git. */
+/** Returns the bind's files, without placeholders such as `.gitkeep`. */
 export function contentOf({ files = [] }: Pick<ProjectBind, 'files'>): ProjectFile[] {
   return files.filter(({ path }) => !placeholder.test(basename(path)));
 }
 
-/** True if the bind brings files that the user maintains, so that a volume around it would not have them. */
+/** Whether the bind provides files that the user maintains, which a volume for an enclosing directory would lack. */
 export function bringsOwnFiles(bind: ProjectBind): boolean {
   const content = contentOf(bind);
   return (

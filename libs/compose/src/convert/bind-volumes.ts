@@ -1,6 +1,7 @@
 /**
- * Chooses the volumes for `--binds-as-volumes`. A path belongs to the volume of the outermost bound directory around it. But data
- * never moves: a path whose volume exists stays in it, whatever binds have been added or removed since.
+ * Chooses the volumes for `--binds-as-volumes`. A path belongs to the volume of the outermost bound directory that
+ * contains it. But data never moves: a path whose volume already exists stays in that volume, even if binds have been
+ * added or removed since.
  */
 import type { ServiceSpec } from '#libs/model';
 import { basename, dirname } from 'node:path';
@@ -8,7 +9,7 @@ import { bringsOwnFiles, contentOf, type ProjectBind } from './bind-usage.js';
 import { isWithin, pathFrom, projectPath, slug } from './project-files.js';
 import { shortHash, type Resources } from './resources.js';
 
-/** What earlier deployments have left in the cluster. */
+/** The volumes and services of earlier deployments. */
 export interface ExistingData {
   volumes: readonly string[];
   services: readonly ServiceSpec[];
@@ -58,7 +59,10 @@ export class BindVolumes {
     return this.#existing.has(volume);
   }
 
-  /** The volumes that a deployed service has now. A new service may be a departed one under another name. */
+  /**
+   * Returns the volumes that a deployed service mounts now. For a new service, returns those of the services that have
+   * left the project, because one of them may have been renamed.
+   */
   mountedBy(service: string, target?: string): string[] {
     const specs = [this.#services.get(service) ?? this.#departed].flat();
     const mounts = specs.flatMap(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts ?? []);
@@ -83,7 +87,7 @@ export class BindVolumes {
     return place(outermost, this.#nameOf(outermost));
   }
 
-  /** The plain name, unless a named volume or another path has a claim to it. */
+  /** Uses the plain name unless a named volume or another path conflicts with it. */
   #nameOf(path: string): string {
     const [plain, unique] = this.#namesFor(path);
     if (this.#existing.has(unique)) return unique;
@@ -108,7 +112,10 @@ export class BindVolumes {
   }
 }
 
-/** True for a view of what another bind writes: the same path, a part of it, or a directory that holds nothing else. */
+/**
+ * Whether the bind exposes files that another bind writes: the same path, a part of it, or a directory that contains
+ * nothing else.
+ */
 function showsWrittenFiles(bind: ProjectBind, written: readonly ProjectBind[]): boolean {
   const around = written.filter(({ path }) => isWithin(bind.path, path));
   if (around.length > 0)

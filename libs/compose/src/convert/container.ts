@@ -47,7 +47,7 @@ export function containerOf(service: Field, image: string, context: MountContext
   });
 }
 
-/** Of several variables with one name, the last counts. */
+/** If several variables have the same name, the last one wins. */
 export function environmentOf(variables: readonly Field[]): string[] {
   return [...new Map(variables.map((variable) => [variable.key, variable.assignment()])).values()].sort();
 }
@@ -71,7 +71,7 @@ function healthcheckOf(field: Field): HealthConfig | undefined {
   });
 }
 
-/** In Docker's API an empty list means "as in the image", and one empty word clears the entrypoint. */
+/** In Docker's API, an empty list keeps the image's entrypoint, and a list of one empty string clears it. */
 function entrypointOf(field: Field): string[] {
   return field.isSet && field.texts().length === 0 ? [''] : field.texts();
 }

@@ -1,6 +1,7 @@
 /**
- * Converts a project to the specs of a stack. What `docker stack deploy` converts comes out the same. Our own additions
- * (dependencies, aliases, pinned volumes) are service labels, so that alternating the two commands replaces no task.
+ * Converts a project to the specs of a stack. Everything that `docker stack deploy` supports is converted identically.
+ * Our own additions (dependencies, aliases, pinned volumes) are service labels, so that switching between the two
+ * commands replaces no task.
  */
 import { isJob, serviceLabels, serviceNameLengthMax, type ServiceSpec } from '#libs/model';
 import { ComposeError } from '../contract.js';
@@ -24,7 +25,7 @@ import { imageLabel, type Build, type Stack, type StackService } from './stack.j
 export interface ConvertOptions {
   /** Writable data directories of the project become named volumes. */
   bindsAsVolumes?: boolean;
-  /** With `bindsAsVolumes`: binds stay in the volumes that they have filled. */
+  /** Used with `bindsAsVolumes`, so that binds keep the volumes that already hold their data. */
   existing?: ExistingData;
   /** The images of services with `build` exist already. */
   skipsBuilds?: boolean;
@@ -36,7 +37,7 @@ interface Relations {
   isAwaited: boolean;
 }
 
-/** Throws `ComposeError` for what cannot be deployed. */
+/** Throws `ComposeError` if the project cannot be deployed. */
 export function convertProject(project: Project, options: ConvertOptions = {}): Stack {
   const root = new Field(project.model, [], project.model.at, project.sources);
   const resources = new Resources(project, root);
@@ -136,7 +137,7 @@ function serviceOf(
   return { key: service.key, at: service.at, spec, after, ...(build && { build }) };
 }
 
-/** What the user wrote under `deploy.labels` wins. */
+/** Labels that the user wrote under `deploy.labels` take precedence. */
 function labelsOf(
   service: Field,
   { dependencies, aliases }: Relations,
@@ -160,7 +161,7 @@ function labelsOf(
   return { ...(added as Record<string, string>), ...own };
 }
 
-/** Keys that are about running Compose on the user's machine. */
+/** Skips or warns about keys that only apply to running Compose on the user's machine. */
 function noteLocalKeys(service: Field): void {
   for (const key of ['profiles', 'attach']) service.get(key).skip();
   service.get('develop').ignore('only "docker compose" can watch files');

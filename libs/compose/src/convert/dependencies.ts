@@ -1,4 +1,4 @@
-/** `depends_on` and `links`: which services wait for which, and the order that follows. */
+/** Reads `depends_on` and `links`, and derives the order in which services are deployed. */
 import { quoted } from '../load/value.js';
 import type { Field } from './field.js';
 
@@ -15,7 +15,7 @@ const conditions = {
   service_completed_successfully: 'completed',
 } as const;
 
-/** By service key, with every service after those it depends on. */
+/** Returns each service's dependencies by service key. Every service comes after the services that it depends on. */
 export function dependenciesOf(services: Field, inactive: readonly string[]): Map<string, Dependency[]> {
   const ordered = new Map<string, Dependency[]>();
   const visit = (key: string, chain: readonly string[]): void => {
@@ -95,7 +95,7 @@ function isDeployed(
   return false;
 }
 
-/** Further DNS names by service key, from `container_name` and `links`. */
+/** Returns additional DNS names by service key, from `container_name` and `links`. */
 export function aliasesOf(services: Field): Map<string, Set<string>> {
   const aliases = new Map(services.children().map(({ key }) => [key, new Set<string>()]));
   const add = (key: string, alias: string | undefined, field: Field): void => {

@@ -1,8 +1,8 @@
-/** A service's `deploy` section, together with the older top-level keys that say the same (`cpus`, `restart`, `scale`). */
+/** Converts a service's `deploy` section, together with the equivalent older keys (`cpus`, `restart`, `scale`). */
 import type { Placement, ResourceRequirements, RestartPolicy, ServiceMode, UpdateConfig } from '#libs/model';
 import { compact, unlessEmpty, type Field } from './field.js';
 
-/** A service that others await for completion becomes a job. */
+/** A service becomes a job if another service waits for it to complete. */
 export function modeOf(service: Field, isAwaited: boolean): ServiceMode {
   const deploy = service.get('deploy');
   const mode =

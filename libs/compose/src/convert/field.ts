@@ -1,6 +1,6 @@
 /**
- * A typed view of one place in a project. It remembers which keys were read, so that `warnOfUnread` can name every key that
- * the conversion did not handle: nothing is dropped silently, also when the schema grows.
+ * A typed view of one value in a project. It records which keys were read, so that `warnOfUnread` can report every key
+ * that the conversion did not handle. Nothing is dropped silently, even when the schema grows.
  */
 import { nanosecondsPerMillisecond, parseBytes, parseDurationMs } from '#libs/model';
 import { ComposeError, type Position } from '../contract.js';
@@ -38,7 +38,7 @@ export class Field {
     return this.#value !== undefined && this.#value.data !== null;
   }
 
-  /** Written in the file, even if without a value. */
+  /** Whether the key is in the file, even without a value. */
   get isDeclared(): boolean {
     return this.#value !== undefined;
   }
@@ -58,7 +58,7 @@ export class Field {
     return this.#keys().map((key) => this.get(key));
   }
 
-  /** Undefined for an empty text too, which is what an unset variable leaves. */
+  /** Also undefined for an empty string, which is what an unset variable expands to. */
   text(): string | undefined {
     return textOf(this.#value) || undefined;
   }
@@ -80,7 +80,7 @@ export class Field {
     return Object.fromEntries(this.children().map((child) => [child.key, child.text() ?? '']));
   }
 
-  /** Absolute, on the user's machine. */
+  /** Returns the value as an absolute path on the user's machine. */
   path(): string {
     this.required();
     return pathOf(this.#value as Value);
@@ -136,7 +136,7 @@ export class Field {
     this.#sources.warn(this.at, `${pathText(this.#path)}: ${message}`);
   }
 
-  /** For a key that needs no handling, or that was dealt with as a whole. */
+  /** Marks the key as handled, because it needs no conversion or was converted as a whole. */
   skip(): void {
     this.#isSkipped = true;
   }
@@ -178,7 +178,7 @@ export function compact<T extends object>(members: T): T {
   return Object.fromEntries(kept) as T;
 }
 
-/** `compact`, and undefined if nothing is left. */
+/** Like `compact`, but returns undefined if no member is left. */
 export function unlessEmpty<T extends object>(members: T): T | undefined {
   const kept = compact(members);
   return Object.keys(kept).length === 0 ? undefined : kept;

@@ -20,7 +20,7 @@ export function filesOf(
   const targets = declared.map((field) => posix.join(field.get('target').required(), '/'));
   const converted = declared.map((field, index): ConvertedMount => {
     const { mounts, files } = binds.convert(field) ?? { mounts: [mountOf(field, resources)], files: [] };
-    // As with real mounts, one that lies inside a bound directory hides that part of it.
+    // As with real mounts, a mount inside a bound directory hides that part of the directory.
     const own = targets[index] as string;
     const inner = targets.filter((target) => target !== own && target.startsWith(own));
     const isVisible = (path = ''): boolean => !inner.some((target) => `${path}/`.startsWith(target));
@@ -124,7 +124,7 @@ function bindOf(field: Field, common: Mount, resources: Resources): Mount {
   return compact({ ...common, Source, BindOptions });
 }
 
-/** `/run:size=64m,mode=755` */
+/** Parses a tmpfs entry such as `/run:size=64m,mode=755`. */
 function tmpfsOf(field: Field): Mount {
   const [Target = '', written = ''] = field.required().split(':');
   const mount: Mount = { Type: 'tmpfs', Target };

@@ -16,7 +16,7 @@ import {
 import type { Resources } from './resources.js';
 import type { Stack } from './stack.js';
 
-/** What one entry under `volumes` becomes. */
+/** The result of converting one entry under `volumes`. */
 export interface ConvertedMount {
   mounts: Mount[];
   files: SentFile[];
@@ -92,7 +92,10 @@ export class ProjectBinds {
     });
   }
 
-  /** Parts of a bound directory that are in other volumes. Mounted inside it, they show the service the whole directory. */
+  /**
+   * Returns the parts of a bound directory that are stored in other volumes. They are mounted inside it, so that the
+   * service sees the whole directory.
+   */
   #volumesInside(bind: ProjectBind): { path: string; isFile: boolean; place: VolumePlace }[] {
     const own = this.#places.get(bind);
     const mounted = this.#volumes?.mountedBy(bind.service) ?? [];
@@ -120,7 +123,10 @@ export class ProjectBinds {
     });
   }
 
-  /** Every service that mounts the volume has them all, because any of them may be the first to start. */
+  /**
+   * Returns the volume's initial files. Every service that mounts the volume gets all of them, because any of those
+   * services may start first.
+   */
   #firstFiles(volume: string): SentFile[] {
     return [...this.#places].flatMap(([bind, place]) => {
       if (place.volume !== volume || bind.usage !== 'edited') return [];
@@ -131,7 +137,10 @@ export class ProjectBinds {
     });
   }
 
-  /** A large directory usually holds data. One with an index page is a site's code, and its web server would get an empty volume. */
+  /**
+   * A large directory usually holds data. But if it has an index page, it is a website's code, and the web server would
+   * get an empty volume.
+   */
   #refuseEmptySite({ field, path, files, isReadOnly }: ProjectBind, { volume }: VolumePlace): void {
     if (!isReadOnly || files !== undefined || this.#volumes?.exists(volume)) return;
     const { sources } = this.#resources.project;

@@ -35,7 +35,7 @@ export function pathFrom(directory: string, path: string): string {
   return relative(directory, path).replaceAll(sep, '/');
 }
 
-/** `./conf/nginx.conf`: the same on every machine that has the project. */
+/** Returns a path relative to the project, such as `./conf/nginx.conf`, which is the same on every machine. */
 export function projectPath(path: string, { project }: Resources): string {
   const rest = pathFrom(project.directory, path);
   return rest === '' ? '.' : rest.startsWith('../') || rest === '..' ? rest : `./${rest}`;
@@ -89,7 +89,7 @@ export function sendFile(
   const isKey = content.includes('PRIVATE KEY-----') || path.endsWith('.key');
   const isPrivate = (facts.mode & (isKey ? 0o004 : 0o044)) === 0;
   const kind = (isKey || isPrivate) && content.length < payloadBytesMax.secret ? 'secret' : 'config';
-  // The hash keeps apart equal names in different directories.
+  // The hash distinguishes files of the same name in different directories.
   const hash = shortHash(title);
   const name = `${resources.scoped(slug(basename(path))).slice(0, nameLengthMax - hash.length - 1)}-${hash}`;
   if (!resources.payloads.has(`${kind} ${name}`)) {

@@ -1,4 +1,7 @@
-/** The networks, volumes, secrets and configs of a project. Services ask for them by key, and only then do they count. */
+/**
+ * The networks, volumes, secrets and configs of a project. A resource is added to the stack when a service first refers
+ * to its key.
+ */
 import {
   hostNetwork,
   serviceNameLengthMax,
@@ -40,7 +43,7 @@ export class Resources {
     return `${name.slice(0, Math.max(this.scoped('').length, serviceNameLengthMax - hash.length - 1))}-${hash}`;
   }
 
-  /** Of all top-level volumes, used or not. */
+  /** Returns the names of all top-level volumes, whether or not they are used. */
   volumeNames(): Set<string> {
     return new Set(
       this.#root
@@ -93,12 +96,15 @@ export class Resources {
     return name;
   }
 
-  /** For a label, which may name a secret of the project by its key, or any secret by its full name. */
+  /**
+   * Resolves a secret named in a label, which may give the key of one of the project's secrets or the full name of any
+   * secret.
+   */
   secretName(text: string, user: Field): string {
     return this.#root.get('secrets').get(text).isDeclared ? this.payload('secret', text, user) : text;
   }
 
-  /** Like `docker stack deploy`, creates the secrets and configs from files that no service uses, but no such network. */
+  /** Like `docker stack deploy`, adds unused secrets and configs that come from files, but not unused networks. */
   addUnused(): void {
     for (const kind of ['secret', 'config', 'network', 'volume'] as const) {
       for (const declared of this.#root.get(`${kind}s`).children()) {

@@ -6,11 +6,14 @@ import type { StackService } from './stack.js';
 const volumesLabel = serviceLabels.volumes.policy.name;
 const togetherLabel = serviceLabels.volumes.together.name;
 
-/** Every machine has its own, and they hold no data of a service. */
+/** System paths, which exist on every machine and hold no service data. */
 const systemPath = /^\/(dev|proc|sys|run|var\/run|lib\/modules|etc\/localtime|etc\/timezone)(\/|$)|\.sock$/;
 
 export interface ServiceData {
-  /** `volume`: a directory on a node's disk. `template`: one for each name that results. `shared`: NFS or a plugin. */
+  /**
+   * `volume`: a directory on a node's disk. `template`: a name with placeholders, which yields one volume per expanded
+   * name. `shared`: NFS or a plugin.
+   */
   kind: 'volume' | 'template' | 'shared' | 'anonymous' | 'host-path';
   /** A volume's name, a host path, or `SERVICE:TARGET` for an anonymous volume. */
   name: string;
@@ -53,7 +56,10 @@ export function isPerNode(spec: ServiceSpec): boolean {
   return settingsOf(spec).volumes.policy === 'per-node';
 }
 
-/** Pins the service's data unless the file asks for a directory on each node. A label that the user wrote stays. */
+/**
+ * Returns the label that pins the service's data to one node, or sets `per-node` if the service must run on several
+ * nodes. A label that the user wrote is kept.
+ */
 export function pinLabelOf(spec: ServiceSpec): Record<string, string> {
   const own = spec.Labels?.[volumesLabel];
   if (own !== undefined) return { [volumesLabel]: own };

@@ -1,4 +1,7 @@
-/** A project in the cluster's terms. Specs refer to networks, secrets and configs by name, and images are not pinned yet. */
+/**
+ * A project converted to the cluster's specs. The specs refer to networks, secrets and configs by name, and images are
+ * not pinned yet.
+ */
 import { stackLabel, type NetworkSpec, type PayloadSpec, type ServiceSpec } from '#libs/model';
 import type { Position, Warning } from '../contract.js';
 
@@ -14,7 +17,7 @@ export interface Stack {
   services: StackService[];
   networks: StackNetwork[];
   payloads: StackPayload[];
-  /** What must exist already. */
+  /** External resources, which must already exist. */
   externals: { kind: ResourceKind; name: string; at: Position }[];
   /** Services of inactive profiles and their hooks: not deployed, and not pruned either. */
   inactive: string[];
@@ -24,13 +27,16 @@ export interface Stack {
 }
 
 export interface StackService {
-  /** Its name within the stack. */
+  /** The service's name within the stack. */
   key: string;
   at: Position;
   spec: ServiceSpec;
-  /** It is created or updated when these are ready. If a required one fails, it is left alone. */
+  /**
+   * The service is created or updated once these services are ready. If a required one fails, this service is left
+   * unchanged.
+   */
   after: { key: string; isRequired: boolean }[];
-  /** Absent: the image comes from a registry or a node. */
+  /** Undefined if the image comes from a registry or a node. */
   build?: Build;
 }
 
@@ -42,14 +48,14 @@ export interface StackNetwork {
 export interface StackPayload {
   kind: PayloadKind;
   at: Position;
-  /** Its key in the file, or the path of a bound file. */
+  /** The key in the Compose file, or the path of a bound file. */
   title: string;
   spec: PayloadSpec & { Data: string };
 }
 
 export interface Build {
   at: Position;
-  /** The context for messages: `./web` */
+  /** The build context as shown in messages, such as `./web`. */
   title: string;
   /** An absolute path, or a URL that the node fetches. */
   context: string;
@@ -57,7 +63,7 @@ export interface Build {
   /** Relative to the context. */
   dockerfile: string;
   dockerfileText?: string;
-  /** Further names for the image. */
+  /** Additional tags for the image. */
   tags: string[];
   /** Query parameters of `POST /build`. */
   options: Record<string, string>;

@@ -25,7 +25,8 @@ export function startFirstDefaults(
     service.get('devices').isSet;
   if (needsNodeToItself || mountedDataOf(spec).some(({ isWritable }) => isWritable)) return {};
   const defaults: UpdateConfig = { Parallelism: 1, MaxFailureRatio: 0, Order: 'start-first' };
-  // Only the node knows whether the image has a VOLUME. With this label, the cluster then stops the old task first after all.
+  // Only the node knows whether the image has a VOLUME. If it does, this label makes the cluster stop the old task
+  // first after all.
   const Labels = { [serviceLabels.volumes.isExclusive.name]: 'true', ...spec.Labels };
   return { Labels, UpdateConfig: { ...defaults, ...update }, RollbackConfig: { ...defaults, ...rollback } };
 }

@@ -18,11 +18,14 @@ const escapes: Readonly<Record<string, string>> = {
 export interface EnvFile {
   file: string;
   text: string;
-  /** No quotes, comments after a value, or variables. */
+  /** In raw format, quotes, trailing comments and variables are not interpreted. */
   isRaw?: boolean;
 }
 
-/** Adds the file's variables to `into`. Values may refer to `outer` and, with lower priority, to what `into` has so far. */
+/**
+ * Adds the file's variables to `into`. Values may refer to variables in `outer` and, with lower priority, to those
+ * already in `into`.
+ */
 export function readEnvFile(source: EnvFile, outer: Variables, into: Map<string, string>): void {
   const variables: Variables = { ...outer, get: (name) => outer.get(name) ?? into.get(name) };
   const lines = source.text.split(/\r?\n/);

@@ -1,4 +1,4 @@
-/** `$NAME`, `${NAME}` and `${NAME:-default}` with its relatives (Compose specification, chapter 12). */
+/** Expands `$NAME`, `${NAME}`, `${NAME:-default}` and the related forms (Compose specification, chapter 12). */
 import { ComposeError, type Position } from '../contract.js';
 import { mapChildren, quoted, type Value } from './value.js';
 

@@ -46,7 +46,7 @@ const assignments = listAsMapping((text, at) => {
   return cut < 0 ? [text, { data: null, at }] : [text.slice(0, cut), { data: text.slice(cut + 1), at }];
 });
 
-/** Becomes a list of `host=address`. */
+/** Converts `extra_hosts` to a list of `host=address`. */
 function extraHosts(value: Value): Value {
   const entries = entriesOf(value);
   if (entries === undefined)

@@ -17,7 +17,7 @@ const servicesMax = 1_000;
 
 export interface NamedFile {
   path: string;
-  /** The line that names it. Absent for a file from the command line. */
+  /** The line that refers to the file. Undefined for a file from the command line. */
   at?: Position;
 }
 
@@ -44,7 +44,10 @@ export class ModelReader {
     });
   }
 
-  /** `outer` with the variables of the files, or of `directory/.env` if there are none. `outer` wins. */
+  /**
+   * Merges `outer` with the variables of the files, or of `directory/.env` if no files are given. `outer` takes
+   * precedence.
+   */
   environment(outer: Environment, files: readonly NamedFile[], directory: string): Map<string, string> {
     const fallback = join(directory, '.env');
     const hasFallback =

@@ -1,6 +1,7 @@
 /**
- * Unquoted YAML scalars, as the text that Docker's tools make of them: `1.50` is "1.5" and `010` is "8". Keeping the text as
- * typed would be nicer, but containers would get other values than with `docker compose` and `docker stack deploy`.
+ * Converts unquoted YAML scalars to the same text as Docker's tools do: `1.50` becomes "1.5" and `010` becomes "8".
+ * Keeping the text as typed would be nicer, but containers would get different values than with `docker compose` and
+ * `docker stack deploy`.
  */
 import type { Value } from './value.js';
 
@@ -25,7 +26,7 @@ export function plainScalar(text: string): Pick<Value, 'data' | 'isNumber'> {
   return isFloat ? { data: goFloat(Number(digits)), isNumber: true } : { data: text };
 }
 
-/** As Go's `%v` prints it. */
+/** Formats a float as Go's `%v` does. */
 function goFloat(value: number): string {
   const [mantissa, power] = value.toExponential().split('e');
   const exponent = Number(power);

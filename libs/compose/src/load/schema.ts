@@ -1,6 +1,7 @@
 /**
- * The shape of a Compose file as a JSON schema, following the specification as of Compose 5. Scalars are all text here;
- * numbers, sizes and durations are checked where they are used. Blocks that a cluster cannot honour are not looked into.
+ * The shape of a Compose file as a JSON schema, following the specification as of Compose 5. All scalars are strings
+ * here. Numbers, sizes and durations are checked where they are used. The contents of blocks that a cluster cannot
+ * support are not validated.
  */
 
 export interface Schema {

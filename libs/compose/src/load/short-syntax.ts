@@ -84,7 +84,7 @@ export function parseMount(text: string, at: Origin): Value {
   );
 }
 
-/** Splits a command into words. Quotes and backslashes count, and `#`, `&&` or `>` are plain words. */
+/** Splits a command into words. Quotes and backslashes are interpreted, but `#`, `&&` and `>` are ordinary words. */
 export function splitWords(text: string, at: Origin): string[] {
   const words: string[] = [];
   let word: string | undefined;

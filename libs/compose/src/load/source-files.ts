@@ -18,7 +18,7 @@ export class SourceFiles {
     this.#workingDirectory = workingDirectory;
   }
 
-  /** In the order of files and lines. */
+  /** Sorted by file and line. */
   get warnings(): Warning[] {
     return [...this.#warnings.values()].sort((a, b) => a.file.localeCompare(b.file, 'en') || a.line - b.line);
   }
@@ -28,7 +28,7 @@ export class SourceFiles {
     if (!this.#warnings.has(identity)) this.#warnings.set(identity, { file, line, message });
   }
 
-  /** A path for messages. */
+  /** Shortens a path for messages. */
   shown(path: string): string {
     const short = relative(this.#workingDirectory, path) || '.';
     return short.length < path.length ? short : path;
@@ -57,7 +57,10 @@ export class SourceFiles {
     return this.#try(path, at, () => this.#files.bytes(path));
   }
 
-  /** Bounds what variables, `extends` and `include` can multiply. */
+  /**
+   * Adds to the project's total size and enforces its limit, because variables, `extends` and `include` can multiply
+   * the input.
+   */
   count(bytes: number, at?: Position): void {
     this.#loadedBytes += bytes;
     if (this.#loadedBytes > expandedBytesMax) {

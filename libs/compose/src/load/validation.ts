@@ -14,7 +14,7 @@ const typeNames: Readonly<Record<string, string>> = {
 let validate: ValidateFunction | undefined;
 
 export function validateDocument(document: Value): void {
-  // Every run of the command compiles the schema, so the options leave out whatever takes time.
+  // Every run of the command compiles the schema, so these options turn off the slow features.
   validate ??= new Ajv({
     strict: false,
     meta: false,

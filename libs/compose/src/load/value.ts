@@ -63,7 +63,7 @@ export function valueOf(literal: Literal, at: Origin): Value {
   return { data: new Map(entries), at };
 }
 
-/** Without positions, and without what is marked `!reset`. */
+/** Converts to plain data, without positions and without values tagged `!reset`. */
 export function plainOf(value: Value): Plain {
   const [entries, items] = [entriesOf(value), itemsOf(value)];
   if (items) return items.filter(({ tag }) => tag !== 'reset').map(plainOf);
@@ -72,7 +72,7 @@ export function plainOf(value: Value): Plain {
   return Object.fromEntries(kept.map(([key, child]) => [key, plainOf(child)]));
 }
 
-/** `services.web.ports[0]` */
+/** Formats a path like `services.web.ports[0]`. */
 export function pathText(path: readonly (string | number)[]): string {
   return path
     .map((key, index) => (typeof key === 'number' ? `[${key}]` : index > 0 ? `.${key}` : key))

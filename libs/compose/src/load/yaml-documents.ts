@@ -6,7 +6,7 @@ import { parseLeniently } from './lenient-yaml.js';
 import { plainScalar } from './scalars.js';
 import { entriesOf, itemsOf, quoted, type Origin, type Value } from './value.js';
 
-/** With aliases expanded. A value counts as its text plus `valueBytes`. */
+/** The size limit after aliases are expanded. Each value counts as the length of its text plus `valueBytes`. */
 export const expandedBytesMax = 16 * 1024 * 1024;
 const valueBytes = 64;
 const depthMax = 50;
@@ -36,7 +36,7 @@ function firstError(documents: readonly Document.Parsed[]): YAMLError | undefine
 }
 
 function syntaxError({ code, message }: YAMLError, text: string, at: Origin): ComposeError {
-  // The parser often stumbles one line before or after the character that is to blame.
+  // The parser often reports the error one line before or after the offending character.
   const lines = text.split('\n');
   for (const line of [at.line, at.line + 1, at.line - 1]) {
     const indentation = /^\s*(?=[^\s#])/.exec(lines[line - 1] ?? '')?.[0] ?? '';

@@ -1,11 +1,14 @@
-/** What the manager needs of this library to compare specs. It imports this file alone, and so does not load the YAML parser. */
+/**
+ * The parts of this library that the manager needs to compare specs. The manager imports only this file, so it does not
+ * load the YAML parser.
+ */
 import type { ServiceSpec } from '#libs/model';
 import { mountedDataOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 
 export { differences, type Difference } from './differences.js';
 
-/** Undefined: the service does not exist at that time. */
+/** A spec is undefined if the service does not exist at that time. */
 interface SpecChange {
   before?: ServiceSpec;
   after?: ServiceSpec;

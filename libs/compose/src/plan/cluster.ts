@@ -1,4 +1,4 @@
-/** What a plan needs to know of the cluster, in the shapes of Docker's API. */
+/** The cluster state that a plan needs, in the formats of Docker's API. */
 import type { PayloadSpec, ServiceSpec, TaskSpec, TaskState, UpdateState } from '#libs/model';
 import type { PayloadKind } from '../convert/stack.js';
 
@@ -41,7 +41,7 @@ export interface LivePayload {
   ID: string;
   Version: { Index: number };
   Spec: PayloadSpec;
-  /** The project has other content under this name. */
+  /** Whether the project has different content under this name. */
   isOutdated: boolean;
 }
 
@@ -55,15 +55,15 @@ export interface LiveVolume {
 }
 
 export interface ClusterState {
-  /** Of the stack. */
+  /** The stack's services. */
   services: readonly LiveService[];
   tasks: readonly LiveTask[];
-  /** The stack's own, and others that it names. */
+  /** The stack's own networks, and the others that it refers to. */
   networks: readonly LiveNetwork[];
   payloads: readonly LivePayload[];
   /** These three are read only for the plan that the user sees. */
   volumes?: readonly LiveVolume[];
-  /** Names of services. Only the cluster knows of an image's `VOLUME`. */
+  /** The names of the services that have anonymous volumes. Only the cluster knows about an image's `VOLUME`. */
   withAnonymousVolumes?: readonly string[];
   hostnames?: ReadonlyMap<string, string>;
 }
@@ -79,7 +79,7 @@ export function hasFailed({ Status }: LiveTask): boolean {
   return Status.State === 'failed' || Status.State === 'rejected';
 }
 
-/** It runs or is on its way to running. */
+/** Whether the task is running or about to run. */
 export function isActive(task: LiveTask): boolean {
   const hasEnded = hasFailed(task) || ['complete', 'shutdown', 'orphaned'].includes(task.Status.State);
   return !hasEnded && ['ready', 'running', 'complete'].includes(task.DesiredState);

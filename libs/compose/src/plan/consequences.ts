@@ -1,4 +1,7 @@
-/** What users will notice of a change, which the names of the changed fields do not say. */
+/**
+ * Describes the effects of a change that users will notice, such as downtime, which the list of changed fields does not
+ * show.
+ */
 import { isJob, serviceLabels, settingsOf, type ServiceSpec } from '#libs/model';
 import type { LiveService } from './cluster.js';
 import type { ServicePlan } from './service-plan.js';

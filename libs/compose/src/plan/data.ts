@@ -1,4 +1,4 @@
-/** What a deployment does to data. */
+/** Plans the effects of a deployment on volumes and host paths. */
 import {
   firstFilesDirectory,
   isJob,
@@ -15,8 +15,9 @@ import type { ServicePlan } from './service-plan.js';
 
 export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
   /**
-   * `new`: no service has used it yet. `found`: the same, but `nodes` already have files in it. `missing`: its node no longer has it.
-   * `node-removed`: its node has left the cluster. `unmounted`: no service of the project mounts it any more.
+   * `new`: no service has used the volume yet. `found`: like `new`, but `nodes` already have files in it. `missing`:
+   * its node no longer has it. `node-removed`: its node has left the cluster. `unmounted`: no service of the project
+   * mounts it any more.
    */
   state: 'kept' | 'new' | 'found' | 'missing' | 'node-removed' | 'unmounted';
   /** A node that could not be asked may have files in this new volume. */
@@ -32,7 +33,7 @@ export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
   services: string[];
 }
 
-/** A service that is about to write what a service that has left the project still writes. */
+/** The service `by` is about to write data that a service removed from the project is still writing. */
 export interface Takeover {
   data: string;
   by: StackService;
@@ -118,7 +119,10 @@ function usersByData(
   return found;
 }
 
-/** Services that already write beside the departed one are meant to, so they do not count. */
+/**
+ * Finds a service that would start writing the departed service's data. Services that already write to that data do not
+ * count, because they share it on purpose.
+ */
 export function findTakeover(
   departed: LiveService,
   services: readonly ServicePlan[],
@@ -134,7 +138,10 @@ export function findTakeover(
   return undefined;
 }
 
-/** A service that takes over a split volume would get the home's copy, which may not be the one that its predecessor wrote. */
+/**
+ * Throws if the volume has different copies on several nodes. The new service would get the copy on the volume's home
+ * node, which may not be the one that its predecessor wrote.
+ */
 export function refuseSplitTakeover({ data: name, by }: Takeover, { volumes }: ClusterState): void {
   const nodes = volumes?.find((volume) => volume.name === name)?.nodes ?? [];
   if (nodes.length < 2 || isPerNode(by.spec)) return;
@@ -144,7 +151,10 @@ export function refuseSplitTakeover({ data: name, by }: Takeover, { volumes }: C
   );
 }
 
-/** A service that takes data over from another one of the project is deployed after it, unless that one depends on it. */
+/**
+ * A service that takes over data from another service of the project is deployed after that service, unless that
+ * service depends on it.
+ */
 export function withHandovers(services: readonly ServicePlan[]): ServicePlan[] {
   const after = new Map(services.map(({ service }) => [service.key, [...service.after]]));
   for (const { service: giver, spec, live } of services) {

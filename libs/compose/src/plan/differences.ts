@@ -1,4 +1,4 @@
-/** How a service would change, field by field, in the words of a Compose file. */
+/** Lists how a service would change, field by field, using the key names of a Compose file. */
 import {
   formatDuration,
   nanosecondsPerMillisecond,
@@ -20,9 +20,9 @@ export interface Difference {
 }
 
 export interface Names {
-  /** By id. */
+  /** Network names by ID. */
   networks: ReadonlyMap<string, string>;
-  /** By kind and name: `config shop_worker`. */
+  /** Display names, keyed by kind and name, such as `config shop_worker`. */
   payloads: ReadonlyMap<string, string>;
 }
 
@@ -57,7 +57,7 @@ export function differences(live: ServiceSpec, wanted: ServiceSpec, names: Names
         ...(!isHidden && { before: shown(path, before), after: shown(path, after) }),
       });
   }
-  // These follow the image.
+  // These fields change together with the image, so they are not listed separately.
   if (found.has('image'))
     for (const field of [
       `label ${imageLabel}`,

@@ -10,7 +10,7 @@ export interface ResolvedImage {
 }
 
 export interface Images {
-  /** By image name: what a lookup or a finished build found. */
+  /** The results of registry lookups and finished builds, by image name. */
   resolved: ReadonlyMap<string, ResolvedImage>;
   /** A hash of everything that goes into each build. */
   fingerprints: ReadonlyMap<Build, string>;
@@ -28,7 +28,7 @@ export interface ImageChoice {
   needsBuild?: true;
 }
 
-/** Whether the service runs the image that the file names, in whichever version. */
+/** Whether the live service runs the image that the file names, with any digest. */
 export function runsSameImage({ spec }: StackService, { Spec: live }: LiveService): boolean {
   return `${imageNameOf(live)}@`.startsWith(`${imageNameOf(spec)}@`);
 }

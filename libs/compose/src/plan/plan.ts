@@ -25,9 +25,9 @@ import type { ServicePlan } from './service-plan.js';
 
 export interface Plan {
   services: ServicePlan[];
-  /** To create. Existing networks never change. */
+  /** The networks to create. Existing networks never change. */
   networks: Stack['networks'];
-  /** To create, or to replace `live`. */
+  /** The secrets and configs to create, or to update if `live` is set. */
   payloads: { payload: StackPayload; live: LivePayload | undefined }[];
   /** Parts of the stack that are no longer in the project, in the order of their removal. */
   leftovers: Leftover[];
@@ -101,7 +101,10 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
   };
 }
 
-/** The file's spec with the image, the ids, and what the cluster owns of a running service. */
+/**
+ * Completes the file's spec with the image, the IDs of secrets and configs, and the fields of a running service that
+ * the cluster controls.
+ */
 function wantedSpec(
   spec: ServiceSpec,
   live: ServiceSpec | undefined,
@@ -164,7 +167,8 @@ function compare(
   if (live === undefined) return { action: 'create', spec, differences: [] };
   const found = differences(live.Spec, spec, names);
   if (found.some(({ field }) => field === 'mode')) return { action: 'recreate', spec, differences: found };
-  // Other clients write the same template in other ways, and managers would take that for a change.
+  // Keep the live template if it is equivalent. Other clients spell the same template differently, and managers would
+  // treat that as a change.
   const kept = { ...spec, TaskTemplate: live.Spec.TaskTemplate };
   const sent = differences(kept, spec, names).length === 0 ? kept : spec;
   const action = found.length > 0 ? 'update' : needsRetry(live, cluster) ? 'retry' : 'unchanged';
@@ -248,7 +252,7 @@ function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: Clu
   ];
 }
 
-/** Whether nobody has changed a service. Its status does not count, and neither does what the autoscaler does. */
+/** Whether a service is unchanged, ignoring its status and the autoscaler's changes. */
 export function isSameService(before: LiveService | undefined, after: LiveService | undefined): boolean {
   const essence = (live: LiveService | undefined): unknown =>
     live && [
@@ -258,7 +262,7 @@ export function isSameService(before: LiveService | undefined, after: LiveServic
   return isDeepStrictEqual(essence(before), essence(after));
 }
 
-/** Names the first part of the stack that somebody has changed between two readings: `service shop_web`. */
+/** Returns the first part of the stack that changed between two reads of the cluster, such as `service shop_web`. */
 export function changeBetween(stack: Stack, before: ClusterState, after: ClusterState): string | undefined {
   const servicesIn = ({ services }: ClusterState) => new Map(services.map((each) => [each.Spec.Name, each]));
   const [old, next] = [servicesIn(before), servicesIn(after)];
@@ -275,7 +279,7 @@ export function changeBetween(stack: Stack, before: ClusterState, after: Cluster
   return resourcesOf(stack).find((name) => oldIds.get(name) !== nextIds.get(name));
 }
 
-/** Each as its kind and name. */
+/** Returns each resource as `KIND NAME`. */
 function resourcesOf({ networks, payloads, externals }: Stack): string[] {
   return [
     ...networks.map(({ spec }) => `network ${spec.Name}`),

@@ -1,4 +1,4 @@
-/** What a deployment does to one service. */
+/** The plan for one service. */
 import type { ServiceSpec } from '#libs/model';
 import type { StackService } from '../convert/stack.js';
 import type { LiveService } from './cluster.js';

@@ -12,7 +12,7 @@ export type Files = string | Record<string, string>;
 export type Options = Partial<Omit<LoadOptions, 'environment'>> &
   ConvertOptions & { shell?: Record<string, string> };
 
-/** A single text is `compose.yaml`. */
+/** A single string is used as the content of `compose.yaml`. */
 export function projectOf(files: Files, { shell = {}, ...options }: Options = {}): Project {
   const named = Object.entries(typeof files === 'string' ? { 'compose.yaml': files } : files);
   const texts = new Map(named.map(([name, text]) => [posix.resolve(directory, name), text]));

@@ -29,7 +29,7 @@ const offerHttp2 = ' alpn h2,http/1.1 ws h1';
 
 export interface RenderedRoute {
   backends: [name: string, backend: Backend][];
-  /** Entries of the maps of these names. */
+  /** Entries for `mapFiles.splits` and `mapFiles.picks`. */
   splits?: [string, string][];
   picks?: [string, string][];
 }
@@ -59,7 +59,7 @@ function targetLines(target: Target): (string | false | undefined)[] {
   const { timeoutMs, healthCheck: check } = target;
   const cookie = `${bucketCookie}=%[var(txn.drawn)]; Path=/; HttpOnly; SameSite=Lax`;
   return [
-    // A running server cannot change its address or options, so these must cause a reload.
+    // A running server cannot change its port or options. Putting them in a comment makes a change cause a reload.
     `# servers: ${target.port ?? 'exposed port'} ${targetOptions(target).join(' ')}`,
     timeoutMs !== undefined && `timeout server ${timeoutMs}`,
     // For a request that passed the frontend before the pause, and then waited for a password check or forward auth.
@@ -125,7 +125,8 @@ export function renderRoute(
   const serverOf = (endpoint: GatewayEndpoint, more: string | undefined, suffix = ''): Server => {
     const own = targetFor(target, endpoint);
     return {
-      // A task's own listener can change without a reload, and a running server cannot, so it is part of the name.
+      // A task's own listener can change without a reload, but a running server cannot be changed. So the listener is
+      // part of the server's name.
       name: serverName(endpoint) + (own === target ? '' : `.${listenerKey(own)}`) + suffix,
       taskId: endpoint.taskId,
       address: joinHostPort(endpoint.address, own.port ?? (endpoint.exposedPort as number)),
@@ -143,7 +144,7 @@ export function renderRoute(
   const old = reachable.filter((endpoint) => endpoint.revisionId !== revisionId);
   const isSplit = fresh.length > 0 && old.length > 0;
   const cookieOf = ({ taskId }: GatewayEndpoint) => target.sticky && `cookie ${digest(taskId)}`;
-  // A backup server gets requests only while no other is healthy, and from its sticky clients.
+  // A backup server gets requests only from its sticky clients, or while no other server is healthy.
   const servers = (isSplit ? old : reachable).map((endpoint) =>
     item?.prefersLocal && endpoint.nodeId !== nodeId
       ? serverOf(endpoint, `${cookieOf(endpoint) ?? ''} backup`.trim(), '.far')
@@ -159,7 +160,7 @@ export function renderRoute(
   }
   if (forNewSide === undefined) return { backends };
   const picked = isSplit ? fresh.map((endpoint) => serverOf(endpoint, 'weight 0', newSide)) : [];
-  // Also without a split: a request may have chosen this backend just before the split ended.
+  // Needed even without a split, because a request may have chosen this backend just before the split ended.
   const fallbacks = (isSplit ? old : reachable).map((endpoint) => serverOf(endpoint, undefined));
   backends.push([name + newSide, backend(forNewSide, [...picked, ...fallbacks])]);
   if (!isSplit) return { backends };

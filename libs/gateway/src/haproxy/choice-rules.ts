@@ -1,4 +1,7 @@
-/** Frontend rules for the conditions that the route map cannot settle: methods, headers, queries, clients and patterns. */
+/**
+ * Frontend rules for the conditions that the route map cannot evaluate: methods, headers, queries, clients and
+ * patterns.
+ */
 import type { Match } from '../contract.js';
 import { matchersOf, type Matcher } from '../rules/match.js';
 import type { Choice, RouteMap } from './route-map.js';
@@ -39,7 +42,7 @@ function rulesOfMark(mark: string, choices: readonly Choice[]): string[] {
     for (const differ of [`${exact} !${loose}`, `!${exact} ${loose}`])
       lines.push(`http-request ${answer(400, 'Bad Request')} if ${isMarked} ambiguous ${differ}`);
   }
-  // The last rule that holds wins.
+  // The last matching rule wins, so emit the rules in reverse order.
   for (const { condition, backend } of choices.toReversed()) {
     const term = termOf(condition);
     lines.push(`http-request set-var(txn.route) str(${backend}) if ${isMarked} ${term}`);

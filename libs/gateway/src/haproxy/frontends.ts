@@ -81,7 +81,7 @@ export function fixedSections({ host, settings }: Context, choices: RouteMap['ch
     ]),
     ...schemes.flatMap((scheme) => [
       frontend({ host, settings }, scheme, conditional),
-      // An old worker cannot be told about tasks, so it passes its clients' requests to the current one.
+      // An old worker gets no updates about tasks, so it passes its clients' requests to the current worker.
       section(`backend successor-${scheme}`, [
         'option http-server-close',
         `server successor unix@next-${scheme}.sock send-proxy-v2`,
@@ -223,7 +223,7 @@ function plainHttpRules({ binds }: GatewayHost): string[] {
   const redirects = [
     `acl certified ${isIn(mapFiles.certified, 'var(req.name)')}`,
     `acl certified ${isIn(mapFiles.certified, 'var(req.name),regsub(^[^.]+,*)')}`,
-    // A load balancer that has ended TLS would be redirected for ever.
+    // Do not redirect requests from a load balancer that has terminated TLS, or they would loop forever.
     'http-request set-var(req.secure) bool(1) if trusted { req.hdr(x-forwarded-proto) -m str https }',
     ...redirectRules(
       'https://%[var(req.host)]%[pathq]',
@@ -250,7 +250,10 @@ function holdingRules(): string[] {
   ];
 }
 
-/** Each client draws a bucket once, and is on the new side while the share is above it. */
+/**
+ * Each client is assigned a random bucket once, and goes to the new revision while its bucket is below the revision's
+ * share.
+ */
 function splittingRules(): string[] {
   return [
     `http-request set-var(req.share) var(txn.route),map_str_int(${mapFiles.splits})`,
@@ -312,7 +315,7 @@ export function routeDefaults(settings: GatewayItem): string {
     // A host with a port is never a key of the route map, so `req.host` is set for it.
     'http-request add-header x-forwarded-port %[req.fhdr(host),port_only] if { var(req.host) -m found } { req.fhdr(host),port_only gt 0 } !{ req.fhdr(x-forwarded-port) -m found }',
     'http-request add-header x-forwarded-port %[fe_id] unless { req.fhdr(x-forwarded-port) -m found }',
-    // Once the answer has begun, a stream of events may be silent for long.
+    // Once the response has begun, an event stream may be idle for a long time.
     'http-response set-timeout server 1h',
   ]);
 }

@@ -18,8 +18,9 @@ export function logRules(writesAccessLog: boolean): string[] {
 }
 
 /**
- * Parses whole lines. Successful requests that differ only in size share one record, so that a busy gateway pays for little more than
- * one lookup per request, and its counts stay exact. No request moves past a failure, because ejection counts failures in a row.
+ * Parses whole lines. Successful requests that differ only in size share one record, so that a busy gateway pays for
+ * little more than one lookup per request, and its counts stay exact. Requests are never merged across a failure,
+ * because ejection counts consecutive failures.
  */
 export function parseLog(lines: string): RequestRecord[] {
   const records: RequestRecord[] = [];

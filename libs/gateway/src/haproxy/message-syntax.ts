@@ -1,8 +1,8 @@
 /**
- * Which departures from HTTP's syntax pass: unencoded UTF-8 in a URL, and sloppy header names in a response.
+ * Tolerates two violations of HTTP's syntax: unencoded UTF-8 in a URL, and sloppy header names in a response.
  *
- * HAProxy has only one switch for each direction, and that switch also admits messages that two parsers could read differently.
- * The rules here refuse those messages again. They mirror the uses of `err_pos` in HAProxy's `src/h1.c`.
+ * HAProxy has only one option for each direction, and that option also accepts messages that two parsers could read
+ * differently. The rules here reject those messages again. They mirror the uses of `err_pos` in HAProxy's `src/h1.c`.
  */
 import { answer, word } from './text.js';
 

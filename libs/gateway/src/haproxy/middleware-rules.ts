@@ -6,7 +6,7 @@ type Of<Kind> = Extract<Middleware, { kind: Kind }>;
 
 interface Rules {
   request: string[];
-  /** Run for every answer to a request that reached the middleware, also for the gateway's own. */
+  /** Applied to every response to a request that reached the middleware, including the gateway's own responses. */
   response?: [action: string, condition?: string][];
 }
 
@@ -28,7 +28,7 @@ export function middlewareRules(
           `stick-table type binary len 20 size 100k expire ${expiryMs} store gpt0`,
         ]),
       );
-      // Counter 0 remembers logins.
+      // Counters start at 1, because counter 0 tracks basic auth logins.
       lines.push(...rateLimit(middleware, table, tables.length));
       continue;
     }
@@ -82,7 +82,7 @@ function rulesOf(middleware: Exclude<Middleware, Of<'rate-limit'>>, id: string):
     case 'allow-list':
       return { request: allowList(middleware, id) };
     case 'compress':
-      // A filter: see `middlewareRules`.
+      // Compression is a filter, which `middlewareRules` adds.
       return { request: [] };
     case 'body-limit':
       return { request: bodyLimit(middleware) };
@@ -92,7 +92,7 @@ function rulesOf(middleware: Exclude<Middleware, Of<'rate-limit'>>, id: string):
 const isAllowed = '{ var(req.verdict) -m str allow }';
 const unanswered = `http-request ${answer(503, 'authentication is unavailable\n')} unless ${isAllowed}`;
 
-/** Also with `_` for `-`, which CGI and its descendants read as the same header. */
+/** Also removes spellings with `_` for `-`, which CGI and its descendants read as the same header. */
 function removeHeader(name: string, end = '$'): string {
   const pattern = name.toLowerCase().split(/[-_]/).map(literalPattern).join('[-_]');
   return `http-request del-header ${word(`^${pattern}${end}`)} -m reg`;
@@ -251,8 +251,8 @@ function allowList(list: Of<'allow-list'>, id: string): string[] {
 }
 
 /**
- * A token bucket in its one-number form (GCRA): the table keeps the time at which the bucket is full again. It has 32 bits
- * for that, so time is counted in ticks of about a thousandth of the interval, modulo 2^32.
+ * A token bucket stored as a single number (GCRA): the table keeps the time at which the bucket is full again. The
+ * table has 32 bits for that, so time is counted in ticks of about a thousandth of the interval, modulo 2^32.
  */
 function rateLimit(limit: Of<'rate-limit'>, table: string, counter: number): string[] {
   const tickUs = Math.ceil(limit.intervalMs);

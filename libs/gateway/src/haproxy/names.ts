@@ -1,4 +1,4 @@
-/** Names of files, backends and servers. The last two can be read back, so a log line needs no lookup. */
+/** Names of files, backends and servers. Backend and server names can be parsed back, so a log line needs no lookup. */
 import type { RevisionId, ServiceId, TaskId } from '#libs/model';
 import type { GatewayEndpoint, Route } from '../contract.js';
 
@@ -15,7 +15,7 @@ export const mapFiles = {
   /** Host, scheme and path to backend: see `route-map.ts`. */
   routes: 'routes.map',
   sites: 'sites.map',
-  /** Backends that redirect to HTTPS, and that hold requests. */
+  /** `redirects` lists the backends that redirect to HTTPS, and `holds` lists those that hold requests. */
   redirects: 'redirects.map',
   holds: 'holds.map',
   /** Backends that hold every new request, even while they have servers. */
