@@ -12,7 +12,7 @@ export function planGlobal(board: ServiceBoard): void {
     for (const task of slot.tasks) {
       if (!isWanted(task) || task.nodeId === undefined) continue;
       const node = view.nodes.get(task.nodeId);
-      // A node that is gone or down is another planner's concern: its task is lost, not out of place.
+      // The restart planner handles tasks whose node is down or removed.
       if (node === undefined || nodeAvailability(view, node.id) === 'down') continue;
       const outOfPlace =
         nodeAvailability(view, node.id) === 'drained' ||
@@ -29,11 +29,12 @@ export function planGlobal(board: ServiceBoard): void {
     if (slot?.tasks.some(isWanted)) continue;
     const newest = slot && board.lastTask(slot);
     if (slot !== undefined && newest !== undefined && board.isFinished(slot)) {
-      // A task that failed while its node was drained was never judged by its restart policy.
+      // The restart policy was never applied to a task that failed while its node was drained.
       const mayRestart = restartVerdict(board, slot, newest, newest.status.atMs).kind === 'restart';
       if (!mayRestart || !board.isCurrent(newest)) continue;
     }
-    // A node runs one task of a global service at a time: one that still stops may hold ports that the new one needs.
+    // A node runs one task of a global service at a time, because a task that is still stopping may hold ports that the
+    // new one needs.
     const stopping = slot?.tasks.findLast(
       (task) => isAssigned(task) && !hasEnded(task) && !isPast(view, task),
     );

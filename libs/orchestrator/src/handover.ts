@@ -1,8 +1,8 @@
 /**
- * A slot with more than one wanted task is changing hands: in a rollout, or because its node is drained. The old task
- * is asked to stop as late as possible. Start-first: once the successor runs. Stop-first: once the successor is
- * prepared, its image there and its container made, so that a version that cannot even be prepared takes nothing
- * down. And when the successor finds no place but would find one where the old task is, the old task makes room.
+ * A slot with more than one wanted task is in a handover, during a rollout or because its node is drained. The old task
+ * is stopped as late as possible. With start-first, that is once the successor runs. With stop-first, it is once the
+ * successor is prepared (image pulled and container created), so that a version that cannot even be prepared causes no
+ * downtime. The old task is also stopped if the successor cannot be placed but would fit in the old task's place.
  */
 import type { Task } from '#libs/model';
 import { DependencyGate } from './dependencies/dependency-gate.js';
@@ -11,7 +11,7 @@ import type { ServiceBoard, Slot } from './service-board.js';
 import { isWriter } from './task-data.js';
 import { isLive, isUnplaceable } from './task-predicates.js';
 
-/** A node that is to be emptied is emptied, even if the successor does not come up. SwarmKit waits as long. */
+/** After this time a task leaves a drained node even if its successor has not started. SwarmKit waits equally long. */
 export const movePatienceMs = 60_000;
 
 export function planHandovers(board: ServiceBoard): void {
@@ -20,12 +20,12 @@ export function planHandovers(board: ServiceBoard): void {
     const live = slot.tasks.filter(isLive);
     if (live.length < 2 || rebalancingIn(slot) !== undefined) continue;
     const staying = live.filter((task) => board.mayStay(slot, task));
-    // A running task wins over a newer one: after a rollback, or when a drained node is taken back.
+    // A running task wins over a newer one, for example after a rollback or when a drained node is reactivated.
     const incoming = staying.find((task) => board.isRunning(task)) ?? staying.at(-1);
     if (incoming === undefined) continue;
     const outgoing = live.filter((task) => task.id !== incoming.id);
     for (const task of outgoing) {
-      // The successor could not start, so the service would be left without a task.
+      // While the successor waits for a dependency, stopping this task would leave the service without one.
       const isLast = incoming.desiredState === 'ready' && board.isRunning(task) && !board.mustLeave(task);
       if (isLast && dependencies.waitOf(slot, incoming) !== undefined) continue;
       if (mayStop(board, slot, incoming, task)) board.desire(task, 'shutdown');
@@ -58,7 +58,7 @@ function mayStop(
   return patienceEndMs <= nowMs;
 }
 
-// The first successor counts, not the newest: one that fails and is made again must not start the clock anew.
+// Measured from the first successor, not the newest, so that recreating a failed successor does not restart the clock.
 function moveBeganAtMs(slot: Slot, incoming: Readonly<Task>): number {
   const began = slot.tasks.findLast((task) => task.cause === 'drain') ?? incoming;
   return Math.min(began.createdAtMs, incoming.createdAtMs);

@@ -1,7 +1,7 @@
 /**
- * Jobs: tasks that run until they are done, once per run of the job. Every update of the service is another run, with a
- * revision of its own, so a task's revision says which run it belongs to. The runs of a scheduled service have a board
- * each (`cron/plan-cron.ts`). Source: SwarmKit `orchestrator/jobs`.
+ * Plans jobs, whose tasks run to completion once per run of the job. Every update of the service starts another run
+ * with its own revision, so a task's revision identifies its run. Each run of a scheduled service has its own board
+ * (`cron/plan-cron.ts`). Source: SwarmKit `orchestrator/jobs`.
  */
 import { isWanted, type Task } from '#libs/model';
 import type { ServiceBoard, Slot } from './service-board.js';
@@ -45,7 +45,7 @@ function sizeOf(board: ServiceBoard): { MaxConcurrent: number; TotalCompletions:
   return { MaxConcurrent, TotalCompletions };
 }
 
-/** Runs a task on every node that was there when the run began; later nodes are no part of it. */
+/** Runs a task on every node that existed when the run began. Nodes that joined later are not part of the run. */
 function planNodes(board: ServiceBoard): void {
   const { view } = board.input;
   const begunAtMs = (board.run ?? view.revisions.get(board.service.revisionId))?.createdAtMs ?? 0;
@@ -57,7 +57,10 @@ function planNodes(board: ServiceBoard): void {
   }
 }
 
-/** A task that must leave its node is stopped before its successor starts: work that is done once is not done twice. */
+/**
+ * A task that must leave its node is stopped before its successor starts, so that the two never do the same work at
+ * once.
+ */
 function planDrains(board: ServiceBoard): void {
   for (const slot of board.sortedSlots()) {
     for (const task of slot.tasks.filter((one) => isLive(one) && board.mustLeave(one))) {
@@ -74,7 +77,7 @@ function planDrains(board: ServiceBoard): void {
   }
 }
 
-/** True for a slot whose task is at work, has done it, or has failed for good. */
+/** Whether the slot's task of this run is running, has completed, or has failed permanently. */
 function hasItsTask(board: ServiceBoard, slot: Slot): boolean {
   return slot.tasks.some(
     (task) =>

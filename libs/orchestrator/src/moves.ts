@@ -1,6 +1,6 @@
 /**
- * Tasks of a drained node, or of a node that no longer satisfies the constraints, move, and so do tasks that are cut off.
- * The successor runs before the old task is asked to stop, so that clients notice nothing. (Docker stops first.) Tasks with a
+ * Moves tasks off nodes that are drained or no longer satisfy the constraints, and moves tasks that are cut off. The
+ * successor runs before the old task is stopped, so that clients notice nothing. (Docker stops first.) Tasks with a
  * writable mount are the exception: see `single-writer.ts`.
  */
 import { isWanted, type Task } from '#libs/model';
@@ -11,7 +11,7 @@ import { hasEnded, isLive, isUnplaceable } from './task-predicates.js';
 export const rebalancePatienceMs = 5 * 60_000;
 
 export function planMoves(board: ServiceBoard): void {
-  // A global service's task has nowhere to go.
+  // A global service's task cannot move to another node.
   if (board.isGlobal) return;
   for (const slot of board.sortedSlots()) {
     planRebalancing(board, slot);
@@ -19,7 +19,7 @@ export function planMoves(board: ServiceBoard): void {
     const leaving = live.filter((task) => board.mustLeave(task));
     const last = leaving.at(-1);
     if (last === undefined) continue;
-    // A successor that ended is the restart planner's to replace, when its delay is over.
+    // If a successor has ended, the restart planner replaces it after the restart delay.
     const succeeded = slot.tasks.some((task) => isWanted(task) && hasEnded(task));
     if (!succeeded && !live.some((task) => board.mayStay(slot, task))) {
       board.create({ slot: last.slot, cause: 'drain', revisionId: board.targetRevision(slot) });
@@ -30,7 +30,7 @@ export function planMoves(board: ServiceBoard): void {
   }
 }
 
-/** The two tasks of a slot that rebalancing moves. */
+/** Returns the old task and its successor if rebalancing is moving this slot. */
 export function rebalancingIn({
   tasks,
 }: Slot): { old: Readonly<Task>; successor: Readonly<Task> } | undefined {
@@ -39,7 +39,10 @@ export function rebalancingIn({
   return old && { old, successor };
 }
 
-/** Nothing forces this move, so the old task stops only for a successor that runs. Any other successor is withdrawn. */
+/**
+ * Rebalancing is optional, so the old task stops only once the successor runs. A successor that cannot be placed or
+ * takes too long is shut down.
+ */
 function planRebalancing(board: ServiceBoard, slot: Slot): void {
   const pair = rebalancingIn(slot);
   if (pair === undefined) return;

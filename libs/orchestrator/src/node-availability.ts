@@ -1,4 +1,4 @@
-/** Availability of a task's node, as the planners tell it apart. */
+/** The availability of a task's node, in the categories that the planners distinguish. */
 import type { ClusterView, NodeId } from '#libs/model';
 
 export type NodeAvailability = 'gone' | 'down' | 'drained' | 'usable';

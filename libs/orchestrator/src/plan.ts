@@ -1,7 +1,7 @@
 /**
- * A pass over all services. Each planner below has one concern; their order matters only in that each sees what the ones
- * before it decided: slots that go away are not updated first, and a slot whose turn in a rollout has come does not restart
- * its old version.
+ * One planning pass over all services. Each planner below has one concern, and sees the decisions of the planners
+ * before it. That is the only reason why their order matters: slots that are being removed are not updated first, and a
+ * slot whose turn in a rollout has come does not restart its old version.
  */
 import type { ClusterView, Service, ServiceId } from '#libs/model';
 import { forgetRuns, planCron } from './cron/plan-cron.js';
@@ -36,8 +36,8 @@ const servicePlanners: readonly ServicePlanner[] = [
 const jobPlanners: readonly ServicePlanner[] = [planJob, planRestarts, planRollout];
 
 /**
- * Everything that should change now. An empty plan means that all is as it should be. `services` are the ones to look at,
- * in ascending order, with those that are gone; absent: all there are.
+ * Returns all changes that are due now. An empty plan means that the tasks match the services. `services` lists the IDs
+ * to plan in ascending order, including those of removed services. It defaults to all services.
  */
 export function planOrchestration(
   input: PlanningInput,
@@ -104,7 +104,8 @@ function finishPlan(board: ServiceBoard, departures: () => readonly Departure[])
   return { changes, ...(board.wakeAtMs === undefined ? {} : { wakeAtMs: board.wakeAtMs }) };
 }
 
-// A user may name a revision in the moment the reaper finds it unused; the spec has all it takes to write it again.
+// A user's update may refer to a revision just as the reaper deletes it as unused. The spec has everything needed to
+// recreate it.
 function restoredRevision(
   view: ClusterView,
   service: Readonly<Service>,

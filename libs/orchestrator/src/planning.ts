@@ -7,28 +7,31 @@ export interface PlanningInput {
   view: ClusterView;
   /** The leader's clock, milliseconds since the epoch. */
   nowMs: number;
-  /** When this manager became the leader. Absent: long ago. */
+  /** When this manager became the leader. If undefined, it is assumed to have led for a long time. */
   ledSinceMs?: number;
   newId: IdSource;
-  /** Those of `view`. If absent, they are searched for. */
+  /** The stopping writers of `view`. If undefined, they are computed from the view. */
   stoppingWriters?: StoppingWriters;
   /**
-   * The scheduler's answer: could `incoming` run on the node of `outgoing` once that one has left? Stopping a task
-   * helps its waiting successor only then.
+   * Asks the scheduler whether `incoming` could run on the node of `outgoing` once `outgoing` has stopped. Only then
+   * does stopping a task help its waiting successor.
    */
   fitsInPlaceOf(view: ClusterView, tasks: { incoming: Readonly<Task>; outgoing: Readonly<Task> }): boolean;
-  /** The manager's writer of specs: the changes that take a failed update back to the previous spec, unless admission refuses that. */
+  /**
+   * Supplied by the manager. Returns the changes that roll a failed update back to the previous spec, or the reasons
+   * why that spec is no longer admitted.
+   */
   planRollback(service: Readonly<Service>, failure: Failure): { changes: Change[]; refusals: EnxameError[] };
 }
 
 export interface Plan {
   changes: Change[];
-  /** Nothing may happen until then, but then it must be planned again. */
+  /** The time at which to plan again, even if nothing has changed by then. */
   wakeAtMs?: number;
 }
 
 export interface OrchestrationPlan extends Plan {
-  /** When each service must be planned again, of those that said so. */
+  /** The time at which each service must be planned again, for the services that set one. */
   wakes: Map<ServiceId, number>;
   /** Services that wait for another service: a task's exit, or a dependency. Plan them again after every change. */
   waiting: ServiceId[];

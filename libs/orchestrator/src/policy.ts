@@ -1,4 +1,4 @@
-/** The user's rules, read through SwarmKit's defaults and turned into milliseconds. */
+/** A service's restart and update policies, with SwarmKit's defaults applied and durations in milliseconds. */
 import {
   nanosecondsPerMillisecond,
   restartDefaults,
@@ -12,9 +12,9 @@ import {
 export interface RestartRules {
   condition: NonNullable<RestartPolicy['Condition']>;
   delayMs: number;
-  /** 0: no limit. */
+  /** 0 means no limit. */
   maxAttempts: number;
-  /** 0: attempts count for ever. */
+  /** 0 means that attempts never expire. */
   windowMs: number;
 }
 
@@ -31,7 +31,7 @@ export interface UpdateRules {
 export function restartRules(template: TaskSpec | undefined): RestartRules {
   const policy = template?.RestartPolicy;
   return {
-    // Docker's clients send an empty condition for "not said".
+    // Docker's clients send an empty condition when it is not set.
     condition: policy?.Condition || restartDefaults.Condition,
     delayMs: milliseconds(policy?.Delay ?? restartDefaults.Delay),
     maxAttempts: policy?.MaxAttempts ?? restartDefaults.MaxAttempts,
@@ -45,7 +45,7 @@ export function updateRules(config: UpdateConfig | undefined): UpdateRules {
     parallelism: parallelism === 0 ? Number.POSITIVE_INFINITY : parallelism,
     delayMs: milliseconds(config?.Delay ?? updateDefaults.Delay),
     failureAction: config?.FailureAction || updateDefaults.FailureAction,
-    // A monitor time of 0 means "not said" in the API: watching for no time at all would see no failure.
+    // In the API, a monitor time of 0 means that it is not set. Monitoring for no time would never see a failure.
     monitorMs: milliseconds(config?.Monitor || updateDefaults.Monitor),
     maxFailureRatio: config?.MaxFailureRatio ?? updateDefaults.MaxFailureRatio,
     order: config?.Order || updateDefaults.Order,

@@ -1,6 +1,6 @@
 /**
- * Deletes what nobody needs any more: tasks of which nothing runs beyond the history limit, tasks of removed slots and
- * nodes, tasks of deleted services once they have stopped, and task templates that nothing refers to.
+ * Deletes records that are no longer needed: stopped tasks beyond the history limit, tasks of removed slots and nodes,
+ * stopped tasks of deleted services, and task templates that nothing refers to.
  */
 import { isJob, taskHistoryRetentionDefault, type ClusterView, type ServiceId, type Task } from '#libs/model';
 import type { Plan } from './planning.js';
@@ -27,7 +27,7 @@ export function planReaping(board: ServiceBoard): void {
         continue;
       }
       const nodeIsGone = task.nodeId !== undefined && nodeAvailability(view, task.nodeId) === 'gone';
-      // A task that never had a node has no story to keep: its `pending` would stand in the history for ever.
+      // A task that never had a node is not worth keeping, and would show as `pending` in the history forever.
       const neverRan = !isAssigned(task) && !hasEnded(task);
       if (task.desiredState === 'remove' || (nodeIsGone && !outlivesNode(board, slot, task)) || neverRan)
         board.deleteTask(task);
@@ -38,7 +38,10 @@ export function planReaping(board: ServiceBoard): void {
   }
 }
 
-/** Without this task its slot would look empty, and its work would be done again. A failed server may try another node. */
+/**
+ * Whether to keep a task whose node was removed. Without it, its slot would look empty and its work would be repeated.
+ * A failed task of a service that is not a job is not kept, so the slot may try another node.
+ */
 function outlivesNode(board: ServiceBoard, slot: Slot, task: Readonly<Task>): boolean {
   if (board.isGlobal || !board.isFinished(slot) || board.lastTask(slot)?.id !== task.id) return false;
   return task.status.state === 'complete' || isJob(board.service.spec);
@@ -48,7 +51,7 @@ function historyLimit(board: ServiceBoard): number {
   const { cluster } = board.input.view;
   const limit = cluster?.spec.Orchestration?.TaskHistoryRetentionLimit ?? taskHistoryRetentionDefault;
   if (limit < 0) return Number.POSITIVE_INFINITY;
-  // Restart attempts are counted in the history, so as much of it must stay.
+  // Restart attempts are counted from the history, so it must be long enough to hold them all.
   const { maxAttempts } = restartRules(board.template);
   return maxAttempts > 0 ? Math.max(limit, maxAttempts + 1) : limit;
 }
@@ -61,7 +64,7 @@ function isStillNeeded(board: ServiceBoard, slot: Slot, task: Readonly<Task>): b
   return endedByItself(task) && isOfRollout(board, task) && latestOf(board.service).state === 'running';
 }
 
-/** Tasks of a deleted service stop and go; so do its templates and its history. */
+/** Stops and deletes the tasks of a deleted service, and deletes its templates and history. */
 export function planOrphans(view: ClusterView, deleted: ServiceId, nowMs: number): Plan {
   const changes: Plan['changes'] = [];
   let wakeAtMs = Infinity;
@@ -81,7 +84,7 @@ export function planOrphans(view: ClusterView, deleted: ServiceId, nowMs: number
   return wakeAtMs === Infinity ? { changes } : { changes, wakeAtMs };
 }
 
-/** Templates that neither the service nor a task names. */
+/** Deletes the templates that neither the service nor any task refers to. */
 export function planUnusedRevisions(view: ClusterView, serviceId: ServiceId): Plan['changes'] {
   const service = view.services.get(serviceId);
   let used: Set<string> | undefined;

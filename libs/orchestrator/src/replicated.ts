@@ -3,15 +3,15 @@ import { canScaleToZero, isWanted, wantedReplicas, type NodeId } from '#libs/mod
 import type { ServiceBoard, Slot } from './service-board.js';
 
 /**
- * New slots of one pass, so that the first tasks of a very large service run early and the leader answers meanwhile. Every pass looks at all slots,
- * so the step grows with them.
+ * Limits the new slots per pass, so that the first tasks of a very large service start early and the leader stays
+ * responsive. Every pass scans all slots, so the limit grows with their number.
  */
 const slotsPerPass = 2_000;
 
 export function planReplicas(board: ServiceBoard): void {
   const replicas = wantedReplicas(board.service) ?? 1;
   const wokenAtMs = board.service.scaleDecisions?.findLast(({ from }) => from === 0)?.atMs ?? 0;
-  // A task that ended before the service slept must not keep the service from waking.
+  // A task that ended before the service was scaled to zero must not keep it from scaling up again.
   const isFinished = (slot: Slot) => board.isFinished(slot) && slot.tasks.at(-1)!.createdAtMs >= wokenAtMs;
   const isOccupied = (slot: Slot) => slot.tasks.some(isWanted) || isFinished(slot);
   const occupied = board.sortedSlots().filter(isOccupied);
@@ -19,9 +19,9 @@ export function planReplicas(board: ServiceBoard): void {
     occupied.length <= replicas ? occupied : inOrderOfWorth(board, occupied).slice(0, replicas),
   );
   for (const slot of board.sortedSlots()) {
-    // The history of a slot goes with it: nobody asks what ran in replica 9 of 3.
+    // A removed slot's history is removed too: with 3 replicas, the old tasks of replica 9 are of no interest.
     if (!kept.has(slot) && (isOccupied(slot) || slot.order > replicas)) {
-      // A sleeping service keeps the logs of its first replica.
+      // A service that the autoscaler has scaled to zero keeps the logs of its first replica.
       const keepsHistory = replicas === 0 && slot.order === 1 && canScaleToZero(board.service.spec);
       for (const task of slot.tasks) board.desire(task, keepsHistory ? 'shutdown' : 'remove');
     }
@@ -37,8 +37,9 @@ export function planReplicas(board: ServiceBoard): void {
 }
 
 /**
- * Sorts slots by what to keep: running before not running, then the first of each node before the second of any, then low
- * slots. So scaling down removes tasks that do not run, then those of the nodes with most copies, higher slots first.
+ * Sorts slots by how much they are worth keeping: running before not running, then the first on each node before the
+ * second on any, then low slot numbers. So scaling down first removes tasks that are not running, then those on the
+ * nodes with the most replicas, higher slots first.
  */
 function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
   const copiesOnNode = new Map<NodeId, number>();

@@ -10,7 +10,7 @@ const brakeRestarts = 4;
 const brakeWindowMs = 10_000;
 const brakeDelayMs = 1_000;
 
-/** `atMs` is the moment to judge at: attempts within the policy's window before it count. */
+/** `atMs` is the time of the decision. Attempts count if they lie within the policy's window before it. */
 export function restartVerdict(
   board: ServiceBoard,
   slot: Slot,
@@ -22,7 +22,7 @@ export function restartVerdict(
   // With Docker's default policy, a scheduled run that fails would be retried for ever.
   if (board.run !== undefined && rules.condition === 'any' && rules.maxAttempts === 0)
     return { kind: 'leave' };
-  // A job that was to restart always would never be done.
+  // A job that always restarted would never finish.
   const onFailureOnly = rules.condition === 'on-failure' || board.isJob;
   if (onFailureOnly && ended.status.state === 'complete') return { kind: 'leave' };
   // Attempts of another version do not count: the user has changed something that may have been the cause.

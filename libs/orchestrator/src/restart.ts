@@ -1,8 +1,8 @@
 /**
- * Tasks that ended, and tasks whose node is down or gone, are replaced in their slots. A task is never started again:
- * its successor is made at once and prepared while the restart delay runs. A task whose node is lost did not end, so
- * neither the condition nor the delay of the restart policy speaks about it: the delay is there to slow down a
- * program that crashes, and waiting longer for a machine that died serves nobody.
+ * Replaces tasks that have ended, and tasks whose node is down or removed, in their slots. A task is never started
+ * twice: its successor is created at once and prepared during the restart delay. A task on a lost node did not exit, so
+ * neither the condition nor the delay of the restart policy applies to it. The delay exists to slow down a crashing
+ * program, and does not help when a machine has died.
  */
 import { isWanted, type Task } from '#libs/model';
 import { restartVerdict } from './restart-verdict.js';
@@ -28,7 +28,8 @@ function planSlot(board: ServiceBoard, slot: Slot): void {
     for (const task of out) if (task !== last) retire(board, task);
     return;
   }
-  // The successor goes into the plan before its predecessor's end: a plan that is cut in two repeats nothing.
+  // Add the successor to the plan before its predecessor's shutdown, so that nothing is repeated if the plan is split
+  // in two.
   if (!survivors.some((task) => board.mayStay(slot, task)) && mayRunHere(board, last)) {
     replace(board, slot, last, survivors);
   }
@@ -40,7 +41,7 @@ function retire(board: ServiceBoard, task: Readonly<Task>): void {
   board.desire(task, gone && !hasEnded(task) ? 'remove' : 'shutdown');
 }
 
-// A global service's slot is its node: where the node cannot run it there is nothing to replace.
+// A global service's slot is tied to its node, so the task is replaced only if that node can still run it.
 function mayRunHere(board: ServiceBoard, task: Readonly<Task>): boolean {
   if (!board.isGlobal) return true;
   const node = task.nodeId === undefined ? undefined : board.input.view.nodes.get(task.nodeId);
@@ -50,8 +51,9 @@ function mayRunHere(board: ServiceBoard, task: Readonly<Task>): boolean {
 }
 
 /**
- * A task that could not even be prepared tells that preparing its successor now would fail too: the registry is asked
- * again when the delay is over, not as fast as it can say no. Until then the ended task keeps its slot.
+ * If a task could not even be prepared, preparing its successor now would probably fail too. So the successor is
+ * created only after the restart delay, which keeps it from flooding the registry. Until then, the ended task keeps its
+ * slot.
  */
 function waitsForPreparation(board: ServiceBoard, slot: Slot, last: Readonly<Task>): boolean {
   if (!neverStarted(last)) return false;
@@ -78,12 +80,13 @@ function replace(
   let delayMs = 0;
   if (!lost) {
     const verdict = restartVerdict(board, slot, last, nowMs);
-    // Whatever the policy says, an update must not end with a version that its machine kept from being tried.
+    // Replace a rollout's task that its machine interrupted, whatever the policy says, so that the update does not end
+    // with an untested version.
     const isUnproven = isInterruptedRollout && isOfRollout(board, last);
     if (verdict.kind === 'leave' && !isUnproven) return;
     if (verdict.kind === 'restart' && !neverStarted(last)) delayMs = verdict.delayMs;
   }
-  // A successor in a rollout or a move takes over the wait for the task that still serves.
+  // In a rollout or a move, the new successor waits for the same old task as the one that it replaces.
   const awaited = survivors.find((task) => task.id === last.startGate?.afterTask);
   const notBeforeMs = delayMs === 0 ? undefined : nowMs + delayMs;
   const startGate =

@@ -1,4 +1,4 @@
-/** From routes and endpoints to the desired state of a gateway's HAProxy. */
+/** Renders routes and endpoints into the desired state of a gateway's HAProxy. */
 import { extended, remembered, type ServiceId } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import type {
@@ -20,7 +20,7 @@ import { originalsMap } from './original-paths.js';
 import { routeMapOf, type RouteMap } from './route-map.js';
 import { digest } from './text.js';
 
-/** All that depends on the routes and settings, but not on tasks or certificates. */
+/** The part of the state that depends on routes and settings, but not on tasks or certificates. */
 interface Layout extends Pick<GatewayInput, 'host' | 'settings' | 'routes'>, Pick<DesiredState, 'checks'> {
   /** The routes that have a backend. */
   open: Route[];
@@ -60,7 +60,7 @@ export function renderGateway(given: GatewayInput, previous?: DesiredState): Des
     for (const [key, value] of each.picks ?? []) picks.set(key, value);
   }
   const maps: [string, MapEntries][] = [
-    // First, so that it has its entries before the route map leads requests to it.
+    // This map comes first, so that its entries exist before the route map sends requests to a paused backend.
     [
       mapFiles.paused,
       new Map(
@@ -100,7 +100,10 @@ const holding = remembered(
   }),
 );
 
-/** Requests to a route that never holds them skip most rules of the frontend. Changing that needs no reload. */
+/**
+ * Enables holding on the routes to paused services, because requests to a route that never holds skip most frontend
+ * rules. This change needs no reload.
+ */
 function withHolds(item: RoutesItem, paused: ReadonlySet<ServiceId>): RoutesItem {
   return item.routes.some((route) => leadsTo(route, paused)) ? holding(item) : item;
 }

@@ -1,13 +1,14 @@
 /**
- * Settles priorities while rendering, so that a request costs one lookup however many routes there are.
+ * Resolves route priorities at render time, so that a request costs one lookup however many routes there are.
  *
  * A site is a host name that some rule mentions, a wildcard, or `*` for all other hosts. For each site, scheme and path
- * that its rules mention, the map has the winning backend under the key HEX(site) + `p` or `s` + HEX(path). HAProxy finds
- * the longest key that is a prefix of the request's, whose path ends in `?` so that exact paths are prefixes too.
+ * that its rules mention, the map has the winning backend under the key HEX(site) + `p` or `s` + HEX(path). HAProxy
+ * finds the longest key that is a prefix of the request's key. The request's path ends in `?`, so that exact paths are
+ * prefixes too.
  *
- * A value of the form `@MARK/BACKEND` needs more work in the frontend. MARK names conditions that only the request can
- * decide, such as its method; BACKEND wins if none of them holds. MARK is empty for a backend that only holds requests,
- * splits them or redirects them.
+ * A value of the form `@MARK/BACKEND` needs more work in the frontend. MARK identifies conditions that depend on the
+ * request, such as its method. BACKEND wins if none of them holds. MARK is empty for a backend that only holds, splits
+ * or redirects requests.
  */
 import { remembered } from '#libs/model';
 import type { Match, Route, Rule, Scheme } from '../contract.js';
@@ -30,11 +31,13 @@ export interface Choice {
 
 export interface RouteMap {
   routes: Map<string, string>;
-  /** By HEX(site). `guarded`: one of several routes there has a password or a similar guard. */
+  /**
+   * Keyed by HEX(site). A site is `guarded` if a password or a similar guard protects only some of its paths or routes.
+   */
   sites: Map<string, 'open' | 'guarded'>;
   /** By mark, in order of priority. */
   choices: Map<string, Choice[]>;
-  /** By name. The next map reuses the sites whose candidates are the same. */
+  /** Keyed by site name. The next map reuses the sites whose candidates are unchanged. */
   settled: Map<string, Site>;
 }
 
@@ -50,7 +53,7 @@ interface Candidate extends Omit<Rule, 'text'> {
   route: Route;
   backend: string;
   hosts: string[];
-  /** The paths that it mentions, as they appear in keys. */
+  /** The paths that the rule mentions, as they appear in keys. */
   paths: string[];
   needsHost: boolean;
   needsPath: boolean;

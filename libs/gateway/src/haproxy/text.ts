@@ -1,21 +1,27 @@
-/** Encodings that keep users' text from becoming HAProxy syntax. Control characters are refused when labels are read. */
+/**
+ * Escaping that keeps users' text from being read as HAProxy syntax. Control characters are rejected when labels are
+ * read.
+ */
 import { createHash } from 'node:crypto';
 
 function escapeBytes(text: string, special: RegExp): string {
   return text.replace(special, (found) => hex(found).replace(/../g, '\\x$&'));
 }
 
-/** One word of the configuration. It must not be empty: HAProxy takes that for the end of the line. */
+/**
+ * Escapes text as one word of the configuration. The text must not be empty, because HAProxy treats an empty word as
+ * the end of the line.
+ */
 export function word(text: string): string {
   return escapeBytes(text, /[^\w./:,=()*+?^|@%[\]-]+/gu);
 }
 
-/** Literal text where HAProxy expects a log format, such as a header's value. */
+/** Escapes literal text for a place where HAProxy expects a log format, such as a header's value. */
 export function formatWord(text: string): string {
   return word(text.replaceAll('%', '%%'));
 }
 
-/** Literal text in a regular expression, or in what replaces one. */
+/** Escapes literal text for a regular expression or its replacement. */
 export function literalPattern(text: string): string {
   return escapeBytes(text, /[^A-Za-z0-9/]+/gu);
 }
@@ -26,12 +32,12 @@ export function regsub(pattern: string, ...parts: (string | number)[]): string {
   return `regsub('${pattern}','${replacement.join('')}',g)`;
 }
 
-/** As HAProxy's `hex` converter writes it. */
+/** Encodes text as HAProxy's `hex` converter does. */
 export function hex(text: string): string {
   return Buffer.from(text).toString('hex').toUpperCase();
 }
 
-/** A name that changes when the value does. */
+/** A short hash of the value, for use in names. */
 export function digest(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 24);
 }
@@ -40,7 +46,10 @@ export function section(title: string, lines: readonly (string | false | undefin
   return `${title}\n${lines.flatMap((line) => (line ? `  ${line}\n` : [])).join('')}`;
 }
 
-/** The rule that answers with a short text. Statuses and bodies are Traefik's, since monitors match them. */
+/**
+ * Returns the action that responds with a short text. The statuses and bodies are Traefik's, because monitors match
+ * them.
+ */
 export function answer(status: number, body: string, ...headers: [name: string, format: string][]): string {
   const fields = headers.map(([name, format]) => ` hdr ${name} ${format}`).join('');
   const type = word('text/plain; charset=utf-8');

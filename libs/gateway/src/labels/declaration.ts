@@ -1,4 +1,4 @@
-/** What one service's labels say, before references to other services and conflicts with them are settled. */
+/** The contents of one service's labels, before references to other services and conflicts with them are resolved. */
 import type { Middleware, Route, Target } from '../contract.js';
 import type { Parsed } from '../rules/values.js';
 
@@ -13,7 +13,7 @@ export type Step =
   | { kind: 'secret-auth'; secret: string }
   | { kind: 'allowed-hosts'; hosts: string[] };
 
-/** The place of a service in the cluster, which decides what the names in its labels refer to. */
+/** A service's name, stack and networks, which determine what the names in its labels refer to. */
 export interface Origin {
   name: string;
   stack?: string;
@@ -28,15 +28,18 @@ export interface DeclaredRoute extends Omit<Route, 'middlewares' | 'target' | 'i
   steps?: Step[];
   entryPointMiddlewares?: string[];
   middlewares: string[];
-  /** Traefik also served this HTTP route over HTTPS if its entry point had TLS, which is unknown. */
+  /** Traefik would also serve this HTTP route over HTTPS if its entry point has TLS, which is unknown. */
   mayServeHttps?: true;
-  /** The error is about something that may restrict access. */
+  /** The error concerns a setting that may restrict access. */
   hasBrokenGuard?: true;
-  /** Set if its rule cannot be read. `mayBlock`: it may keep people out by other means than its middlewares. */
+  /**
+   * Set if the router's rule cannot be parsed. `mayBlock` means that the router may deny access by other means than its
+   * middlewares.
+   */
   unreadRule?: { mayBlock: boolean };
-  /** This service itself, or the name of a Traefik service. Absent: `noop@internal`. */
+  /** The options for this service itself, or the name of a Traefik service. Undefined for `noop@internal`. */
   target?: TargetOptions | string;
-  /** Why it cannot be served. */
+  /** Why the route cannot be served. */
   error?: string;
 }
 
@@ -48,5 +51,7 @@ export interface Declaration {
   warnings: string[];
 }
 
-/** For routes whose answers may take long to begin. Traefik has no limit, and gRPC streams send their headers late. */
+/**
+ * For routes whose responses may take long to begin. Traefik has no limit, and gRPC streams send their headers late.
+ */
 export const longTimeoutMs = 3_600_000;

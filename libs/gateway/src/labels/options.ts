@@ -4,9 +4,9 @@ import { attempt, flag, quoted } from '../rules/values.js';
 
 interface Option {
   label: string;
-  /** What messages call it. */
+  /** The word for this option in messages, such as "label". */
   noun: string;
-  /** What follows the prefix, as it was written. */
+  /** The part of the label after the prefix, as it was written. */
   name: string;
   value: string;
   /** Shared with the options of enclosing prefixes. */
@@ -37,7 +37,9 @@ export class Options {
     return this.#all.length === 0;
   }
 
-  /** The option `prefix` itself has the empty name there. */
+  /**
+   * Returns the options below `prefix`, with the prefix removed. The option named `prefix` itself gets the empty name.
+   */
   below(prefix: string): Options {
     const inside = this.#all.filter(({ name }) =>
       `${name.toLowerCase()}.`.startsWith(`${prefix.toLowerCase()}.`),
@@ -50,7 +52,7 @@ export class Options {
     return new Options(this.#all.filter(({ name, value }) => pattern.test(name) && value !== 'false'));
   }
 
-  /** By the next part of their names, which the user chose: each router, say. */
+  /** Groups the options by the next part of their names, such as the router name that the user chose. */
   groups(): [string, Options][] {
     const groups = new Map<string, Option[]>();
     for (const option of this.#all) {
@@ -62,7 +64,7 @@ export class Options {
     return Array.from(groups, ([group, options]) => [group, new Options(options)]);
   }
 
-  /** An empty value counts as absent. A wrong one throws `invalid-argument` with the label's name. */
+  /** An empty value counts as absent. An invalid value throws `invalid-argument` with the label's name. */
   get<T>(name: string, parse: (text: string) => T): T | undefined {
     const option = this.#all.find((each) => each.name.toLowerCase() === name.toLowerCase());
     if (option) option.state.isRead = true;
@@ -84,7 +86,7 @@ export class Options {
     return this.get('', flag) ?? !this.isEmpty;
   }
 
-  /** All options, also those with empty values. */
+  /** Parses all options, including those with empty values. */
   each<T>(parse: (name: string, value: string) => T): T[] {
     this.ignore();
     return this.#all
@@ -92,7 +94,7 @@ export class Options {
       .map((option) => parsed(option, () => parse(option.name, option.value)));
   }
 
-  /** Accepts options that need no effect here. Without names: all of them. */
+  /** Marks options as read, so that they cause no warning. Without names, marks all of them. */
   ignore(...names: string[]): void {
     for (const name of names) this.below(name).ignore();
     if (names.length === 0) for (const { state } of this.#all) state.isRead = true;

@@ -28,7 +28,7 @@ export function ownRoutes(serviceName: string, spec: Labelled): DeclaredRoute[] 
     certificateNames: [...new Set(served.map(({ host }) => host))].filter((host) => host !== anyHost),
     middlewares: [],
   });
-  // An earlier version may have stored a value that this one would refuse.
+  // An earlier version may have stored a value that this version rejects.
   if (error !== undefined) {
     const isGuarded = labels.auth.isSetOn(spec) || labels.allow.isSetOn(spec);
     return [isGuarded ? { ...routeFor(sites), error, hasBrokenGuard: true } : { ...routeFor([]), error }];
@@ -115,7 +115,7 @@ function matchOf(name: string, path: string): Match {
   };
 }
 
-/** That of the same rule in Traefik's language, except that a wildcard loses to every exact name. */
+/** Returns the priority that the same rule has in Traefik, except that a wildcard loses to every exact name. */
 function priorityOf(host: string, path: string): number {
   if (host.startsWith('*')) return 1 + (path.length + 1) / 2_048;
   return `Host(\`${host}\`)${path && ` && PathPrefix(\`${path}\`)`}`.length;

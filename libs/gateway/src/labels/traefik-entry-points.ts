@@ -9,9 +9,9 @@ import { reference } from './traefik-middlewares.js';
 export interface EntryPoint {
   /** In lower case, because Traefik's environment variables do not keep the case. */
   name: string;
-  /** Absent: Traefik's static configuration is unknown. */
+  /** Undefined if Traefik's static configuration is unknown. */
   address?: string;
-  /** Absent: the gateway does not listen there. */
+  /** Undefined if the gateway does not serve this entry point. */
   scheme?: Scheme;
   isDefault?: boolean;
   hasTls?: boolean;
@@ -40,7 +40,7 @@ export function privateAddress(address: string): string {
   return `private:${publicPortOf(address)}`;
 }
 
-/** Whether the gateway serves the entry point only because of its name, on another port than its own. */
+/** Whether the gateway serves the entry point only because of its name, on a different port from the one configured. */
 export function isMoved(
   entryPoint: EntryPoint,
 ): entryPoint is EntryPoint & { address: string; scheme: Scheme } {
@@ -110,7 +110,7 @@ function entryPointNamed(all: readonly EntryPoint[], name: string): EntryPoint |
 }
 
 interface Router {
-  /** Absent: the router names no entry point. */
+  /** Undefined if the router names no entry point. */
   entryPoints: string[] | undefined;
   hasTls: boolean;
   priority: number;
@@ -118,7 +118,7 @@ interface Router {
 
 export interface Binding
   extends Pick<DeclaredRoute, 'schemes' | 'mayServeHttps' | 'steps' | 'entryPointMiddlewares'> {
-  /** Goes before the name of a router's second route. */
+  /** The prefix for the name of a router's second route. */
   prefix?: string;
   tlsOptions?: string;
 }

@@ -18,7 +18,7 @@ const valueHeaders = {
   referrerPolicy: 'referrer-policy',
 };
 
-/** Options that switch a response header on. Those above override them. */
+/** Boolean options that add a response header. `valueHeaders` override them. */
 const switchedHeaders: Record<string, [string, string]> = {
   browserXssFilter: ['x-xss-protection', '1; mode=block'],
   contentTypeNosniff: ['x-content-type-options', 'nosniff'],
@@ -35,7 +35,10 @@ const headerValue = (text: string): string =>
       .join(' '),
   );
 
-/** A header that labels may set. Changing the others would make two parties disagree on where a message ends. */
+/**
+ * Rejects the headers that labels must not set, because changing them would make two parties disagree on where a
+ * message ends.
+ */
 export function headerName(text: string): string {
   if (/^(?:content-length|transfer-encoding)$/i.test(text))
     throw invalidArgument(`a middleware cannot change the ${text} header`);

@@ -1,4 +1,7 @@
-/** Traefik's labels for Swarm services. Nothing here refuses a spec: a mistake disables one router, with the reason. */
+/**
+ * Parses Traefik's labels for Swarm services. A mistake never rejects a spec. It disables one router and records the
+ * reason.
+ */
 import { invalidArgument } from '#libs/model';
 import type { HealthCheck, StickyCookie } from '../contract.js';
 import { digest } from '../haproxy/text.js';
@@ -37,7 +40,7 @@ import {
   type TraefikSetup,
 } from './traefik-setup.js';
 
-/** Unsupported or misspelled options of a router that may decide who gets in. */
+/** Matches unsupported or misspelled router options that may restrict access. */
 const routerGuards = /^(?:mid|entry|parentRefs|tls\.(?:option|client))|auth|allow|whitelist/i;
 const version1Guards = /^(?:[^.]+\.)?frontend\.(?:auth|whitelist)/i;
 const defaultTarget: TargetOptions = { protocol: 'http', timeoutMs: longTimeoutMs };
@@ -86,7 +89,7 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
   all.ignore('docker', 'swarm', 'constraint-label', 'tags');
   const read = <T>(options: Options, parse: () => T): Parsed<T> => {
     const result = attempt(parse);
-    // Reading stopped at the mistake, which does not make the other labels unknown.
+    // Parsing stopped at the mistake, so do not report the remaining labels as unknown.
     if (result.error !== undefined) options.ignore();
     return result;
   };
@@ -152,7 +155,7 @@ function brokenRoute(name: string, error: string): DeclaredRoute {
 interface RouterContext {
   setup: TraefikSetup;
   defaultRule(): string;
-  /** Closes all routers of the service. */
+  /** An error that closes all routers of the service. */
   guardError: string | undefined;
   /** The Traefik services in the same labels. */
   services: readonly string[];
@@ -240,7 +243,7 @@ function parseService(name: string, service: Options, serviceName: string): Targ
     );
   const port = options.get('server.port', portNumber);
   const protocol = options.get('server.scheme', oneOf('http', 'h2c', 'https')) ?? 'http';
-  // Answers are never buffered, and tasks' certificates are never verified.
+  // Responses are never buffered, and tasks' certificates are never verified.
   options.ignore('responseForwarding', 'serversTransport');
   const sticky = options.below('sticky');
   const check = options.below('healthCheck');

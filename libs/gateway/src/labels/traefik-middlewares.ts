@@ -25,7 +25,7 @@ const skippedTypes = ['circuitbreaker', 'contenttype', 'errors', 'inflightreq', 
 /** A higher bcrypt cost would take seconds of CPU for each attempt. */
 const passwordHash =
   /^(?:\$2[abxy]\$(?:0[4-9]|1[0-5])\$[./\w]{53}|\$(?:apr1|1)\$[^$]{0,8}\$[./\w]{22}|\{SHA\}[\w+/]{27}=)$/;
-/** Prefixes of media types. Server-sent events are missing, because compression would hold them back. */
+/** Prefixes of media types. Server-sent events are left out, because compression would delay them. */
 export const compressedTypes = [
   ...['css', 'csv', 'html', 'javascript', 'markdown', 'plain', 'xml'].map((type) => `text/${type}`),
   ...[
@@ -47,7 +47,7 @@ export const compressedTypes = [
 const urlPath = (text: string): string => percentEncoded(routePath(text.startsWith('/') ? text : `/${text}`));
 const byteCount = integer(0, Number.MAX_SAFE_INTEGER);
 
-/** Unsupported options that may decide who gets in, by the type of middleware. */
+/** Unsupported options that may restrict access, by middleware type. */
 const guardOptions: Record<string, RegExp> = {
   forwardauth: /\.(?:forwardBody|preserveRequestMethod|headerField|authResponse\w*)$/i,
   ipallowlist: /./,

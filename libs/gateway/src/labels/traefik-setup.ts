@@ -6,11 +6,11 @@ import { Options } from './options.js';
 import { parseEntryPoints, portWarnings, type EntryPoint } from './traefik-entry-points.js';
 import { parseMiddleware } from './traefik-middlewares.js';
 
-/** What the cluster stores. */
+/** The Traefik configuration as the cluster stores it. */
 export interface TraefikConfig {
   /** Named like Traefik's flags, as in `entryPoints.web.address`. A middleware from a file has `@file` in its name. */
   options: Labels;
-  /** Traefik's own service. A `forwardauth` address is looked up from there, also after the service is removed. */
+  /** Traefik's own service. A `forwardauth` address is resolved as if from that service, even after it is removed. */
   service?: Origin;
 }
 
@@ -93,7 +93,7 @@ function checksClients(clientAuth: Options): boolean {
   return !clientAuth.isEmpty && clientAuth.get('clientAuthType', String) !== 'NoClientCert';
 }
 
-/** Throws unless these TLS options are known to admit every client. */
+/** Throws unless these TLS options are known not to ask for client certificates. */
 export function requireOpenTls(setup: TraefikSetup, name = 'default'): void {
   const isChecked = setup.checksClients.get(name.replace(/@file$/, ''));
   if (isChecked === false) return;
@@ -106,7 +106,7 @@ export function requireOpenTls(setup: TraefikSetup, name = 'default'): void {
 
 export const importAdvice = 'Read Traefik\'s files with "enxame gateway enable --traefik-config PATH"';
 
-/** Constraints often keep a service off the public Traefik, so one that is not understood throws. */
+/** Throws for a constraint that is not supported, because constraints often keep a service off the public Traefik. */
 export function meetsConstraints({ constraints }: TraefikSetup, labels: Labels): boolean {
   if (constraints === undefined) return true;
   const holds = (term: string): boolean => {

@@ -1,4 +1,4 @@
-/** Questions about a rule's condition that need no request. */
+/** Static analysis of a rule's condition, without a request. */
 import type { Match } from '../contract.js';
 
 export type Matcher = Exclude<Match, { kind: 'all' | 'any' | 'not' }>;
@@ -18,7 +18,9 @@ export function wildcardOf(host: string): string {
   return host.replace(/^[^.]+/, '*');
 }
 
-/** What remains of a condition once some of its matchers are decided. `decide` returns undefined for the others. */
+/**
+ * Simplifies a condition, given the values of some of its matchers. `decide` returns undefined for the other matchers.
+ */
 export function reduce(match: Match, decide: (matcher: Matcher) => boolean | undefined): Match | boolean {
   if (match.kind === 'not') {
     const inner = reduce(match.of, decide);

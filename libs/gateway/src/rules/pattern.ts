@@ -1,6 +1,6 @@
 /**
- * Translates Go's regular expressions, which Traefik's labels use, into PCRE2's. HAProxy refuses its whole configuration
- * for one pattern that does not compile, so only what is known to compile gets through, and all literals are escaped.
+ * Translates Go's regular expressions, which Traefik's labels use, to PCRE2. HAProxy rejects its whole configuration if
+ * one pattern does not compile, so only syntax that is known to compile is accepted, and all literals are escaped.
  */
 import { invalidArgument } from '#libs/model';
 import type { Replacement } from '../contract.js';
@@ -9,7 +9,10 @@ import { plainText, quoted } from './values.js';
 
 const lengthMax = 4_000;
 const depthMax = 40;
-/** An estimate of the compiled size in bytes, which PCRE2 limits to 64 KiB. It copies a group for each repetition. */
+/**
+ * The limit for the estimated compiled size in bytes, which PCRE2 limits to 64 KiB. PCRE2 copies a group for each
+ * repetition.
+ */
 const sizeMax = 30_000;
 const namedClass =
   /^\[:\^?(?:alnum|alpha|ascii|blank|cntrl|digit|graph|lower|print|punct|space|upper|word|xdigit):\]/;
@@ -34,7 +37,7 @@ class Translator {
     return checkedLength(`(?s)${this.#output}`);
   }
 
-  /** Reads up to the end of the group, and returns the size. */
+  /** Reads up to the end of the group, and returns the estimated compiled size. */
   #sequence(depth: number): number {
     let size = 0;
     while (this.#rest !== '' && !this.#rest.startsWith(')')) {
@@ -155,7 +158,7 @@ export function compileReplacement(
   return { pattern, parts };
 }
 
-/** Text as a Go regular expression that matches exactly it. */
+/** Escapes text as a Go regular expression that matches it literally. */
 export function escapePattern(text: string): string {
   return text.replace(/[\\.+*?()|[\]{}^$]/g, '\\$&');
 }

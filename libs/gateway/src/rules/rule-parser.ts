@@ -170,7 +170,7 @@ class Parser {
   }
 }
 
-/** Throws `invalid-argument` with what is wrong and where. */
+/** Throws `invalid-argument` with the mistake and its position. */
 export function parseRule(text: string, { isVersion2 = false } = {}): Match {
   if (text.length > lengthMax) throw invalidArgument(`the rule is longer than ${lengthMax} characters`);
   return new Parser(text, isVersion2).parse();

@@ -17,7 +17,7 @@ export const {
 
 export type Parsed<T> = { value: T; error?: undefined } | { value?: undefined; error: string };
 
-/** Turns a refusal into a value, so that one wrong label leaves the others alone. */
+/** Returns a validation error as a value, so that one invalid label does not affect the others. */
 export function attempt<T>(parse: () => T): Parsed<T> {
   try {
     return { value: parse() };
@@ -27,7 +27,7 @@ export function attempt<T>(parse: () => T): Parsed<T> {
   }
 }
 
-/** Escapes that the text has already stay as they are. */
+/** Existing percent escapes are not encoded again. */
 export function percentEncoded(text: string): string {
   return encodeURI(plainText(text))
     .replace(/%25([0-9a-f]{2})/gi, (_escape, digits: string) => `%${digits.toUpperCase()}`)
@@ -45,5 +45,5 @@ export function listOf<T>(parse: (text: string) => T): (text: string) => T[] {
   return (text) => text.split(',').flatMap((each) => (each.trim() === '' ? [] : [parse(each.trim())]));
 }
 
-/** In milliseconds. Like Traefik, it takes a plain number as seconds. */
+/** Parses a duration into milliseconds. As in Traefik, a plain number means seconds. */
 export const duration = labelValues.duration({ min: '1ms', max: '7d' });

@@ -11,7 +11,7 @@ import type { ServiceFacts } from './service-facts.js';
 
 const stepsPerRouteMax = 50;
 
-/** The rest of the cluster. The table notes each question, to know whom a change affects. */
+/** Lookups in the rest of the cluster. The route table records each lookup, to know which services a change affects. */
 export interface Others {
   traefik: TraefikSetup;
   secretText(name: string): string | undefined;
@@ -20,10 +20,10 @@ export interface Others {
   offering(key: string): readonly ServiceFacts[];
 }
 
-/** Whose labels a name or a definition comes from. Undefined: Traefik's own configuration. */
+/** The service whose labels contain a name or a definition. Undefined for Traefik's own configuration. */
 type Owner = ServiceFacts | undefined;
 
-/** In the order that a request passes them, with chains expanded. */
+/** Returns the route's middlewares in the order that a request passes them, with chains expanded. */
 export function middlewaresOf(route: DeclaredRoute, service: ServiceFacts, others: Others): Middleware[] {
   // Counting across all levels also ends a chain that contains itself.
   let count = 0;
@@ -82,7 +82,10 @@ export function traefikServiceNamed(
   );
 }
 
-/** The service's own definition comes first, then its stack's, then Traefik's, then any other: no stack can replace another's. */
+/**
+ * Looks in the service's own labels first, then its stack's, then Traefik's configuration, then any other service. So
+ * no stack can override another stack's middleware.
+ */
 function middlewareNamed(name: string, user: Owner, others: Others): { owner: Owner; value: Step[] } {
   const subject = `middleware ${quoted(name)}`;
   const from = (owners: readonly ServiceFacts[]) =>
@@ -105,7 +108,7 @@ function middlewareNamed(name: string, user: Owner, others: Others): { owner: Ow
   return from(nearTraefik.length > 0 ? nearTraefik : all);
 }
 
-/** The task would receive these headers. */
+/** Whether the middleware adds request headers that may contain credentials, which the task would receive. */
 function maySendCredentials(middleware: Middleware): boolean {
   const harmless = /^x-(?:forwarded-(?:proto|port|host|ssl|scheme)|scheme)$/;
   return (
@@ -133,7 +136,7 @@ function nearTo(user: Origin | undefined, all: readonly ServiceFacts[]): Service
   return all.filter((each) => each === user || (each.stack !== undefined && each.stack === user?.stack));
 }
 
-/** The definition that all these services share. */
+/** Returns the definition that all these services share. Throws if there is none or if they differ. */
 function agreed<T>(
   subject: string,
   [owner, ...rest]: readonly ServiceFacts[],

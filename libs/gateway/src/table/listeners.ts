@@ -1,4 +1,7 @@
-/** A port and a protocol describe the program, so each task keeps those of its own revision while an update changes them. */
+/**
+ * The port and protocol belong to the program that a task runs, so during an update each task keeps those of its own
+ * revision.
+ */
 import type { GatewayEndpoint, Listener, Target } from '../contract.js';
 import type { Declaration } from '../labels/declaration.js';
 
@@ -6,7 +9,10 @@ export function listenerKey({ port, protocol }: Listener): string {
   return `${protocol}-${port ?? 'exposed'}`;
 }
 
-/** The target as it applies to one task. The same object, unless the task listens elsewhere. */
+/**
+ * Returns the target as it applies to one task. This is the same object unless the task has a different port or
+ * protocol.
+ */
 export function targetFor(target: Target, { listeners }: GatewayEndpoint): Target {
   const own = listeners?.[listenerKey(target)];
   return own === undefined ? target : { ...target, port: own.port, protocol: own.protocol };

@@ -1,4 +1,4 @@
-/** One service's routes, with its references to other services looked up and its conflicts with them settled. */
+/** Resolves one service's routes: looks up its references to other services and settles its conflicts with them. */
 import { invalidArgument, settingsOf } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import type { Middleware, Route, Rule, Scheme, Target } from '../contract.js';
@@ -19,7 +19,7 @@ export interface RouteStatus {
   rule: string;
   hosts: string[];
   schemes: Scheme[];
-  /** `closed`: it answers 404. `refused`: it is not served, so other routes may get its requests. */
+  /** A `closed` route returns 404. A `refused` route is not served, so other routes may get its requests. */
   state: 'open' | 'closed' | 'refused';
   error?: string;
   target?: Target;

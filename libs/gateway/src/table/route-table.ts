@@ -51,9 +51,9 @@ export class RouteTable {
   readonly #offers = new Groups();
   readonly #claimants = new Groups();
   readonly #holders = new Map<string, ServiceId>();
-  /** Who looked up each offer or claim. */
+  /** For each offer or claim, the services that looked it up. */
   readonly #readers = new Groups();
-  /** For each service, those whose routes lead to it. */
+  /** For each service, the services whose routes lead to it. */
   readonly #reached = new Groups();
   readonly #resolved = new Map<ServiceId, ServiceRoutes & { keys: string[] }>();
   readonly #stale = new Set<ServiceId>();
@@ -116,7 +116,7 @@ export class RouteTable {
     if (facts) this.#enter(facts);
   }
 
-  /** The next `settle` reads the secrets of all routes again. */
+  /** Makes the next `settle` read the secrets of all routes again. */
   secretsChanged(): void {
     this.#touch(secretsKey);
   }

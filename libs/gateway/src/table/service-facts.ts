@@ -1,4 +1,4 @@
-/** All that the route table needs to know of a service. While it stays equal, no route can change. */
+/** The facts about a service that the route table needs. While they stay equal, no route can change. */
 import {
   canScaleToZero,
   extended,
@@ -18,10 +18,10 @@ import { unknownSetup, type TraefikSetup } from '../labels/traefik-setup.js';
 
 export type RoutedService = Pick<Service, 'id' | 'spec' | 'createdAtMs' | 'traffic' | 'routeClaims'>;
 
-/** The settings of the cluster that decide what labels mean. */
+/** The cluster settings that determine how labels are interpreted. */
 export interface Reading {
   readsTraefikLabels: boolean;
-  /** Absent: Traefik's configuration is unknown. */
+  /** Undefined if Traefik's configuration is unknown. */
   traefik?: TraefikSetup;
 }
 
@@ -30,7 +30,7 @@ export interface ServiceFacts extends Declaration, Origin, Pick<Service, 'create
   limitedMiddlewares: readonly string[] | undefined;
   holds: boolean;
   splits: boolean;
-  /** The longest that a backup may freeze its tasks. */
+  /** The longest time for which a backup may freeze the service's tasks. */
   pauseMs: number;
 }
 
@@ -66,7 +66,7 @@ export function factsOf(service: RoutedService, reading: Reading): ServiceFacts 
     routeClaims,
     limitedMiddlewares: settingsOf(spec).http.limitedMiddlewares,
     holds: canScaleToZero(spec),
-    // By the label too, so that starting and ending a rollout needs no reload.
+    // Also set by the label alone, so that starting and ending a rollout needs no reload.
     splits: traffic !== undefined || serviceLabels.rollout.strategy.isSetOn(spec),
     pauseMs: pauseMsOf(spec),
   });
@@ -78,7 +78,10 @@ function pauseMsOf(spec: ServiceSpec): number {
   return hasSnapshots || serviceLabels.backup.maxPauseMs.isSetOn(spec) ? maxPauseMs : 0;
 }
 
-/** What only one service can have. Rules that differ in priority do not conflict, because one of them wins. */
+/**
+ * Returns a rule's claims, each of which only one service can hold. Rules that differ in priority do not conflict,
+ * because one of them wins.
+ */
 export function ruleClaims({ match, priority }: Rule, schemes: readonly Scheme[]): string[] {
   return schemes.map((scheme) => `rule ${scheme} ${priority} ${JSON.stringify(match)}`);
 }
@@ -99,8 +102,9 @@ export function claimedAtMs({ routeClaims, createdAtMs }: ServiceFacts, claim: s
 }
 
 /**
- * `Service.routeClaims` after an update to `spec`. It dates the claims that came after the service itself, so that an old
- * service cannot take a name from a newer one by adding a label. The replaced spec's dates stay for an automatic rollback.
+ * Returns `Service.routeClaims` after an update to `spec`. It records the time of each claim that was added after the
+ * service was created, so that an old service cannot take a name from a newer one by adding a label. The replaced
+ * spec's times are kept for an automatic rollback.
  */
 export function routeClaimsAfter(
   service: RoutedService,

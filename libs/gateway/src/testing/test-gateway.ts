@@ -53,7 +53,7 @@ export interface Setup {
   challenged?: string[];
 }
 
-/** What a task saw of a request. */
+/** A request as a task received it. */
 export interface Seen {
   service: string;
   revision: string;
@@ -66,7 +66,7 @@ export interface Answer {
   status: number;
   headers: IncomingHttpHeaders;
   body: string;
-  /** By the task that answered. */
+  /** The request as the responding task received it. */
   seen?: Seen;
 }
 
@@ -98,7 +98,7 @@ export class TestGateway {
   readonly records: RequestRecord[] = [];
   readonly questions: Question[] = [];
   state: DesiredState | undefined;
-  /** The agent's answer. Undefined: it hangs up. */
+  /** Returns the agent's verdict, or undefined to close the connection without one. */
   judge: (question: Question) => Promise<Verdict | undefined> | Verdict | undefined = () => undefined;
   /** Replaces the tasks' usual answer if it returns true. */
   intercept: (seen: Seen, ...exchange: Parameters<RequestListener>) => boolean = () => false;
@@ -132,7 +132,7 @@ export class TestGateway {
     rmSync(this.directory, { recursive: true, force: true });
   }
 
-  /** On a unix socket beside HAProxy, or on `ADDRESS:PORT`. It closes with the gateway. */
+  /** Listens on a Unix socket in HAProxy's directory, or on `ADDRESS:PORT`. The server is closed with the gateway. */
   async listen(where: string, server: Server): Promise<void> {
     this.#servers.set(where, server);
     server.on('connection', (socket: Socket) => this.#sockets.add(socket.on('error', () => {})));
@@ -195,7 +195,7 @@ export class TestGateway {
     };
   }
 
-  /** Starts a new HAProxy. Rejects with its complaints if it refuses the configuration. */
+  /** Starts a new HAProxy. Rejects with its error output if the configuration is invalid. */
   async serve(setup: Setup, edit = (file: string) => file): Promise<void> {
     await this.#stop();
     this.records.length = this.questions.length = 0;

@@ -1,10 +1,16 @@
-/** Traefik's labels and what must come of them. The expectations are Traefik 3.7's, except where a case says otherwise. */
+/**
+ * Test cases of Traefik labels and their expected behaviour. The expectations are Traefik 3.7's, except where a case
+ * says otherwise.
+ */
 import { taskPort, type Labels, type Sent, type Setup } from './test-gateway.js';
 
 type Headers = Record<string, string | undefined>;
 
 export interface Exchange extends Sent {
-  /** Of the request as the task saw it, and of the answer. Undefined: the header is absent. */
+  /**
+   * The expected headers of the request at the task. `returned` has those of the response. An undefined value means
+   * that the header must be absent.
+   */
   forwarded?: Headers;
   returned?: Headers;
 }

@@ -9,7 +9,10 @@ export interface Calendar {
   months: ReadonlySet<number>;
   /** Sunday is 0. */
   weekdays: ReadonlySet<number>;
-  /** One day field is enough here, but crontab would require both, because one of them starts with a star. */
+  /**
+   * Set if matching one day field is enough here, while crontab would require both because one of them starts with a
+   * star.
+   */
   differsFromCrontab?: true;
   /** Neither day field is a star, so a day matches if one of them does. */
   eitherDay: boolean;

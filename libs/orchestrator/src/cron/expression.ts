@@ -9,7 +9,7 @@ interface FieldRule {
   name: string;
   min: number;
   max: number;
-  /** The first one stands for `min`. Each may be shortened to three letters or more. */
+  /** Names for the values, starting at `min`. Each may be shortened to three letters or more. */
   words?: readonly string[];
   /** Another number for `min`: Sunday is both 0 and 7. */
   alias?: number;

@@ -1,4 +1,7 @@
-/** A service's runs while a decision changes them. The leader and `enxame cron run` both start runs through it. */
+/**
+ * A working copy of a service's runs that collects the changes to them. The leader and `enxame cron run` both start
+ * runs through it.
+ */
 import type { Change, ClusterView, Service } from '#libs/model';
 import type { CronJob } from './labels.js';
 import { cronRuns, runId, runsOf, type CronRun } from './tables.js';
@@ -66,7 +69,7 @@ export class RunHistory {
     return ended;
   }
 
-  /** The last scheduled record stays in any case: it says which times have been handled. */
+  /** Deletes old records. The last scheduled record is always kept, because it shows which times have been handled. */
   trim(): void {
     const latest = this.runs.findLast(({ trigger }) => trigger === 'schedule');
     for (const run of this.runs.slice(0, -runsKeptMax))

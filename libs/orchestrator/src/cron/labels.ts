@@ -27,7 +27,7 @@ export interface CronJob {
   size: CronRun['size'];
 }
 
-/** Neither is set for a service without a schedule. */
+/** Neither field is set for a service without a schedule. */
 interface Reading {
   job?: CronJob;
   error?: string;

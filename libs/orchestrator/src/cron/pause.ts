@@ -1,4 +1,4 @@
-/** What `enxame cron pause` and `resume` write. Repeating either changes nothing. */
+/** The changes that `enxame cron pause` and `resume` write. Both are idempotent. */
 import type { Change, ClusterView, Service, ServiceId } from '#libs/model';
 import { cronPauses, cronStarts } from './tables.js';
 
@@ -8,7 +8,7 @@ export function pauseSchedule(view: ClusterView, { id, spec }: Readonly<Service>
     : [];
 }
 
-/** The schedule counts from now, so that the times of the pause are not made up for. */
+/** The schedule restarts from now, so that runs missed during the pause are not caught up. */
 export function resumeSchedule(view: ClusterView, id: ServiceId, nowMs: number): Change[] {
   if (cronPauses.rows(view).get(id) === undefined) return [];
   const start = cronStarts.rows(view).get(id);

@@ -34,7 +34,7 @@ import { formatInstant, latestTime, nextTime } from './times.js';
 
 const reasonLengthMax = 300;
 
-/** False for a service without a schedule: its own tasks are for the other planners. */
+/** Returns false for a service without a schedule, whose tasks the other planners handle. */
 export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[]): boolean {
   const { input, service } = board;
   const { job } = readCron(input.view, service.spec);
@@ -45,7 +45,7 @@ export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[
     board.write(staysStopped ? markRemoval(input.view, service) : forgetRuns(input.view, service.id));
     if (!staysStopped) return false;
   }
-  // Tasks from before the service had a schedule.
+  // Remove the tasks from before the service had a schedule.
   for (const task of board.tasks()) board.desire(task, 'remove');
   if (job === undefined || managersWithout(input.view, cronFeature).length > 0) return true;
 
@@ -66,7 +66,7 @@ export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[
   return true;
 }
 
-/** For a service that was removed, or is an ordinary service again. */
+/** Deletes the cron records of a service that was removed or no longer has a schedule. */
 export function forgetRuns(view: ClusterView, id: ServiceId): Change[] {
   if (cronRuns.rows(view).size + cronStarts.rows(view).size + cronPauses.rows(view).size === 0) return [];
   const changes = runsOf(view, id).map((run) => cronRuns.delete(run.id));
@@ -148,7 +148,7 @@ function startDueRun(
 }
 
 function continueRun(history: RunHistory, run: Readonly<CronRun>, board: ServiceBoard): void {
-  // A task that has failed for good makes room for the job's next one.
+  // A task that has failed permanently makes room for the job's next task.
   planRestarts(board);
   planJob(board);
   if (board.tasks().some((task) => isWanted(task) && !isDone(task))) return;
@@ -159,7 +159,10 @@ function continueRun(history: RunHistory, run: Readonly<CronRun>, board: Service
   else history.end(run, 'failed', errorOf(failed));
 }
 
-/** A run that only waits for a node or for a retry gives way to the next one, which may have a corrected spec. */
+/**
+ * Returns the reason if a run is only waiting for a node or for a retry. Such a run gives way to the next one, which
+ * may have a corrected spec.
+ */
 function whyStalled(board: ServiceBoard): string | undefined {
   const tasks = board.tasks();
   const awaitsRetry = (task: Readonly<Task>): boolean =>
@@ -174,7 +177,10 @@ function errorOf({ status }: Readonly<Task>): string {
   return status.error?.slice(0, reasonLengthMax) ?? otherwise;
 }
 
-/** Stops what is left of runs that have ended. The tasks of the last few stay, for `docker service ps` and `logs`. */
+/**
+ * Stops the remaining tasks of runs that have ended. The tasks of the last few runs are kept for `docker service ps`
+ * and `logs`.
+ */
 function retireTasks({ cluster }: ClusterView, history: RunHistory, boards: RunBoards): void {
   const limit = cluster?.spec.Orchestration?.TaskHistoryRetentionLimit ?? taskHistoryRetentionDefault;
   const running = new Set(history.running.map(({ number }) => number));
@@ -184,7 +190,10 @@ function retireTasks({ cluster }: ClusterView, history: RunHistory, boards: RunB
     for (const task of board.tasks()) board.desire(task, index < ended.length - kept ? 'remove' : 'shutdown');
 }
 
-/** A board for every run that has tasks or is about to. They are planned to the end with the service's own. */
+/**
+ * Holds a board for every run that has tasks or is about to. The final planning steps run on these boards together with
+ * the service's own.
+ */
 class RunBoards {
   readonly #parent: ServiceBoard;
   readonly #byNumber = new Map<number, ServiceBoard>();

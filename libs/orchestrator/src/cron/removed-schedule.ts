@@ -17,7 +17,7 @@ export function hasLostSchedule(view: ClusterView, service: Readonly<Service>): 
   return service.updateStatus?.state !== 'rollback_started';
 }
 
-/** True if the service has tasks only during runs, so that nobody should wait for its replicas. */
+/** Whether the service has tasks only during runs, so that callers should not wait for its replicas. */
 export function restsBetweenRuns(view: ClusterView, service: Readonly<Service>): boolean {
   return readCron(view, service.spec).job !== undefined || hasLostSchedule(view, service);
 }

@@ -1,4 +1,4 @@
-/** Finds in a job's history that it has stopped getting its work done, although no run has failed. Pure. */
+/** Detects from a job's history that it no longer completes its work, although no run has failed. Pure. */
 import { formatDuration } from '#libs/model';
 import type { CronRun } from './tables.js';
 

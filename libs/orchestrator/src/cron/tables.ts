@@ -1,4 +1,4 @@
-/** What the cluster stores about scheduled services. */
+/** The tables in which the cluster stores scheduled services' state. */
 import { FeatureTable, type ClusterView, type ObjectMeta, type ServiceId } from '#libs/model';
 import { formatInstant } from './times.js';
 
@@ -8,8 +8,8 @@ export const runStates = ['running', 'succeeded', 'failed', 'replaced', 'skipped
 export const runTriggers = ['schedule', 'manual'] as const;
 
 /**
- * One scheduled time, or one `enxame cron run`. The record is also what marks its time as handled, and its id is the next number,
- * so neither a new leader nor a concurrent request can start a run twice.
+ * One scheduled time, or one `enxame cron run`. The record also marks its time as handled, and its ID contains the next
+ * run number, so neither a new leader nor a concurrent request can start a run twice.
  */
 export interface CronRun extends ObjectMeta {
   /** `SERVICE ID/NUMBER` */
@@ -22,7 +22,7 @@ export interface CronRun extends ObjectMeta {
   /** Writer: the leader, and the API when the run is cancelled or a manual run replaces it. Only `running` changes. */
   state: (typeof runStates)[number];
   reason?: string;
-  /** Of a replicated service, as it was when the run began. */
+  /** The size of a replicated service's run, fixed when the run began. */
   size: { MaxConcurrent: number; TotalCompletions: number };
 }
 
@@ -52,12 +52,15 @@ export function runsOf(view: ClusterView, id: ServiceId): readonly Readonly<Cron
   return cronRuns.rows(view).startingWith(`${id}/`);
 }
 
-/** The latest that was not skipped. */
+/** Returns the latest run that was not skipped. */
 export function lastRunOf(view: ClusterView, id: ServiceId): Readonly<CronRun> | undefined {
   return runsOf(view, id).findLast(({ state }) => state !== 'skipped');
 }
 
-/** Since when a service has had its schedule: earlier times were not missed. Writer: the leader, and the API on resuming. */
+/**
+ * The time since which a service has had its schedule. Earlier times do not count as missed. Writer: the leader, and
+ * the API on resuming.
+ */
 export interface CronStart extends ObjectMeta {
   id: ServiceId;
   /** The expression with its time zone, or `removalMark` once the schedule has been removed. */
@@ -67,7 +70,10 @@ export interface CronStart extends ObjectMeta {
 
 export const cronStarts = new FeatureTable<CronStart>({ name: 'cron/start', isStatus: true });
 
-/** Exists while a service's schedule is paused. It is no part of the spec, so a deployment does not end the pause. Writer: user. */
+/**
+ * Exists while a service's schedule is paused. It is not part of the spec, so a deployment does not end the pause.
+ * Writer: user.
+ */
 export interface CronPause extends ObjectMeta {
   id: ServiceId;
   service: string;

@@ -1,7 +1,10 @@
 import { parseDurationMs } from '#libs/model';
 import { parseInstant } from './times.js';
 
-/** The latest instant that `--at` allows. A time counts to the end of its last unit, so that a listed time finds its backup. */
+/**
+ * Returns the latest instant that `--at` allows. A time extends to the end of its last unit, so that a time copied from
+ * a listing matches its backup.
+ */
 export function parseLimitMs(input: string, nowMs: number): number {
   const text = input.trim().replace(/ ?UTC$/i, 'Z');
   const agoMs = parseDurationMs(text.replace(/ ago$/, ''));

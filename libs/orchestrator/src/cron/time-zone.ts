@@ -12,7 +12,7 @@ let readFile: (name: string) => Buffer | undefined = () => undefined;
 
 export class TimeZone {
   readonly name: string;
-  /** Absent for UTC, so that the database is loaded only when somebody needs it. */
+  /** Undefined for UTC, so that the time zone database is loaded only when it is needed. */
   readonly #format: Intl.DateTimeFormat | undefined;
   readonly #offsetsMs = new Map<number, number>();
   /** The name as the database spells it. */
@@ -44,7 +44,7 @@ export class TimeZone {
     }
   }
 
-  /** What to add to an instant to get the zone's wall time. */
+  /** Returns the offset to add to an instant to get the zone's wall time. */
   offsetMs(atMs: number): number {
     if (this.#format === undefined) return 0;
     const file = readFile(this.name) ?? readFile(this.#fileName);

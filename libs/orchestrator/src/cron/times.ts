@@ -1,14 +1,14 @@
 /**
- * The instants of a schedule. On the days when clocks change, a job with fixed hours still runs once per scheduled time: a time that
- * is skipped runs as much later as the clocks jumped, and one that comes twice runs the first time. A job for every hour follows
- * real time. (robfig/cron loses the skipped time and runs the repeated one twice.)
+ * Computes the instants of a schedule. On days when the clocks change, a job with fixed hours still runs once per
+ * scheduled time. A skipped time runs later by the size of the jump, and a repeated time runs at its first occurrence.
+ * A job for every hour follows real time. (robfig/cron loses the skipped time and runs the repeated one twice.)
  */
 import { invalidArgument } from '#libs/model';
 import { nextWallTime, type Calendar } from './calendar.js';
 import { parseSchedule, type CronSchedule } from './expression.js';
 import type { TimeZone } from './time-zone.js';
 
-/** More than any clock jumps for daylight saving. */
+/** Larger than any daylight saving jump. */
 const jumpMs = 3 * 3_600_000;
 /** More than any zone's offset. */
 const dayMs = 86_400_000;
@@ -39,7 +39,10 @@ function instantsOf(zone: TimeZone, calendar: Calendar, wallMs: number): number[
   return calendar.hours.size === 24 ? instants : [instants[0] ?? wallMs - before];
 }
 
-/** The last instant up to `untilMs`, of which there must be one after `afterMs`. The cost does not depend on how many there are. */
+/**
+ * Returns the last scheduled instant up to `untilMs`. At least one must lie after `afterMs`. The cost does not depend
+ * on how many there are.
+ */
 export function latestTime(schedule: CronSchedule, afterMs: number, untilMs: number): number {
   if ('everyMs' in schedule) {
     const firstMs = nextTime(schedule, afterMs);
@@ -54,7 +57,7 @@ export function latestTime(schedule: CronSchedule, afterMs: number, untilMs: num
   return nextTime(schedule, lowMs);
 }
 
-/** `2026-03-29T01:30:00Z` */
+/** Formats an instant like `2026-03-29T01:30:00Z`. */
 export function formatInstant(atMs: number): string {
   return new Date(atMs).toISOString().replace('.000Z', 'Z');
 }
@@ -81,7 +84,7 @@ export function parseInstant(text: string): number {
     /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:?\d\d)?)?$/i.exec(text.trim()) ??
     [];
   const atMs = Date.parse(`${date}T${time}${offset.toUpperCase()}`);
-  // `Date.parse` takes 30 February for 2 March.
+  // `Date.parse` accepts 30 February as 2 March.
   if (atMs >= 0 && new Date(date!).toISOString().startsWith(date!)) return atMs;
   throw invalidArgument(`invalid time "${text}": use a format such as 2026-03-29T01:30:00Z`);
 }

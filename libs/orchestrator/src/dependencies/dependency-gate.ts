@@ -12,9 +12,12 @@ import { ServiceBoard, type Slot } from '../service-board.js';
 import { isAssigned, isLive } from '../task-predicates.js';
 import { dependenciesOf, findDependency } from './label.js';
 
-/** A node that has just reconnected may have rebooted. Within this time it reports the tasks that did not survive. */
+/** A node that has just reconnected may have rebooted. It reports the tasks that did not survive within this time. */
 export const reconnectSettleMs = 5_000;
-/** The state `starting` does not wake the leader's loops, so a dependent of a task on its way there looks again. */
+/**
+ * The state `starting` does not wake the leader's loops, so a service that waits for another service's task to start
+ * must poll.
+ */
 const startingPollMs = 250;
 const waitPrefix = 'waiting for service ';
 
@@ -23,7 +26,7 @@ const verbs = { started: 'start', healthy: 'be healthy', completed: 'complete' }
   string
 >;
 
-/** For one planner in one pass. */
+/** Create a new gate for each planner in each pass. */
 export class DependencyGate {
   readonly #board: ServiceBoard;
   #unmet: { text: string | undefined } | undefined;
@@ -33,17 +36,18 @@ export class DependencyGate {
     this.#board = board;
   }
 
-  /** True if the task must stay at `ready`. Writes what it waits for into the task. */
+  /** Returns true if the task must stay at `ready`, and records the reason in the task's `waitsFor`. */
   holds(slot: Slot, task: Readonly<Task>): boolean {
     const board = this.#board;
     const waitsFor = this.waitOf(slot, task);
     if (waitsFor !== task.waitsFor && (waitsFor ?? task.waitsFor)?.startsWith(waitPrefix))
       board.patchTask(task, { waitsFor });
-    // The decision is made as late as possible: a task may wait for a node through a whole reboot.
+    // Hold the task until it is prepared, so that dependencies are checked as late as possible: a task may wait for a
+    // node through a whole reboot.
     return waitsFor !== undefined || (board.hasDependencies && task.status.state !== 'ready');
   }
 
-  /** What the task must wait for; undefined if it may start. */
+  /** Describes the dependency that the task must wait for. Undefined if the task may start. */
   waitOf(slot: Slot, task: Readonly<Task>): string | undefined {
     const board = this.#board;
     if (!board.hasDependencies) return undefined;
@@ -80,7 +84,7 @@ export class DependencyGate {
     const live = input.view.tasksOfService(service.id).filter(isLive);
     const states = condition === 'started' ? ['starting', 'running'] : ['running'];
     if (live.some((task) => this.#isKnownTo(task, states))) return undefined;
-    // A program that has done its work and exited has started, too.
+    // A program that has completed also counts as started.
     if (live.length === 0 && whyIncomplete(new ServiceBoard(input, service)) === undefined)
       return condition === 'started' ? undefined : 'it has exited';
     if (condition === 'started' && live.some((task) => isAssigned(task) && task.desiredState !== 'ready'))
@@ -90,7 +94,10 @@ export class DependencyGate {
       : 'none of its tasks is running and healthy';
   }
 
-  /** After a reboot the store shows a node's tasks as running until the node has said otherwise. */
+  /**
+   * Whether the task is known to be in one of the states. After a reboot, the store shows a node's tasks as running
+   * until the node reports otherwise.
+   */
   #isKnownTo(task: Readonly<Task>, states: readonly string[]): boolean {
     const { view, nowMs } = this.#board.input;
     const node = view.nodes.get(task.nodeId ?? '');
@@ -112,7 +119,7 @@ function whyIncomplete(board: ServiceBoard): string | undefined {
     .flatMap(({ tasks }) => tasks.findLast((task) => task.desiredState !== 'remove') ?? []);
   const ofRun = newest.filter(isCurrent);
   const failed = ofRun.find((task) => !isWanted(task) && ['failed', 'rejected'].includes(task.status.state));
-  // Without the error: the dependency may belong to another stack.
+  // Leave out the error, because the dependency may belong to another stack.
   if (failed !== undefined) return 'it failed';
   const job = spec.Mode?.ReplicatedJob;
   const total = Math.max(

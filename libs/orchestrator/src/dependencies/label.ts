@@ -29,7 +29,7 @@ export function findDependency(
   return candidatesOf(spec, name).flatMap((each) => view.serviceByName(each) ?? [])[0];
 }
 
-/** The names on a path from `spec` back to itself, as it would be once `spec` is stored. */
+/** Returns the service names on a dependency cycle through `spec`, as the graph would be once `spec` is stored. */
 function findCycle(view: ClusterView, spec: ServiceSpec): string[] | undefined {
   const specOf = (name: string) => (name === spec.Name ? spec : view.serviceByName(name)?.spec);
   const reachedFrom = new Map<ServiceSpec, ServiceSpec>();

@@ -3,7 +3,10 @@ import { formatDuration, taskNameOf, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { rolloutSettings } from './settings.js';
 
-/** The reason to fail, once the deadline has passed since the last progress. `awaited` is a new task that does not run yet. */
+/**
+ * Returns the failure reason if the deadline has passed since the last progress. `awaited` is a new task that is not
+ * running yet.
+ */
 export function missedDeadline(
   board: ServiceBoard,
   progressAtMs: number,

@@ -1,4 +1,4 @@
-/** How a rollout ends, and what the leader does about an update that has failed. */
+/** Ends rollouts, and handles failed updates. */
 import { isWanted, type Rollout, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { amended, latestOf, rolloutRules, type Failure } from './record.js';
@@ -15,7 +15,9 @@ export function failureOf({ id, status }: Readonly<Task>): Failure {
   return { reason: taskFailure(id), failedTask: { id, error } };
 }
 
-/** Rolls back if the service asks for that and the cluster admits the old spec. Otherwise it pauses. */
+/**
+ * Rolls back if the service's failure action says so and the cluster admits the old spec. Otherwise pauses the rollout.
+ */
 export function failUpdate(board: ServiceBoard, failure: Failure): void {
   const { service, input } = board;
   // A rollback is never rolled back, and a first version has nothing to go back to.
@@ -34,8 +36,8 @@ export function failUpdate(board: ServiceBoard, failure: Failure): void {
 }
 
 /**
- * A pause leaves every slot with what serves in it: successors that do not run yet go, where the old task still does.
- * Else a version the user has stopped would be tried again and again, and would take over once it is prepared.
+ * When a rollout pauses, shuts down successors that are not running yet in slots where the old task still runs.
+ * Otherwise the paused version would be retried again and again, and would take over once it is prepared.
  */
 function withdrawUnproven(board: ServiceBoard): void {
   for (const slot of board.sortedSlots()) {
@@ -47,7 +49,7 @@ function withdrawUnproven(board: ServiceBoard): void {
   }
 }
 
-/** Ends the split of the traffic. A version that was still being tested and is no longer wanted stops at once. */
+/** Ends the traffic split. A version that was still on trial and is no longer wanted stops at once. */
 export function endSplit(board: ServiceBoard): void {
   const { service } = board;
   const { rollout } = service;

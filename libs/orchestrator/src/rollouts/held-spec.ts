@@ -1,4 +1,7 @@
-/** The old end of an unfinished update. Its ports, host names, secrets, configs and networks stay reserved, so that going back works. */
+/**
+ * Returns the previous spec while an update is unfinished. Its ports, host names, secrets, configs and networks stay
+ * reserved, so that a rollback works.
+ */
 import { isJob, type Service, type ServiceSpec } from '#libs/model';
 
 export function heldSpecOf(service: Readonly<Service>): ServiceSpec | undefined {

@@ -69,7 +69,7 @@ function currentEntry(view: ClusterView, stored: Readonly<Service>): HistoryEntr
   const service = withRollouts(view, stored);
   const { release, spec, revisionId, createdAtMs, updateStatus } = service;
   const { state, stage, reason } = latestOf(service);
-  // Scaling a proven version, or checking it again, does not take back its success.
+  // Scaling a proven version, or checking it again, does not revoke its success.
   const hasSucceeded = isProven(service) && (stage === 'watching' || stage === 'replaced');
   const outcome = hasSucceeded ? 'succeeded' : state === 'running' ? 'in-progress' : state;
   return {
@@ -126,8 +126,9 @@ export function recordSpecChange(
 }
 
 /**
- * Where `undo` goes: the newest spec that succeeded and differs from the current one by more than a restart. After a rollback the search
- * starts below the restored spec, so that repeating `undo` goes further back. If none succeeded, one that never failed will do.
+ * Returns the target of `undo`: the newest spec that succeeded and differs from the current one by more than a restart.
+ * After a rollback the search starts below the restored spec, so that repeating `undo` goes further back. If no spec
+ * succeeded, falls back to one that never failed.
  */
 export function lastGoodEntry(history: readonly HistoryEntry[]): HistoryEntry | undefined {
   const current = history.at(-1)!;
@@ -142,7 +143,10 @@ export function lastGoodEntry(history: readonly HistoryEntry[]): HistoryEntry | 
   return good ?? lastWith('untried', 'superseded');
 }
 
-/** The last spec that went with a revision's task template. Its labels describe the program that the revision's tasks run. */
+/**
+ * Returns the last spec that had this revision's task template. Its labels describe the program that the revision's
+ * tasks run.
+ */
 export function specOfRevision(view: ClusterView, service: Readonly<Service>, id: RevisionId): ServiceSpec {
   const { spec, revisionId, previousSpec, previousRevisionId } = service;
   const revision = view.revisions.get(id);
@@ -167,7 +171,9 @@ function entryRestoredBy(past: readonly HistoryEntry[], spec: ServiceSpec): Hist
   );
 }
 
-/** Equal for specs that differ only in their number of replicas, or in what clients leave out. */
+/**
+ * Returns a key that is equal for specs that differ only in their number of replicas, or in defaults that clients omit.
+ */
 function essenceOf(spec: Readonly<ServiceSpec>, template: { ForceUpdate?: number } = {}): string {
   const { Mode, TaskTemplate, ...rest } = shownServiceSpec(spec);
   return canonical({ ...rest, Mode: Mode?.ReplicatedJob, TaskTemplate: { ...TaskTemplate, ...template } });

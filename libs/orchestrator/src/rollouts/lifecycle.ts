@@ -60,7 +60,7 @@ function beginReplacing(board: ServiceBoard): void {
   board.patchService(appended(service, { ...rest, ...replacing }));
 }
 
-/** A retry is judged like the first try, even if that one has replaced every task. */
+/** A retry is evaluated like the first attempt, even if that attempt has already replaced every task. */
 function repeatsFailedUpdate({ service }: ServiceBoard): boolean {
   const before = service.rollouts!.at(-2);
   const hadFailed = before?.state === 'failed' && before.replacingSinceMs !== undefined;
@@ -108,7 +108,10 @@ function planWatching(board: ServiceBoard): void {
   else if (isComplete(evidence)) end(board, { state: 'succeeded' });
 }
 
-/** A version that was untried, or failed while its database was down, becomes the stable one once all its replicas hold up. */
+/**
+ * A version that was untried, or that failed (say, while its database was down), becomes the stable version once all
+ * its replicas are proven.
+ */
 function noteLateProof(board: ServiceBoard): void {
   const evidence = gatherEvidence(board);
   if (isComplete(evidence) && evidence.failed.length === 0)

@@ -1,4 +1,4 @@
-/** Reads rollouts, and keeps the records that no longer fit on their service. */
+/** Looks up rollouts, and archives the records that no longer fit in their service's row. */
 import {
   FeatureTable,
   isCommandRun,
