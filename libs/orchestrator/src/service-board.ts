@@ -1,6 +1,6 @@
 /**
- * Working copy of a service with its tasks, slot by slot. Each planner sees what the ones before it decided in the same
- * pass, and every decision is recorded as a change. Made for one pass and thrown away.
+ * A working copy of a service and its tasks, grouped by slot. Each planner sees what the earlier planners decided in
+ * the same pass, and every decision is recorded as a change. A board lives for one pass.
  */
 import {
   extended,
@@ -51,7 +51,7 @@ export interface NewTask {
   startGate?: Task['startGate'];
 }
 
-/** A run of a scheduled service. Only the number is left of one whose record is gone. */
+/** A run of a scheduled service. If its record has been deleted, only the number is known. */
 export interface RunOfBoard {
   number: number;
   createdAtMs?: number;
@@ -105,8 +105,9 @@ export class ServiceBoard {
   }
 
   /**
-   * All that was decided. The service's own patch is guarded and goes first: a status of one rollout must not land
-   * on a spec the user has written since, and then nothing that followed from it happens either.
+   * Returns all changes decided so far. The service's own patch comes first and has a version check. If the user has
+   * written a new spec meanwhile, the old rollout's status is not applied to it, and neither are the task changes that
+   * followed from that status.
    */
   changes(): Change[] {
     if (this.#serviceFields === undefined) return this.#taskChanges;
@@ -138,7 +139,7 @@ export class ServiceBoard {
     return new ServiceBoard(this.input, service, this.tasks().filter(has));
   }
 
-  /** Takes over what was decided on parts that together have all tasks. */
+  /** Merges the decisions of partial boards that together cover all tasks. */
   merge(parts: readonly ServiceBoard[]): void {
     for (const slot of this.slots.values()) slot.tasks = [];
     for (const part of parts) {
@@ -168,7 +169,7 @@ export class ServiceBoard {
     return this.input.view.revisions.get(id)?.taskTemplate;
   }
 
-  /** True when the task is what the service's spec asks for now. */
+  /** True if the task matches the service's current spec. */
   isCurrent(task: Readonly<Task>): boolean {
     const { revisionId } = this.#service;
     if (this.#templates.same(task.revisionId, revisionId)) return true;
@@ -188,14 +189,17 @@ export class ServiceBoard {
     return node.spec.Availability === 'active' && this.allowsNode(node);
   }
 
-  /** False for a node that gets no new tasks now: its old task stays. Filters by the node alone belong here, too. */
+  /**
+   * False for a node that accepts no new tasks now, so its old task stays. Scheduler filters that depend only on the
+   * node belong here too.
+   */
   canReplaceGlobalTask(nodeId: string): boolean {
     return this.acceptsGlobalTask(nodeId) && this.input.view.nodes.get(nodeId)?.status.startFault !== true;
   }
 
   /**
-   * True for a task without the place on a network that it needs: the ingress network was removed under it, or its ports
-   * were published when it was on its node's bridge alone.
+   * True for a task that lacks a network attachment that it needs: the ingress network was removed, or the service's
+   * ports were published while the task was attached only to its node's bridge.
    */
   isCutOff(task: Readonly<Task>): boolean {
     if (!isAssigned(task)) return false;
@@ -204,7 +208,10 @@ export class ServiceBoard {
     return (this.#service.endpoint?.virtualIps.length ?? 0) > 0 && this.isCurrent(task);
   }
 
-  /** True when the task's node works but is not to keep it: drained, its labels or role changed, the task cut off, or its volume moving. */
+  /**
+   * True if the task's node is up but the task must move: the node is drained or no longer satisfies the constraints,
+   * the task is cut off, or its volume is moving.
+   */
   mustLeave(task: Readonly<Task>): boolean {
     if (task.nodeId === undefined) return false;
     const availability = nodeAvailability(this.input.view, task.nodeId);
@@ -213,13 +220,14 @@ export class ServiceBoard {
     if (this.isCutOff(task) || mustFollowVolume(this.input.view, task)) return true;
     if (!this.isCurrent(task)) return false;
     const node = this.input.view.nodes.get(task.nodeId);
-    // Only nodes in good order are judged: facts about the others may be old.
+    // Check constraints only on ready nodes, because facts about other nodes may be stale.
     return node?.status.state === 'ready' && !this.allowsNode(node);
   }
 
   /**
-   * The revision a slot is to run until its turn in the rollout comes. A task that crashes or moves while the rollout
-   * is under way or paused comes back as it was: a version the user has stopped must not spread by accident.
+   * Returns the revision that a slot runs until its turn in the rollout comes. A task that crashes or moves while the
+   * rollout is running or paused is replaced with the same revision, so that a paused version does not spread by
+   * accident.
    */
   targetRevision(slot: Slot): RevisionId {
     const { updateStatus, revisionId } = this.#service;
@@ -230,7 +238,7 @@ export class ServiceBoard {
     return newest.revisionId;
   }
 
-  /** True for a live task that may stay in its slot for good. */
+  /** True for a live task that may stay in its slot permanently. */
   mayStay(slot: Slot, task: Readonly<Task>): boolean {
     if (!isLive(task) || isLost(this.input.view, task) || this.mustLeave(task)) return false;
     const target = this.targetRevision(slot);
@@ -240,8 +248,8 @@ export class ServiceBoard {
   }
 
   /**
-   * The task that decides what becomes of a slot. The newest one may belong to an update that failed while an older task went on serving.
-   * It is passed over, unless a rollout is still to replace it.
+   * Returns the task that determines the slot's state, which is usually the newest. The newest task may belong to an
+   * update that failed while an older task kept running. It is then skipped, unless a rollout has yet to replace it.
    */
   lastTask({ tasks }: Slot): Readonly<Task> | undefined {
     const newest = tasks.at(-1);
@@ -306,7 +314,9 @@ export class ServiceBoard {
     return task;
   }
 
-  /** Saves `rollouts/uptime.ts` a second write of each new task. */
+  /**
+   * Sets a new task's rollout fields at creation, so that `rollouts/uptime.ts` need not write the task a second time.
+   */
   #watchOf({ revisionId, cause }: NewTask): Pick<Task, 'rolloutId' | 'reportAfterMs'> {
     const { id, state, stage, to } = latestOf(this.#service);
     const isOpen = state === 'running';
@@ -318,7 +328,7 @@ export class ServiceBoard {
     return { ...(counts && { rolloutId: id }), ...(!this.isJob && { reportAfterMs: [...times] }) };
   }
 
-  /** Asks for a later state; asking for the same or an earlier one changes nothing. */
+  /** Advances the task's desired state. The same or an earlier state is ignored. */
   desire(task: Readonly<Task>, desiredState: DesiredState): void {
     if (taskStateOrder[desiredState] > taskStateOrder[task.desiredState])
       this.patchTask(task, { desiredState });
@@ -331,7 +341,7 @@ export class ServiceBoard {
     this.#taskChanges.push({ op: 'patch', table: 'tasks', id: task.id, fields });
     const { tasks } = this.slotFor(task);
     const at = tasks.findIndex(({ id }) => id === task.id);
-    // The time to stop counts from `updatedAtMs`, which the store is about to set.
+    // A task's time to stop is measured from `updatedAtMs`, which the store is about to set.
     if (at >= 0) tasks[at] = Object.assign({}, task, fields, { updatedAtMs: this.input.nowMs });
   }
 
@@ -349,7 +359,7 @@ export class ServiceBoard {
     this.#service = { ...this.#service, ...fields };
   }
 
-  /** Takes over a transaction that replaces the service's spec. */
+  /** Applies to the board the changes of a transaction that replaces the service's spec. */
   writeSpec(changes: readonly Change[]): void {
     for (const change of changes) {
       if (change.table === 'services' && change.op === 'patch')

@@ -15,17 +15,17 @@ import { isStoppingWriter } from './stopping-writers.js';
 import { dataMountsOf, dependsOnNode, isWriter, writeSameData } from './task-data.js';
 import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive } from './task-predicates.js';
 
-/** Time for a removed node to hear of its removal, and for SIGKILL to work. */
+/** Time for a removed node to learn of its removal, and for SIGKILL to take effect. */
 const removalMarginMs = 5_000;
 
 /** A stopping writer. */
 export interface Departure {
   task: Readonly<Task>;
-  /** All tasks of its slot. */
+  /** Returns all tasks of the writer's slot. */
   slotTasks(): readonly Readonly<Task>[];
 }
 
-/** `boards`: the services planned in this pass. They know of stops that the store does not have yet. */
+/** `boards` are the services planned in this pass. They include stops that are not in the store yet. */
 export function findDepartures(
   view: ClusterView,
   stored: readonly Readonly<Task>[],
@@ -60,7 +60,8 @@ export function findPredecessor(
   departures: () => readonly Departure[],
 ): Readonly<Task> | undefined {
   const { view } = board.input;
-  // Only a stopping holder of the replica's anonymous volumes counts. The update order decides about one that still serves.
+  // A task that holds the replica's anonymous volumes counts only if it is stopping. For one that is still running, the
+  // update order decides.
   const holder = slot.tasks.find(
     (other) =>
       !isWanted(other) &&
@@ -79,7 +80,8 @@ export function findPredecessor(
     if (mayOverlap && other.serviceId === task.serviceId) return false;
     const shared = dataMountsOf(view, other).filter((mount) => writeSameData([mount], own));
     if (shared.length === 0 || !mayWrite(board, other, task)) return false;
-    // That wait ends when the task is placed. Skipping the search keeps many lost tasks cheap.
+    // Waiting for a task on a down node ends once the successor is placed. Skipping the search below keeps this cheap
+    // when many tasks are lost.
     if (nodeAvailability(view, other.nodeId!) === 'down') return true;
     const taken = slotTasks()
       .filter(isWanted)

@@ -15,7 +15,7 @@ export class StoppingWriters {
     return writers;
   }
 
-  /** Reads one service with mounts at each step. */
+  /** Scans the cluster incrementally, and yields after each service that has mounts. */
   *findInSteps(view: ClusterView): Generator<void, void> {
     for (const id of view.serviceIds()) {
       if (!view.revisionsOfService(id).some(mayHaveData)) continue;

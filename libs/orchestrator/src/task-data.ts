@@ -29,7 +29,7 @@ interface RevisionData {
 
 type TaskIdentity = Pick<Task, 'id' | 'revisionId' | 'slot' | 'nodeId'>;
 
-/** Stands for the node in an expanded template. No volume name can contain it. */
+/** A placeholder for the node in an expanded template. No volume name can contain it. */
 const anyNode = '<node>';
 const namesTask = /\.Task\.(ID|Name)/;
 const none: readonly DataMount[] = [];
@@ -42,7 +42,7 @@ export function hasWritableData(template: Readonly<TaskSpec>): boolean {
   return mountsOf(template).some((mount) => describe(mount, String).some(({ isWritable }) => isWritable));
 }
 
-/** The local volumes whose names have no template, each with whether the template writes to it. */
+/** Maps each local volume whose name has no placeholders to whether the task template mounts it writable. */
 export const fixedVolumesOf = remembered((template: Readonly<TaskSpec>): ReadonlyMap<string, boolean> => {
   const volumes = new Map<string, boolean>();
   for (const { localVolume: name, isWritable } of mountsOf(template).flatMap((mount) =>
@@ -131,7 +131,10 @@ function directory(path: string): string {
   return `${path}/`.replace(/\/(\.?\/)+/g, '/');
 }
 
-/** The node is left out: a task may not have one yet, and treating all nodes alike errs towards waiting. */
+/**
+ * Uses a placeholder for the node. A task may not have a node yet, and treating all nodes alike errs on the side of
+ * waiting.
+ */
 function contextOf(revision: Readonly<Revision>, task: TaskIdentity): TemplateContext {
   const { serviceId: id, serviceName: name, serviceLabels: labels } = revision;
   return {
@@ -145,7 +148,7 @@ function contextOf(revision: Readonly<Revision>, task: TaskIdentity): TemplateCo
   };
 }
 
-/** The task's node rejects a template that fails, and reports why. */
+/** Keeps the text if it cannot be expanded. The task's node will reject the task and report why. */
 function expandOrKeep(text: string, context: TemplateContext): string {
   try {
     return text.includes('{{') ? expandTemplate(text, context) : text;

@@ -1,4 +1,4 @@
-/** Conditions of tasks that several planners ask for. */
+/** Predicates on tasks that several planners share. */
 import { failureOf, isTerminal, isWanted, type ClusterView, type Task } from '#libs/model';
 import { nodeAvailability } from './node-availability.js';
 
@@ -6,7 +6,7 @@ export function hasEnded(task: Readonly<Task>): boolean {
   return isTerminal(task.status.state);
 }
 
-/** True for a task that its machine ended, not its program. */
+/** True for a task that ended because of its machine, not because of its program. */
 export function wasInterrupted({ status }: Readonly<Task>): boolean {
   const kind = failureOf(status)?.kind;
   return kind === 'machine-restart' || kind === 'container-lost';
@@ -18,7 +18,7 @@ export function endedByItself(task: Readonly<Task>): boolean {
   return (state === 'failed' && !wasInterrupted(task)) || state === 'rejected' || state === 'complete';
 }
 
-/** True for a job's task that has done its work: it stays as it is, wherever its node has gone. */
+/** True for a job's task that has completed. Such a task is left alone, whatever happens to its node. */
 export function isDone(task: Readonly<Task>): boolean {
   return task.desiredState === 'complete' && task.status.state === 'complete';
 }
@@ -37,14 +37,14 @@ export function isUnplaceable(task: Readonly<Task>): boolean {
   return task.status.state === 'pending' && task.status.error !== undefined && task.status.error !== '';
 }
 
-/** True when the task's node cannot speak for it: what was last reported says nothing about now. */
+/** True if the task's node is down or removed, so that its last reported status may be stale. */
 export function isLost(view: ClusterView, task: Readonly<Task>): boolean {
   if (task.nodeId === undefined) return false;
   const availability = nodeAvailability(view, task.nodeId);
   return availability === 'gone' || availability === 'down';
 }
 
-/** True when nothing of this task can run any more, as far as the cluster can know. */
+/** True if the task can no longer be running, as far as the cluster can know. */
 export function isPast(view: ClusterView, task: Readonly<Task>): boolean {
   return !isWanted(task) && (hasEnded(task) || !isAssigned(task) || isLost(view, task));
 }

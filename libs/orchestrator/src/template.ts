@@ -1,4 +1,4 @@
-/** Whether two task templates are the same thing to a running task. */
+/** Compares task templates, to decide whether a running task needs to be replaced. */
 import { shownTaskSpec, type ClusterView, type RevisionId, type TaskSpec } from '#libs/model';
 
 export class TemplateComparison {
@@ -15,7 +15,7 @@ export class TemplateComparison {
     return a === b || this.#text(a, false) === this.#text(b, false);
   }
 
-  /** True when nothing but the placement constraints differs: these bind where a task may be, not what it runs. */
+  /** True if only the placement constraints differ. They limit where a task may run, not what it runs. */
   sameButForConstraints(a: RevisionId, b: RevisionId): boolean {
     return a === b || this.#text(a, true) === this.#text(b, true);
   }
@@ -25,7 +25,7 @@ export class TemplateComparison {
     const known = texts.get(id);
     if (known !== undefined) return known;
     const template = this.#view.revisions.get(id)?.taskTemplate;
-    // A revision that is not there equals itself only.
+    // A missing revision equals only itself.
     const text =
       template === undefined ? id : canonical(shownTaskSpec(withoutConstraints ? strip(template) : template));
     texts.set(id, text);
@@ -38,7 +38,8 @@ function strip(template: TaskSpec): TaskSpec {
   return { ...template, Placement: placement };
 }
 
-// Keys in order; absent, empty and null members are the same thing to Docker's clients.
+// Serializes with sorted keys and without empty members, because Docker's clients treat absent, empty and null members
+// alike.
 export function canonical(value: unknown): string {
   return JSON.stringify(value, (_, member: unknown) => {
     if (member === null || typeof member !== 'object' || Array.isArray(member)) return member;

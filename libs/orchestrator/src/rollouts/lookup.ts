@@ -42,7 +42,7 @@ export function latestRollout(view: ClusterView, service: Readonly<Service>): Re
   return latestOf(withRollouts(view, service));
 }
 
-/** The rollouts of the service that the rollout `id` belongs to, which may have been removed. */
+/** Returns all rollouts of the service that rollout `id` belongs to. The service may have been removed. */
 export function rolloutsAround(
   view: ClusterView,
   id: string,
@@ -58,7 +58,10 @@ export function findRollout(view: ClusterView, id: string): Readonly<Rollout> | 
   return rolloutsAround(view, id)?.rollouts.find((rollout) => rollout.id === id);
 }
 
-/** The last version that was proven. `spec-update.ts` sees to it that this is the service's spec or its previous one. */
+/**
+ * Returns the last version that was proven. `spec-update.ts` ensures that this is the service's current or previous
+ * spec.
+ */
 export function stableVersion(
   view: ClusterView,
   service: Readonly<Service>,
@@ -83,7 +86,7 @@ export function archiveOldest(
   return { rollouts: rows.length === 0 ? rollouts : rollouts.slice(-keptCount), rows };
 }
 
-/** Goes into the transaction that removes the service. */
+/** Must be written in the transaction that removes the service. */
 export function archiveAll(view: ClusterView, service: Readonly<Service>, nowMs: number): Change[] {
   if (service.rollouts === undefined || isCommandRun(service.spec)) return [];
   const ending = { state: 'superseded', reason: 'the service was removed', endedAtMs: nowMs } as const;

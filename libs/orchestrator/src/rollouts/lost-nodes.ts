@@ -13,7 +13,7 @@ export function nodesOnTrial(view: ClusterView, service: Readonly<Service>): Nod
 
 export function hasJustLostTask(view: ClusterView, service: Readonly<Service>, nowMs: number): boolean {
   return newTasks(view, service).some((task) => {
-    // A node that comes back at once stops its task in good order, so only the successor still shows the loss.
+    // A node that reconnects at once stops its task cleanly, so only the successor still shows the loss.
     if (task.cause === 'drain' && nowMs - task.createdAtMs < aftermathMs) return true;
     const isGone = wasInterrupted(task) || (!hasEnded(task) && isLost(view, task));
     return isGone && (isWanted(task) || nowMs - task.updatedAtMs < aftermathMs);

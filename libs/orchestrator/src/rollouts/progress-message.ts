@@ -1,7 +1,9 @@
-/** A canary or blue-green rollout in words. */
+/** Describes the progress of a canary or blue-green rollout in text. */
 import { isUndecided, type RolloutProgress, type StepResult } from '#libs/model';
 
-/** For `UpdateStatus.Message` and events: what happens now, and why if a verdict or a user caused it. */
+/**
+ * The message for `UpdateStatus.Message` and events: the current phase, and its cause if that was a verdict or a user.
+ */
 export function progressMessage(next: RolloutProgress, before: RolloutProgress | undefined): string {
   const result = next.results[before?.results.length ?? 0];
   const cause =

@@ -1,4 +1,4 @@
-/** What the tasks of each slot prove about the service's current version. No task is no proof. */
+/** Decides from each slot's tasks whether the service's current version works. A slot without a task proves nothing. */
 import { isWanted, type Task } from '#libs/model';
 import { restartRules } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
@@ -6,7 +6,10 @@ import { endedByItself, isLive, isUnplaceable } from '../task-predicates.js';
 import { latestOf, rolloutRules } from './record.js';
 import { hasRunFor, lifetimeMsOf, proofMsOf } from './uptime.js';
 
-/** A task stands for `failed`. An `empty` slot needs no task now, such as that of a drained node. */
+/**
+ * A task as the verdict means that the slot has failed. An `empty` slot needs no task now, for example because its node
+ * is drained.
+ */
 type SlotVerdict = 'proven' | 'waiting' | 'empty' | Readonly<Task>;
 
 export interface Evidence {
@@ -14,15 +17,18 @@ export interface Evidence {
   waiting: number;
   /** One task of each slot that has failed. */
   failed: Readonly<Task>[];
-  /** The failures are more than the service's `MaxFailureRatio` allows. */
+  /** Whether the failures exceed the service's `MaxFailureRatio`. */
   hasFailed: boolean;
 }
 
-/** Where nothing is replaced, a slot gets several tries: a new service often crashes until its database is up. */
+/**
+ * When no old tasks are replaced, a slot gets several tries, because a new service often crashes until its database is
+ * up.
+ */
 const triesMax = 3;
-/** A program that exits with 0 and is restarted this much later is meant to exit. */
+/** A program that exits with 0 and has a restart delay at least this long is assumed to exit on purpose. */
 const periodicDelayMsMin = 60_000;
-/** A task that crashes after a longer life is not in a crash loop. */
+/** A task that ran for longer than this before it crashed is not in a crash loop. */
 const crashLoopLifeMsMax = 150_000;
 
 export function gatherEvidence(board: ServiceBoard): Evidence {
@@ -71,7 +77,7 @@ function judgeWatchedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Slo
   const { condition, delayMs } = restartRules(board.template);
   const mayExit = condition !== 'any' || delayMs >= periodicDelayMsMin;
   if (mayExit && last?.status.state === 'complete') return 'proven';
-  // In a crash loop, the task of the moment must clearly outlive the one before it.
+  // In a crash loop, the current task must run twice as long as the previous one did.
   const lifeMs = (ended.length > 1 && lifetimeMsOf(last!)) || 0;
   const neededMs = lifeMs > crashLoopLifeMsMax ? proofMs : Math.max(proofMs, 2 * lifeMs);
   if (hasProvenTask(board, wantedTasks(board, slot), neededMs)) return 'proven';
@@ -106,8 +112,8 @@ function hasProvenTask(board: ServiceBoard, tasks: readonly Readonly<Task>[], ms
 }
 
 /**
- * A rollout also watches the unproven tasks of its version that it did not create, such as those of the failed rollout that it repeats.
- * One that has no node is left until it has one, because it must not hold up a rollback.
+ * Makes the rollout also watch unproven tasks of its version that it did not create, such as those of a failed rollout
+ * that it retries. A task that cannot be placed is skipped until it has a node, because it must not hold up a rollback.
  */
 export function adoptTasks(board: ServiceBoard): void {
   const { id } = latestOf(board.service);

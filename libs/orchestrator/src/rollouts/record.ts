@@ -1,6 +1,6 @@
 /**
- * The steps of a rollout's record. A service holds its latest records, so a spec and its rollout are always written in one change.
- * The functions here expect a service that has passed through `withRollouts`.
+ * Operations on a service's rollout records. The latest records are stored in the service, so a spec and its rollout
+ * are always written in one change. The functions here expect a service that has passed through `withRollouts`.
  */
 import { canScaleToZero, type Rollout, type Service, type ServiceId, type UpdateConfig } from '#libs/model';
 import { updateRules, type UpdateRules } from '../policy.js';
@@ -16,7 +16,7 @@ export type RecordFields = Pick<Service, 'rollouts' | 'updateStatus' | 'stableRe
 export type Recorded = Readonly<Pick<Service, 'id' | 'rollouts' | 'stableRevisionId'>>;
 export type NewRollout = Omit<Rollout, 'id' | 'state' | 'stage'> & Partial<Pick<Rollout, 'state' | 'stage'>>;
 
-/** Why a rollout did not succeed. `reason` follows "due to". */
+/** Why a rollout did not succeed. `reason` is worded to follow "due to". */
 export type Failure = Pick<Rollout, 'failedTask'> & { reason: string };
 
 export function latestOf({ rollouts }: Recorded): Readonly<Rollout> {
@@ -31,7 +31,7 @@ export function serviceOfRollout(id: string): ServiceId {
   return id.slice(0, Math.max(0, id.lastIndexOf('.'))) as ServiceId;
 }
 
-/** Changes the latest record. One that has ended stays as it is. */
+/** Changes the latest record, unless that rollout has already ended. */
 export function amended(service: Recorded, fields: Partial<Rollout>): RecordFields {
   const latest = latestOf(service);
   const next = latest.state === 'running' ? { ...latest, ...fields } : latest;
@@ -55,16 +55,17 @@ function fieldsOf({ stableRevisionId }: Recorded, rollouts: Rollout[]): RecordFi
   return { rollouts, updateStatus: dockerStatusOf(rollouts.at(-1)!), stableRevisionId };
 }
 
-/** The settings that the latest rollout goes by. */
+/** Returns the update or rollback settings that apply to the latest rollout. */
 export function rolloutRules(service: Readonly<Service>): UpdateRules {
   const { spec } = service;
   const { kind, replacingSinceMs } = latestOf(service);
   if (kind === 'rollback') return updateRules(spec.RollbackConfig);
   const config: UpdateConfig = { ...spec.UpdateConfig };
-  // The delay is the time between two replacements.
+  // The delay is the time between two replacements, so it does not apply if nothing is replaced.
   if (replacingSinceMs === undefined) config.Delay = 0;
   const rules = updateRules(config);
-  // A pause relies on the old tasks, and a service that sleeps has none: it would wake with the version that failed.
+  // Pausing relies on the old tasks. A service that is scaled to zero has none, and would wake with the version that
+  // failed.
   const cannotPause = rules.failureAction === 'pause' && canScaleToZero(spec);
   return rolloutSettings(spec).strategy !== undefined || cannotPause
     ? { ...rules, failureAction: 'rollback' }

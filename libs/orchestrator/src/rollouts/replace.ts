@@ -1,6 +1,7 @@
 /**
- * Replaces a service's old tasks, some slots at a time. A slot is *dirty* while nothing of the current spec is in it, and *busy* from
- * the moment its new task is created until the delay has passed. Source: SwarmKit `orchestrator/update/updater.go`.
+ * Replaces a service's old tasks, a few slots at a time. A slot is *dirty* while it has no task of the current spec,
+ * and *busy* from the moment its new task is created until the delay has passed. Source: SwarmKit
+ * `orchestrator/update/updater.go`.
  */
 import { isWanted, type Task } from '#libs/model';
 import type { UpdateRules } from '../policy.js';
@@ -26,8 +27,8 @@ function isDirty(board: ServiceBoard, slot: Slot): boolean {
 }
 
 /**
- * True when the new version failed in the slot and its restart policy has given up, while the old task still serves:
- * whether to try again is then the policy's to say, not the rollout's.
+ * True if the new version failed in the slot and its restart policy has given up, while the old task still runs. The
+ * rollout does not try again, because retries are up to the restart policy.
  */
 function hasHadItsTurn(board: ServiceBoard, slot: Slot): boolean {
   return slot.tasks.some((task) => isOfRollout(board, task) && !isWanted(task) && endedByItself(task));
@@ -52,10 +53,13 @@ function isBusy(board: ServiceBoard, task: Readonly<Task>, { delayMs }: UpdateRu
   return true;
 }
 
-/** A replacement that does not run yet. A rollout inherits those of the update or rollback that it interrupts. */
+/**
+ * Whether the task is a replacement that is not running yet. A rollout inherits such tasks from the update or rollback
+ * that it interrupts.
+ */
 function isUnderWay(board: ServiceBoard, task: Readonly<Task>): boolean {
   if (task.cause !== 'update' && task.cause !== 'drain') return false;
-  // One that finds no node must not hold up a rollback.
+  // A task that cannot be placed must not hold up a rollback.
   return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
 }
 
@@ -63,7 +67,8 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules): void {
   const dirty = dirtySlots(board);
   if (dirty.length === 0) return;
   const busy = board.tasks().filter((task) => isBusy(board, task, rules));
-  // Slots without a running task go first: replacing them costs nothing and may fix them. Next are those about to lose theirs.
+  // Slots without a running task go first, because replacing them costs nothing and may fix them. Next come slots whose
+  // replacement has already begun.
   const serves = (slot: Slot) => slot.tasks.some((task) => isWanted(task) && board.isRunning(task));
   const isBegun = (slot: Slot) =>
     slot.tasks.some((task) => task.cause === 'update' && isUnderWay(board, task));
@@ -78,7 +83,10 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules): void {
   for (const slot of ordered.slice(0, room)) if (!sparesLast || !serves(slot)) beginSlot(board, slot, rules);
 }
 
-/** An added replica that waits for nothing. Once it runs, the only task that serves can be replaced without an outage. */
+/**
+ * Whether the task is an added replica that is starting. Once it runs, the only running task can be replaced without an
+ * outage.
+ */
 function isStartingReplica(board: ServiceBoard, task: Readonly<Task>): boolean {
   if (task.cause !== 'scale' || task.desiredState !== 'running') return false;
   return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
@@ -90,7 +98,7 @@ function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): voi
   const example = slot.tasks.at(-1);
   if (example === undefined) return;
   const serving = outgoing.findLast((task) => board.isRunning(task));
-  // Even a task that does not serve must be out of its node before its successor starts there.
+  // Even an old task that is not running must have exited before its successor starts.
   const stopping = slot.tasks.findLast((task) => isAssigned(task) && !hasEnded(task) && !isLost(view, task));
   const stopsFirst =
     order === 'stop-first' || (serving !== undefined && holdsExclusiveVolumes(board.service.spec, serving));

@@ -1,6 +1,7 @@
 /**
- * The requests that each version has served in a rollout's current window. They are stored, so that a new leader goes on with the same
- * numbers and every manager can show them. They have a table of their own: a change of the service each second would wake its watchers.
+ * The requests that each version has served in a rollout's current window. They are stored, so that a new leader
+ * continues with the same numbers and every manager can show them. They have their own table, because changing the
+ * service every second would wake its watchers.
  */
 import {
   addTraffic,
@@ -24,7 +25,7 @@ interface RequestCounts extends ObjectMeta, Comparison {
   revisionId?: RevisionId;
   /** `windowMs` of the rollout when these were counted. */
   windowMs: number;
-  /** The old version in earlier windows, back to the last one in which it had enough requests. */
+  /** The old version's requests in earlier windows, back to the last window in which it had enough of them. */
   earlier: RevisionTraffic;
 }
 
@@ -35,7 +36,9 @@ export const requestCounts = new FeatureTable<RequestCounts>({
 
 const none = emptyTraffic();
 
-/** Adds the gateways' reports to the counts of a service. Nothing if it has no rollout that is judged. */
+/**
+ * Adds the gateways' reports to a service's counts. Returns no changes unless it has a canary or blue-green rollout.
+ */
 export function countRequests(
   view: ClusterView,
   service: Readonly<Service>,

@@ -1,4 +1,7 @@
-/** What a rollback keeps of the spec that it replaces. Labels declare that with `onRollback`. Of the fields, only the number of replicas can stay. */
+/**
+ * Decides which parts of the current spec survive a rollback. Labels declare this with `onRollback`. Of the other
+ * fields, only the number of replicas can survive.
+ */
 import {
   declaredLabels,
   formatBindings,
@@ -22,12 +25,15 @@ function withLabels(spec: Readonly<ServiceSpec>, labels: [string, string][]): Se
   return labels.length === 0 ? spec : { ...spec, Labels: { ...spec.Labels, ...Object.fromEntries(labels) } };
 }
 
-/** An earlier spec with today's number of replicas. */
+/** Returns the earlier spec with the current number of replicas. */
 export function withScaleOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
   return current.Mode?.Replicated === undefined ? earlier : { ...earlier, Mode: current.Mode };
 }
 
-/** An earlier spec with the login and the allowed clients that a change sets. The failure of an unrelated update must not open the site. */
+/**
+ * Returns the earlier spec with the login and allow list that a change has set, so that the failure of an unrelated
+ * update does not open the site.
+ */
 export function withNewGuards(
   before: Readonly<ServiceSpec>,
   after: Readonly<ServiceSpec>,
@@ -48,7 +54,10 @@ function hasSameTasks(a: Readonly<ServiceSpec>, b: Readonly<ServiceSpec>): boole
   return canonical(shownTaskSpec(a.TaskTemplate)) === canonical(shownTaskSpec(b.TaskTemplate));
 }
 
-/** A rollback never makes a private port public. Today's limits win over earlier ones, unless the rollback is only about the labels. */
+/**
+ * A rollback never makes a private port public. The current limits win over earlier ones, unless the rollback leaves
+ * the task template unchanged.
+ */
 function withPortLimitsOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
   if (labelsWith('keep-limit', current).length === 0) return earlier;
   const specs = hasSameTasks(current, earlier) ? [current, earlier] : [earlier, current];
@@ -60,8 +69,8 @@ function withPortLimitsOf(current: Readonly<ServiceSpec>, earlier: Readonly<Serv
 }
 
 /**
- * An earlier spec with today's rollout labels, which the attempt after a failed one needs most. A rollback that leaves the tasks as they
- * are is about the labels themselves, and restores them.
+ * Returns the earlier spec with the current rollout labels, because the attempt after a failed one needs them most. A
+ * rollback that leaves the task template unchanged is meant to undo labels, so it restores the earlier ones.
  */
 function withRolloutLabelsOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
   const canHaveThem =

@@ -19,14 +19,14 @@ import { canonical } from '../template.js';
 export const rolloutsFeature = 'rollouts';
 
 export interface RolloutSettings {
-  /** Absent: a rolling update as in Swarm. */
+  /** Undefined for a rolling update as in Swarm. */
   strategy?: RolloutProgress['strategy'];
   steps: number[];
   stepTimeMs: number;
   /** By how much the new version's share of errors may exceed the old one's, from 0 to 1. */
   maxErrors: number;
   isManual: boolean;
-  /** Absent: the rollout waits for ever. */
+  /** If undefined, the rollout waits forever. */
   deadlineMs?: number;
 }
 
@@ -58,7 +58,7 @@ export function sideBySideRefusal(spec: Readonly<ServiceSpec>): string | undefin
   return undefined;
 }
 
-/** Only a task's node knows of its image's `VOLUME`, so the tasks count as well as the spec. */
+/** Checks the tasks as well as the spec, because only a task's node knows about its image's `VOLUME`. */
 export function exclusiveRefusal(
   spec: Readonly<ServiceSpec>,
   tasks: readonly Readonly<Task>[],

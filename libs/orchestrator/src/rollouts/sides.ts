@@ -10,7 +10,10 @@ import { planReplicas } from '../replicated.js';
 import { planRestarts } from '../restart.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 
-/** Gives the new version a task in `percent` of the slots. Returns one that its slot still waits for, or undefined if all run. */
+/**
+ * Gives the new version a task in `percent` of the slots. Returns a new task that is not running yet, or undefined if
+ * all are running.
+ */
 export function planSides(board: ServiceBoard, percent: number): Readonly<Task> | undefined {
   const { service } = board;
   const isNew = (task: Readonly<Task>): boolean => task.revisionId === service.revisionId;
@@ -20,7 +23,8 @@ export function planSides(board: ServiceBoard, percent: number): Readonly<Task> 
   const newSide = board.part(service, isNew);
   (board.isGlobal ? planGlobal : planReplicas)(oldSide);
   keepRunning(oldSide);
-  // An old task that has ended for good must not take the new one with it, or nothing would be left to judge.
+  // An old task that has ended permanently must not remove the new task in its slot, or nothing would be left to
+  // evaluate.
   const isVacated = (slot: Slot): boolean =>
     oldSide.isFinished(slot) && (!board.isGlobal || board.acceptsGlobalTask(slot.key));
   planNewSlots(

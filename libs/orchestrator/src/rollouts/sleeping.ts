@@ -10,7 +10,7 @@ export function mayHaveSlept({ spec, previousSpec = spec }: Readonly<Service>): 
   return canScaleToZero(spec) || canScaleToZero(previousSpec);
 }
 
-/** True if a service that can sleep has a new version, and no task of it yet. */
+/** True if a service that can scale to zero has a new version, and no task of that version yet. */
 export function isAsleepWithUpdate(view: ClusterView, service: Readonly<Service>): boolean {
   const { id, spec, revisionId, previousRevisionId = revisionId } = service;
   if (previousRevisionId === revisionId || !mayHaveSlept(service)) return false;

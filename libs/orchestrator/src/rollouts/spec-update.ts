@@ -1,4 +1,6 @@
-/** What goes with a new spec in the store: its rollout, its history entry and the spec to go back to. */
+/**
+ * Builds the changes that store a new spec, together with its rollout, its history entry and the spec to roll back to.
+ */
 import {
   isJob,
   isWanted,
@@ -42,7 +44,7 @@ export function specCreation(
   return { changes: [{ op: 'put', table: 'services', object }], rolloutId: latestOf(object).id };
 }
 
-/** The only change that replaces a stored spec. The caller must have admitted the spec. */
+/** The only function that replaces a stored spec. The caller must have admitted the spec. */
 export function specUpdate(view: ClusterView, stored: Readonly<Service>, change: SpecChange): RolloutWrite {
   const service = withRollouts(view, stored);
   const { spec, revisionId, rollback } = change;
@@ -57,7 +59,9 @@ export function specUpdate(view: ClusterView, stored: Readonly<Service>, change:
   return { changes: [...changes, ...history.rows], rolloutId };
 }
 
-/** Judges the service as it is, without a new spec. A rollout that is open or paused stays the one that counts. */
+/**
+ * Starts a check of the service without a new spec. If a rollout is running or paused, it remains the latest rollout.
+ */
 export function rolloutCheck(
   view: ClusterView,
   stored: Readonly<Service>,
@@ -87,7 +91,10 @@ function patchOf(
   };
 }
 
-/** In Swarm every update restarts the rollout, so scaling during a bad update hides its failure. Here it joins the open rollout. */
+/**
+ * In Swarm every update restarts the rollout, so scaling during a bad update hides its failure. Here an update with the
+ * same revision joins the running rollout.
+ */
 function recordFields(service: Readonly<Service>, change: SpecChange, number: number): RecordFields {
   const { spec, revisionId, author, atMs, rollback } = change;
   const latest = latestOf(service);
@@ -149,7 +156,7 @@ function isPreviousBetter(
   const { id, revisionId, previousRevisionId, stableRevisionId } = service;
   if (previousRevisionId === revisionId) return false;
   if (stableRevisionId !== undefined) return stableRevisionId === previousRevisionId;
-  // Nothing was ever proven. Keep what an unfinished or failed update came from.
+  // No version was ever proven. Keep the spec that preceded an unfinished or failed update.
   const { state, kind } = latestOf(service);
   if (kind === 'rollback' || state === 'untried') return false;
   if (state === 'failed' || nextRevisionId === revisionId) return true;

@@ -1,6 +1,7 @@
 /**
- * Canary and blue-green rollouts. The new version is on trial beside the old one until it has passed every step. Then the ordinary
- * rollout replaces the remaining old tasks. Every pass reads from `Service.rollout` how far it is, so any leader can continue.
+ * Canary and blue-green rollouts. The new version is on trial beside the old one until it has passed every step. Then
+ * the ordinary rollout replaces the remaining old tasks. Every pass reads the progress from `Service.rollout`, so any
+ * leader can continue.
  */
 import {
   isUndecided,
@@ -26,7 +27,10 @@ import { isOnTrial } from './status.js';
 import { startedAtMsOf } from './uptime.js';
 import { hasOpenErrors, judge, seemsToHang } from './verdict.js';
 
-/** Nobody counts requests without a leader, so a new leader listens to the gateways for this long before it ends a step. */
+/**
+ * Requests are not counted while there is no leader, so a new leader collects the gateways' reports for this long
+ * before it ends a step.
+ */
 const listeningMs = 10_000;
 
 /** Returns true if it has planned the service's tasks, so that the usual planners must not run in this pass. */
@@ -54,7 +58,10 @@ export function planTrial(board: ServiceBoard): boolean {
   return true;
 }
 
-/** After the usual planners: the new version's share grows with its tasks, and the rollout's records go when it has ended. */
+/**
+ * Runs after the usual planners. Raises the new version's share of traffic as its tasks start, and clears the rollout's
+ * progress and counts when it has ended.
+ */
 export function planPromoted(board: ServiceBoard): void {
   const { id, rollout, release, traffic, updateStatus } = board.service;
   if (rollout === undefined) {
@@ -72,7 +79,7 @@ export function planPromoted(board: ServiceBoard): void {
   }
 }
 
-/** A trial needs an old version to compare with and to go back to. Without one the ordinary rollout does the work. */
+/** A trial needs an old version to compare with and to roll back to. Without one, the ordinary rollout is used. */
 function begin(board: ServiceBoard): RolloutProgress | undefined {
   const { spec, revisionId, previousRevisionId } = board.service;
   const { state, stage } = latestOf(board.service);
@@ -95,7 +102,7 @@ function begin(board: ServiceBoard): RolloutProgress | undefined {
   return board.service.rollout;
 }
 
-/** Also true if they have all ended: the update must still be tried. */
+/** Also true if all the old tasks have ended, because the update must still be tried. */
 function hasOnlyOldTasks(board: ServiceBoard): boolean {
   const tasks = board.tasks().filter(({ desiredState }) => desiredState !== 'remove');
   const templates = new TemplateComparison(board.input.view);
@@ -108,7 +115,7 @@ function hasOnlyOldTasks(board: ServiceBoard): boolean {
 function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResult): void {
   const { nowMs, ledSinceMs = 0 } = board.input;
   const { strategy, stepTimeMs } = rolloutSettings(board.service.spec);
-  // Removing the label asks for an ordinary rollout.
+  // If the strategy label was removed, continue as an ordinary rollout.
   if (strategy === undefined) return enter(board, { ...rollout, phase: 'replacing' });
   if (rollout.promotedBy !== undefined) {
     const step = rollout.strategy === 'canary' ? rollout.steps.length - 1 : rollout.step;
@@ -123,7 +130,8 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
     return enter(board, { ...rollout, phase: 'testing', windowMs });
   }
   if (isUndecided(rollout)) {
-    // Only the stricter test in `planTrial` may fail the step now: repeated often, this one would fail good versions by chance.
+    // Only the stricter test in `planTrial` may fail the step now. If this test were repeated often, it would fail good
+    // versions by chance.
     if (!isInDoubt(board, judgeStep(board, 'end'))) finishStep(board, rollout);
     return;
   }
@@ -137,7 +145,7 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
   );
   if (endMs > nowMs) board.wakeAt(endMs);
   else if (rollout.phase === 'testing') finishStep(board, rollout);
-  // Hours of good requests must not hide a failure that starts later.
+  // Start a new window, so that hours of good requests do not hide a failure that starts later.
   else if (result.verdict === 'pass') board.patchService({ rollout: { ...rollout, windowMs: nowMs } });
 }
 

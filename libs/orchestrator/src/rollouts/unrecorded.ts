@@ -1,6 +1,7 @@
 /**
- * Versions before 0.7.0 keep no rollout records. They write a service's spec and Docker's `UpdateStatus`, and leave the records as they
- * are. This file makes a record from what they wrote, so that no other code needs to know who wrote it.
+ * Versions before 0.7.0 keep no rollout records. They write a service's spec and Docker's `UpdateStatus`, and leave the
+ * records unchanged. This file derives a record from those fields, so that no other code needs to know which version
+ * wrote them.
  */
 import {
   isJob,
@@ -36,7 +37,10 @@ export function isRecorded(view: ClusterView, service: Readonly<Service>): boole
   return !isOnlyWatched || managersWithout(view, recordsFeature).length === 0;
 }
 
-/** The service with records that match its spec and status. They are stored with the next change of them. */
+/**
+ * Returns the service with records that match its spec and status. Derived records are stored the next time that the
+ * records change.
+ */
 export function withRollouts(view: ClusterView, service: Readonly<Service>): Readonly<Service> {
   if (isRecorded(view, service)) return service;
   const { updateStatus: status, revisionId, previousRevisionId, release, createdAtMs } = service;
@@ -77,7 +81,7 @@ export function withRollouts(view: ClusterView, service: Readonly<Service>): Rea
   return { ...service, rollouts, stableRevisionId: isStable ? revisionId : earlier };
 }
 
-/** Without a status, those versions went by the tasks of the moment. */
+/** Without an `UpdateStatus`, infers the state from the current tasks, as versions before 0.7.0 did. */
 function guessedState(view: ClusterView, service: Readonly<Service>, isNew: boolean): Rollout['state'] {
   if (isJob(service.spec)) return 'succeeded';
   if (isAsleepWithUpdate(view, service)) return 'running';

@@ -1,6 +1,6 @@
 /**
- * How long a task has run. Its node measures that and reports it at the times that the leader asks for, so neither a late report nor a
- * silent node can pass for a task that survived.
+ * Determines how long a task has run. Its node measures the uptime and reports it at the times that the leader
+ * requests, so neither a late report nor a silent node can make a task look as if it survived.
  */
 import type { Task } from '#libs/model';
 import type { UpdateRules } from '../policy.js';
@@ -13,7 +13,7 @@ export function proofMsOf({ monitorMs, delayMs }: UpdateRules): number {
   return Math.max(monitorMs, delayMs);
 }
 
-/** True once the task has run for `ms`. Until then, it sees to it that the service is planned again at that moment. */
+/** True once the task has run for `ms`. Until then, arranges for the service to be planned again at that moment. */
 export function hasRunFor(board: ServiceBoard, { id, slot, nodeId }: Readonly<Task>, ms: number): boolean {
   // An earlier call may have changed the task.
   const task = board.task(id, board.slotFor({ slot, nodeId }))!;
@@ -26,12 +26,15 @@ export function hasRunFor(board: ServiceBoard, { id, slot, nodeId }: Readonly<Ta
   return false;
 }
 
-/** Of a task that has ended. Undefined if it never ran. */
+/** Returns how long an ended task ran, or undefined if it never ran. */
 export function lifetimeMsOf({ status, runningAtMs, updatedAtMs }: Readonly<Task>): number | undefined {
   return status.upMs ?? (runningAtMs === undefined ? undefined : updatedAtMs - runningAtMs);
 }
 
-/** Roughly when the task began to run, or failed to, by the leader's clock. Good for pacing and deadlines, but no proof. */
+/**
+ * Returns roughly when the task began to run, or failed to, by the leader's clock. This is good enough for pacing and
+ * deadlines, but not as proof of uptime.
+ */
 export function startedAtMsOf({ status, runningAtMs, updatedAtMs }: Readonly<Task>): number {
   return runningAtMs ?? updatedAtMs - (status.upMs ?? 0);
 }

@@ -30,7 +30,10 @@ const rules = {
   during: { evidence: 16, slowMargin: 0.5 },
   end: { evidence: 6.6, slowMargin: 0.1 },
 };
-/** The test's approximation is poor for fewer, and one client's bad luck must not decide. */
+/**
+ * The minimum number of bad requests for a failure. The test's approximation is poor for fewer, and one client's bad
+ * luck must not decide.
+ */
 const badMin = { errors: 5, slow: 20 };
 /** A request is slow if it takes twice the old version's 95th percentile, and at least this long. */
 const slowSecondsMin = 0.1;
@@ -88,12 +91,18 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
   };
 }
 
-/** True if the new version had errors and has not passed. Healthy tasks are then no reason to go on. */
+/**
+ * True if the new version had errors and has not passed. The rollout must then not continue just because the tasks are
+ * healthy.
+ */
 export function hasOpenErrors({ verdict, new: { errors } }: Judgement): boolean {
   return verdict !== 'pass' && errors > 0;
 }
 
-/** True if most requests have had no response. That fails no version: they may be long polls, or their clients impatient. */
+/**
+ * True if most requests have had no response. That alone does not fail a version, because the requests may be long
+ * polls, or their clients impatient.
+ */
 export function seemsToHang(traffic: RevisionTraffic): boolean {
   const { answered, unanswered } = answersOf(traffic);
   return unanswered > answered;
@@ -104,7 +113,10 @@ function answersOf({ requests, waiting = 0, streaming = 0, abandoned = 0 }: Revi
   return { answered: requests - abandoned + streaming, unanswered: Math.max(waiting, abandoned) };
 }
 
-/** Twice the log of how much likelier the samples are as seen than with the new share exactly `margin` above the old one. */
+/**
+ * Returns the G statistic: twice the log-likelihood ratio of the observed shares against the best fit in which the new
+ * share is exactly `margin` above the old one.
+ */
 function evidenceOf(newer: Sample, older: Sample, margin: number): number {
   if (older.total === 0 || shareOf(newer) - shareOf(older) <= margin) return 0;
   const atMargin = (share: number): number =>

@@ -1,4 +1,7 @@
-/** Turns the nodes' measurements into changes of replica counts, for all autoscaled services. One lives as long as a leader's term. Pure. */
+/**
+ * Turns the nodes' measurements into changes of replica counts, for all autoscaled services. An instance lives for one
+ * leader's term. Pure.
+ */
 import {
   isWanted,
   loadPeriodMs,
@@ -62,7 +65,7 @@ export class Autoscaler {
     });
   }
 
-  /** The same for lookups and connections from other containers. */
+  /** Like `noteTraffic`, for DNS lookups and connections from other containers. */
   noteCalls(view: ClusterView, report: CallReport, nowMs: number): Change[] {
     return Object.entries(report).flatMap(([id, state]) => {
       const service = view.services.get(id);
@@ -74,7 +77,7 @@ export class Autoscaler {
     });
   }
 
-  /** Call every `scalePeriodMs`. Each change is for one service and stands alone. */
+  /** Call every `scalePeriodMs`. Each change is for one service and is independent of the others. */
   plan(view: ClusterView, gateways: Gateways, nowMs: number): Change[] {
     this.#follow(view, nowMs);
     for (const [id, { atMs }] of this.#loads) if (nowMs - atMs > loadAgeMsMax) this.#loads.delete(id);

@@ -1,4 +1,7 @@
-/** How an autoscaled service's count, which is stored outside its spec, meets the `Replicas` of the Docker API. Pure. */
+/**
+ * Maps between an autoscaled service's replica count, which is stored outside its spec, and `Replicas` in the Docker
+ * API. Pure.
+ */
 import {
   scaleRangeOf,
   shownServiceSpec,
@@ -30,16 +33,19 @@ export function withReplicas(spec: ServiceSpec, replicas: number | undefined): S
 export interface SplitUpdate {
   /** The spec to store. */
   spec: ServiceSpec;
-  /** Sets the count. Not guarded by a version: it goes after the change of the spec, which is. */
+  /**
+   * The changes that set the count. They need no version check, because they follow the spec's change, which has one.
+   */
   countChanges: Change[];
   /** Nothing but the count was sent. The spec, its history and the rollback target stay as they are. */
   isCountOnly?: boolean;
 }
 
 /**
- * Separates an update into spec and count. Clients send a count with every update: the docker CLI the one it was shown, a stack the
- * one in its file. Only a count that is neither of these is a request to scale, unless `isScaling` says that the client is no stack.
- * `version` is the one that the client read.
+ * Splits an update into spec and count. Clients send a count with every update: the docker CLI sends the count that it
+ * read, and a stack deployment sends the count in its file. Only a count that differs from both is a request to scale.
+ * With `isScaling`, the client is known not to be a stack deployment, so the file's count is a request too. `version`
+ * is the version that the client read.
  */
 export function splitUpdate(
   service: Readonly<Service>,

@@ -1,4 +1,7 @@
-/** How many replicas a service's open requests call for. Source: Knative, `autoscaler/scaling/autoscaler.go`. Pure. */
+/**
+ * Computes the replicas needed for a service's open requests. Source: Knative, `autoscaler/scaling/autoscaler.go`.
+ * Pure.
+ */
 import { rounded, roundedUp, type Reading } from './task-metrics.js';
 
 const stableWindowMsMax = 60_000;

@@ -1,6 +1,6 @@
 /**
- * Decides the replica count of one service. It remembers only recent measurements, so a new leader starts with an empty one, which
- * keeps the count for a whole window. Pure.
+ * Decides the replica count of one service. It remembers only recent measurements, so a new leader starts with an empty
+ * scaler, which does not lower the count for a whole window. Pure.
  */
 import { formatDuration, withinRange } from '#libs/model';
 import { RequestMetric } from './request-metric.js';
@@ -15,7 +15,7 @@ export interface Observation extends Tasks {
   isRollingOut: boolean;
   /** The sum over the gateways that report. */
   openRequests: number;
-  /** Says why requests may be open that nobody has reported. */
+  /** Set to the reason if there may be open requests that no gateway has reported. */
   trafficGap: string | undefined;
   /** A node of an earlier version, which neither reports its containers' calls nor wakes the service for them. */
   olderNode?: string;
@@ -30,12 +30,17 @@ export interface Verdict {
 
 /** Time for the tasks' measurements to show the effect of the last change. */
 const pauseMs = 15_000;
-/** One step up by these measurements doubles the count at most, or adds this many. */
+/**
+ * One step up based on the tasks' measurements at most doubles the count, or adds this many replicas if that is more.
+ */
 const stepMin = 4;
 
 export class ServiceScaler {
   #requests = new RequestMetric();
-  /** The counts that were called for within `down-after` and not exceeded since: oldest and highest first. */
+  /**
+   * The counts that were needed within `down-after` and not exceeded since. The oldest, which is also the highest,
+   * comes first.
+   */
   #needs: { atMs: number; replicas: number }[] = [];
   #replicas: number | undefined;
   #activeAtMs: number;
@@ -52,7 +57,7 @@ export class ServiceScaler {
   /** Call once a second. */
   decide(now: Observation): Verdict {
     const { nowMs, replicas, settings } = now;
-    // A count that this scaler did not call for, from an earlier leader or a user, stays for one window.
+    // A count that was set by an earlier leader or a user, not by this scaler, is kept for one window.
     if (replicas !== this.#replicas && replicas > (this.#needs[0]?.replicas ?? 0))
       this.#remember(now, replicas);
     this.#replicas = replicas;
@@ -132,7 +137,7 @@ export class ServiceScaler {
   }
 }
 
-/** A service is idle only when that is known. One that has not started yet is not idle. */
+/** A service counts as active unless it is known to be idle. A service that has not started yet is not idle. */
 function isActive(now: Observation, readings: readonly Reading[]): boolean {
   if (now.openRequests > 0 || now.trafficGap !== undefined || now.isRollingOut || now.loads.length === 0)
     return true;

@@ -19,7 +19,7 @@ export interface ScaleSettings {
   range: ScaleRange;
   /** Per task: percent for `cpu` and `memory`, open requests, or the share of the reported number. */
   targets: Partial<Record<ScaleMetric, number>>;
-  /** What 100% means. */
+  /** The usage that counts as 100%. */
   full: { cpuMillicores: number; memoryBytes: number };
   url: LoadRequestItem['url'];
   downAfterMs: number;

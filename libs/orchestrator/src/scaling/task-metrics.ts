@@ -1,8 +1,11 @@
-/** How many replicas the measurements of a service's tasks call for. Source: Kubernetes, `podautoscaler/replica_calculator.go`. Pure. */
+/**
+ * Computes the replicas needed from the measurements of a service's tasks. Source: Kubernetes,
+ * `podautoscaler/replica_calculator.go`. Pure.
+ */
 import type { TaskLoad } from '#libs/model';
 import type { ScaleMetric, ScaleSettings } from './settings.js';
 
-/** What one metric calls for. */
+/** One metric's value and the replica count that it requires. */
 export interface Reading {
   metric: ScaleMetric;
   target: number;
@@ -13,7 +16,7 @@ export interface Reading {
   text: string;
   /** Says which samples are missing. The service does not scale down then. */
   missing?: string;
-  /** Tasks run and have warmed up, but none has a sample. */
+  /** Tasks are running and have warmed up, but none has a sample. */
   isUnreadable?: boolean;
 }
 
@@ -67,7 +70,7 @@ function missingOf(metric: ScaleMetric, loads: Tasks['loads'], samples: number):
   return { missing: problem === undefined ? missing : `${missing}: ${problem}` };
 }
 
-/** Without the margin, a rounding error in 3.0000000001 would cost a task. */
+/** Subtracts a small margin, so that a rounding error such as 3.0000000001 does not add a task. */
 export function roundedUp(replicas: number): number {
   return Math.max(0, Math.ceil(replicas - 1e-9));
 }

@@ -59,7 +59,7 @@ export function anonymousVolumesNodeOf(view: ClusterView, task: Readonly<Task>):
   if (rows.size === 0 || task.slot === 0 || !carriesAnonymousVolumes(view, task)) return undefined;
   const node = view.nodes.get(rows.get(idOf(task))?.nodeId ?? '');
   const spec = view.services.get(task.serviceId)?.spec;
-  // One of several replicas is better off running elsewhere than waiting for a reboot.
+  // If the service has several replicas, running this one elsewhere is better than waiting for a reboot.
   return node?.status.stopping !== undefined && spec !== undefined && replicasMaxOf(spec) > 1
     ? undefined
     : node;

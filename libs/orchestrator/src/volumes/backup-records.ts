@@ -1,4 +1,4 @@
-/** What the cluster knows about each volume's backups. Only the target has their list. */
+/** The cluster's record of each volume's backups. The full list of backups exists only on the target. */
 import {
   FeatureTable,
   volumeBackupsFeature,
@@ -38,9 +38,9 @@ export interface BackupRecord extends ObjectMeta {
   cleanupError?: string;
   lastDrill?: DrillResult & { atMs: number };
   prunedAtMs?: number;
-  /** The last job on the repository ended well, so it left no lock. */
+  /** The last job on the repository succeeded, so it left no lock. */
   isUnlocked?: true;
-  /** What the target had when it was last read. After an error, `latest` is from an earlier reading. */
+  /** The target's contents when it was last read. After an error, `latest` comes from an earlier read. */
   listing?: { atMs: number; latest?: KnownBackup; error?: string };
   doubt?: Doubt;
   /** The backup that the next one is compared with, if that is not the latest: after a restore, the restored one. */

@@ -41,9 +41,9 @@ import { servicesMounting } from './volume-users.js';
 export interface DataPlacement {
   /** The nodes to try first, in this order. */
   nodeIds: NodeId[];
-  /** Begins the explanation of a wait for the first of them. */
+  /** The first part of the message shown while the task waits for the first of those nodes. */
   waitsFor: string;
-  /** If set, the task may not go to any other node, and this ends the explanation. */
+  /** If set, the task may not go to any other node, and this text is the last part of the message. */
   wayOut?: string;
   /** The wait ends without the user's help. */
   endsByItself?: true;
@@ -168,7 +168,7 @@ export class DataPlanner {
     return ties;
   }
 
-  /** Follows services from volume to volume: all that they mount together must end up on one node. */
+  /** Follows the volumes that services mount together, transitively, because all of them must end up on one node. */
   #companionsOf(task: Readonly<Task>, homeless: string[]): { tie: Tie | undefined; constraints: string[] } {
     const view = this.#view;
     const own = view.revisions.get(task.revisionId)?.taskTemplate.Placement?.Constraints;
@@ -196,7 +196,10 @@ export class DataPlanner {
   }
 }
 
-/** A home is chosen again if no task got as far as creating the volume there. Only a connected node can vouch for that. */
+/**
+ * Whether no task got as far as creating the volume on its home node, so that a new home may be chosen. That is certain
+ * only if the node is connected.
+ */
 function isUnused(view: ClusterView, home: Readonly<VolumeHome>): boolean {
   const node = home.hasData || home.node === undefined ? undefined : resolveNode(view, home.node);
   if (node?.status.state !== 'ready') return false;
@@ -279,7 +282,7 @@ function waitForOtherVolumes(view: ClusterView, volumes: readonly TaskVolume[]):
   return undefined;
 }
 
-/** Volumes that are not pinned only say which nodes to try first. */
+/** Volumes that are not pinned only determine which nodes to try first. */
 function preferenceOf(
   view: ClusterView,
   task: Readonly<Task>,

@@ -25,14 +25,14 @@ import {
   type NodeReference,
 } from './tables.js';
 
-/** Every machine has its own, and they hold no data of a service. */
+/** System paths, which exist on every machine and hold no service data. */
 const systemPaths = /^\/(dev|proc|sys|run|var\/run|lib\/modules|etc\/localtime|etc\/timezone)\//;
 
 export interface HostPathClaim {
-  /** Of the service's own row. */
+  /** The ID of the service's own row in `hostPaths`. */
   id: string;
   path: string;
-  /** Absent: the path has no data yet. */
+  /** Undefined if the path has no data yet. */
   node?: NodeReference | undefined;
   /** The service itself has used the path there, and does not just follow another service. */
   isOwn: boolean;

@@ -21,7 +21,7 @@ export interface VolumeLock extends ObjectMeta {
   id: string;
   operation: VolumeOperation;
   holderId: string;
-  /** The holder counts this up to show that it is alive. */
+  /** The holder increments this to show that it is alive. */
   renewals: number;
   /** No task may use the volume on these nodes, and no new task with the volume is placed. */
   stopsTasksOn?: NodeId[];
@@ -41,7 +41,7 @@ export function operationAheadOfMove(view: ClusterView, volume: string): VolumeO
   return operation === 'move' ? undefined : operation;
 }
 
-/** The lock during which this task must not run, if there is one. `volume` limits the search to that volume. */
+/** Returns the lock that keeps this task from running, if there is one. `volume` limits the search to that volume. */
 export function lockHolding(
   view: ClusterView,
   task: Readonly<Task>,

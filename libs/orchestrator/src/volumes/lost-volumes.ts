@@ -19,7 +19,10 @@ export function isLostVolume(view: ClusterView, volume: string): boolean {
   return lostVolumes.rows(view).get(volume) !== undefined;
 }
 
-/** Belongs in every transaction that gives a volume its data, or in which the user gives the data up. */
+/**
+ * Clears the volume's lost mark. Include this in every transaction that restores a volume's data, or in which the user
+ * abandons the data.
+ */
 export function planFound(view: ClusterView, volume: string): Change[] {
   return isLostVolume(view, volume) ? [lostVolumes.delete(volume)] : [];
 }

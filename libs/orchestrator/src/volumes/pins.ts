@@ -41,12 +41,18 @@ export function pinsVolumes(spec: Readonly<ServiceSpec>): boolean {
   return hasPinLabel(spec) && !needsSeveralNodes(spec);
 }
 
-/** `docker stack deploy` removes the labels that `enxame deploy` has added, so in a stack a missing label says nothing. */
+/**
+ * `docker stack deploy` removes the labels that `enxame deploy` has added, so in a stack a missing label does not unpin
+ * the volumes.
+ */
 export function keepsEarlierPins(spec: Readonly<ServiceSpec>): boolean {
   return hasPinLabel(spec) || (spec.Labels?.[stackLabel] !== undefined && !isPerNode(spec));
 }
 
-/** True if the user has taken the service's pins back. A new service that only has the name of an earlier one has not. */
+/**
+ * True if the user has unpinned the service's volumes. Creating a new service with the name of an earlier one does not
+ * count.
+ */
 export function hasUnpinned({ spec, previousSpec }: Pick<Service, 'spec' | 'previousSpec'>): boolean {
   return isPerNode(spec) || (hasPinLabel(previousSpec) && !keepsEarlierPins(spec));
 }

@@ -32,7 +32,7 @@ type Home = Draft<VolumeHome>;
 interface Use {
   service: Readonly<Service>;
   tasks: Readonly<Task>[];
-  /** False if only the task history mounts it. */
+  /** False if only tasks in the service's history mount the volume. */
   isCurrent: boolean;
 }
 
@@ -92,7 +92,9 @@ function planHome(view: ClusterView, volume: string, uses: readonly Use[]): Chan
   return Object.keys(fields).length === 0 ? [] : [volumeHomes.patch(stored, fields)];
 }
 
-/** Returns `known` itself if nothing has changed. Removed services stay on the list until something else does. */
+/**
+ * Returns `known` itself if nothing has changed. Removed services stay on the list until it changes for another reason.
+ */
 function pinnersOf(view: ClusterView, known: string[], uses: readonly Use[]): string[] {
   const added: string[] = [];
   const removed: string[] = [];
@@ -106,7 +108,7 @@ function pinnersOf(view: ClusterView, known: string[], uses: readonly Use[]): st
   return [...kept, ...added].sort();
 }
 
-/** Of a volume that is already split, a copy that a service writes to becomes the home. */
+/** If a volume already has copies on several nodes, a copy that a service writes to becomes the home. */
 function recordedNode(view: ClusterView, volume: string, pinnedBy: string[]): NodeReference | undefined {
   const locations = locationsOfVolume(view, volume);
   const writers = locations.filter(({ service }) => {

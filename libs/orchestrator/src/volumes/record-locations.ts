@@ -29,7 +29,7 @@ export function planVolumeLocations(view: ClusterView, services: Iterable<Servic
   const changes = new Map<string, Change>();
   for (const serviceId of services) {
     if (!view.revisionsOfService(serviceId).some(mayHaveData)) continue;
-    // A run borrows its service's volumes. Its name is new every time, so its records would pile up.
+    // An `enxame run` command borrows its service's volumes. Its name is new every time, so its records would pile up.
     if (isCommandRun(view.services.get(serviceId)?.spec)) continue;
     if (managersWithout(view, volumesFeature).length > 0) return [];
     for (const task of oldestOfEachSlot(view.tasksOfService(serviceId))) {
@@ -63,7 +63,10 @@ export function planVolumeLocations(view: ClusterView, services: Iterable<Servic
   return [...changes.values()];
 }
 
-/** Records of volumes that turn out to be shared. An agent of an earlier version did not report that. */
+/**
+ * Returns the records of volumes that turn out to be on shared storage, which agents of earlier versions did not
+ * report.
+ */
 function sharedLocationsOf(view: ClusterView, task: Readonly<Task>): Readonly<VolumeLocation>[] {
   const { container, ...status } = task.status;
   const shared = container?.sharedVolumes;
