@@ -13,7 +13,7 @@ export interface ImageSnapshot {
   id: string;
   clusterId: string;
   writer: string;
-  /** As a service names it. */
+  /** The image reference as it appears in a service. */
   reference: string;
   digest: string;
 }
@@ -27,13 +27,13 @@ export interface StateSnapshot {
   /** The writers that this one was restored from. */
   ancestors: string[];
   host?: string | undefined;
-  /** The order in the repository, whatever the clocks said. */
+  /** The state's position in the repository, which does not depend on clocks. */
   sequence?: number | undefined;
   /** The state that this one follows. */
   parent?: string | undefined;
   bytes: number;
   services: number;
-  /** The IDs of snapshots. */
+  /** The IDs of the image snapshots that belong to this state. */
   images: string[];
 }
 
@@ -58,7 +58,7 @@ export function stateTags(state: Omit<StateSnapshot, 'id' | 'atMs' | 'bytes'>): 
   ];
 }
 
-/** The states are in written order, and the images keep theirs. */
+/** Returns the states in the order in which they were written, and the images in the order of the input. */
 export function clusterSnapshotsOf(snapshots: readonly Snapshot[]): {
   states: StateSnapshot[];
   images: ImageSnapshot[];

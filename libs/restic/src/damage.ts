@@ -18,8 +18,9 @@ interface CheckSummary {
 }
 
 /**
- * Tests that the target has every file that a snapshot needs, and verifies a random part of their contents, up to `readBytesMax`. It takes no
- * lock, so that it works with read-only credentials. Undefined if the repository is sound.
+ * Checks that the target has every file that a snapshot needs, and verifies a random part of their contents, up to
+ * `readBytesMax`. It takes no lock, so that it works with read-only credentials. Returns undefined if the repository is
+ * intact.
  */
 export async function findDamage(repository: Repository, readBytesMax = 0): Promise<Damage | undefined> {
   const damage = await check(repository, readBytesMax);
@@ -52,7 +53,10 @@ async function check(repository: Repository, readBytesMax: number): Promise<Dama
   }
 }
 
-/** Takes what is missing or broken out of the index. Until then, restic believes that the target has it, and does not upload it again. */
+/**
+ * Removes missing or broken data from the index. Until then, restic assumes that the target has that data, and does not
+ * upload it again.
+ */
 export async function prepareReupload(repository: Repository, { brokenPacks }: Damage): Promise<void> {
   await repository.run(['repair', 'index', '--quiet', waitForLock]);
   if (brokenPacks.length === 0) return;

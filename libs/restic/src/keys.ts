@@ -9,7 +9,7 @@ export function createRecoveryKey(randomBytes: (length: number) => Uint8Array): 
   return `enxame-recovery-${Buffer.from(randomBytes(24)).toString('hex')}`;
 }
 
-/** Finds the key in a file, which may hold all that `enxame backup target set` printed. */
+/** Extracts the key from a file, which may contain the whole output of `enxame backup target set`. */
 export function parseRecoveryKey(text: string): string {
   const [key, other] = new Set(text.toLowerCase().match(/enxame-recovery-[0-9a-f]{48}\b/g));
   if (key === undefined)

@@ -33,7 +33,7 @@ interface Summary {
 
 type BackupMessage = Summary & { message_type?: string; snapshot_id?: string; bytes_done?: number };
 
-/** Another cluster may be using the repository. Shorter than restic may stay silent. */
+/** Another cluster may be using the repository. The wait is shorter than the time for which restic may stay silent. */
 export const waitForLock = '--retry-lock=20s';
 
 export class Repository {
@@ -125,7 +125,7 @@ export class Repository {
     ]);
   }
 
-  /** Ends `destination` only after the whole file, and destroys it otherwise. */
+  /** Ends `destination` only after the whole file was written. On failure, destroys it. */
   async dump(snapshot: string, path: string, destination: Writable): Promise<void> {
     try {
       await this.run(['dump', '--no-lock', snapshot, path], { stdout: destination });
@@ -136,7 +136,10 @@ export class Repository {
     await finished(destination.end(), { readable: false });
   }
 
-  /** `prune` frees the space afterwards. restic 0.18 exits with 0 even if the target refused, so this looks whether they are gone. */
+  /**
+   * Removes snapshots. `prune` frees their space afterwards. restic 0.18 exits with 0 even if the target refused, so
+   * this checks that they are gone.
+   */
   async forget(ids: readonly string[]): Promise<void> {
     if (ids.length === 0) return;
     await this.run(['forget', '--quiet', waitForLock, ...ids]);
@@ -146,8 +149,8 @@ export class Repository {
   }
 
   /**
-   * restic stores the snapshot again under a new ID, and deletes the old one. Only a listing tells whether that worked: restic can exit
-   * with 0 although it has changed nothing, and fail although it only could not delete.
+   * restic stores the snapshot again under a new ID, and deletes the old one. Only a listing shows whether that worked:
+   * restic can exit with 0 without changing anything, and can fail when only the deletion was denied.
    */
   async setTags(id: string, tags: readonly string[]): Promise<void> {
     await this.run(['tag', waitForLock, `--set=${tags.join()}`, id]).catch(async (error: unknown) => {
@@ -160,7 +163,9 @@ export class Repository {
     await this.run(['prune', '--quiet', waitForLock]);
   }
 
-  /** Frees what failed uploads have left, without needing space to rewrite data. Removes all locks, like `unlock`. */
+  /**
+   * Frees the space used by failed uploads, without needing space to rewrite data. Removes all locks, like `unlock`.
+   */
   async makeRoom(): Promise<void> {
     await this.unlock();
     await this.run(['prune', '--quiet', '--max-repack-size=0']);

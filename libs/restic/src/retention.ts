@@ -15,7 +15,7 @@ const periodOf = {
   yearly: (atMs) => new Date(atMs).getUTCFullYear(),
 } satisfies Record<keyof Retention, (atMs: number) => number>;
 
-/** What a volume's new backup lets go. Retention never crosses lines. */
+/** Returns the backups that expire because of the new backup `made`. Retention applies to each line separately. */
 export function expiredInLine(
   backups: readonly VolumeBackup[],
   made: VolumeBackup,
@@ -25,7 +25,10 @@ export function expiredInLine(
   return made.sizeBytes < keepsAllBelowBytes ? [] : expiredBackups(line, made, keep);
 }
 
-/** `backups` are one line, and `made` is its new backup. Those of another kind stay, and so do those that a wrong clock has dated after it. */
+/**
+ * `backups` belong to one line, and `made` is its new backup. Backups of another kind are kept, and so are those that a
+ * wrong clock has dated after `made`.
+ */
 export function expiredBackups<T extends Dated>(
   backups: readonly T[],
   made: Dated,
@@ -42,7 +45,7 @@ export function expiredBackups<T extends Dated>(
 }
 
 function keptBy<T extends Dated>(retention: Retention, newestFirst: readonly T[], nowMs: number): T[] {
-  // People back up by hand before a risky change. The next backup in that hour must not replace theirs.
+  // Users back up manually before a risky change. The next backup in that hour must not replace the manual one.
   const kept = retention.last
     ? []
     : newestFirst.filter(({ isManual, atMs }) => isManual && nowMs - atMs < dayMs);

@@ -15,7 +15,7 @@ import { watchSilence } from './silence.js';
 import { logIn, sharedConnectionTo, withSshOptions } from './ssh.js';
 import { variablesOf, type Target } from './target.js';
 
-/** All that a node needs to use one repository. Plain JSON, and secret. */
+/** Everything that a node needs to use one repository. It is plain JSON and contains secrets. */
 export interface RepositoryAccess {
   target: Target;
   /** The repository's path below the target. */
@@ -30,7 +30,7 @@ export interface ResticOptions {
   signal?: AbortSignal | undefined;
   /** Where restic keeps a copy of the repository's index. The default is no cache. */
   cacheDirectory?: string;
-  /** Replaces the time for which the target may stay silent. */
+  /** Overrides the time for which the target may stay silent. */
   silenceMs?: number;
   /** Called for each process that transfers data. */
   lowerWeight?: (pid: number) => void;
@@ -47,7 +47,10 @@ export interface RunOptions extends ResticOptions {
   onWarnings?(text: string): void;
 }
 
-/** These commands read or rewrite whole volumes while services run. A restore is not among them, because somebody is waiting for it. */
+/**
+ * These commands run at low priority, because they read or rewrite whole volumes while services run. A restore is not
+ * among them, because a user is waiting for it.
+ */
 const backgroundCommands = ['backup', 'prune', 'check', 'repair'];
 /** By itself restic retries for 15 minutes, which is worth it only in the middle of a transfer. */
 const transferCommands = [...backgroundCommands, 'restore', 'dump'];
@@ -65,7 +68,7 @@ export async function runRestic(
   options: RunOptions,
 ): Promise<string> {
   const { target, marker } = access;
-  // An error before restic has started is noticed later, by `finished`.
+  // If stdin fails before restic has started, `finished` reports the error later.
   options.stdin?.on('error', () => undefined);
   try {
     if (marker !== undefined && !(await stat(marker).catch(() => undefined)))

@@ -1,11 +1,17 @@
-/** Tells a process that waits for a silent server from one that is slow. A fixed time limit would fail large backups and busy machines. */
+/**
+ * Distinguishes a process that is waiting for a silent server from one that is merely slow. A fixed timeout would fail
+ * on large backups and busy machines.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 
 const samples = 10;
 /** More than an idle Go program reads between two samples to wake itself. */
 const readBytesMin = 16_384;
 
-/** Calls `onSilence` once the process has neither read data nor wanted the CPU for `limitMs`. Returns the function that ends the watch. */
+/**
+ * Calls `onSilence` once the process has neither read data nor been runnable for `limitMs`. Returns a function that
+ * stops watching.
+ */
 export function watchSilence(
   pid: number,
   limitMs: number,

@@ -121,7 +121,7 @@ export async function withHostKey(target: Target): Promise<Target> {
   };
 }
 
-/** Returns the known hosts afterwards, or throws ssh's reason. */
+/** Logs in and returns the resulting known_hosts content. Throws ssh's error on failure. */
 export async function logIn(
   { address, ssh = {} }: Target,
   overrides: readonly string[] = [],

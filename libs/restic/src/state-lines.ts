@@ -1,4 +1,7 @@
-/** Which of the cluster states at a target a restore takes, and which are removed. Each writer has one line of states. Pure. */
+/**
+ * Chooses which of the cluster states at a target a restore uses, and which expire. Each writer has one line of states.
+ * Pure.
+ */
 import { writerGoneAfterMs, type Retention } from '#libs/model';
 import type { ImageSnapshot, StateSnapshot } from './cluster-snapshots.js';
 import { expiredBackups } from './retention.js';
@@ -6,20 +9,21 @@ import { expiredBackups } from './retention.js';
 export const stateRetention: Retention = { last: 10, daily: 7, weekly: 4, monthly: 6 };
 
 export interface StateChoice {
-  /** The start of a cluster's ID. */
+  /** A prefix of the cluster's ID. */
   cluster?: string | undefined;
   line?: string | undefined;
   limitMs?: number | undefined;
 }
 
-/** Here and below, `states` are in written order. */
+/** Here and below, `states` are in the order in which they were written. */
 export function latestOfEachLine(states: readonly StateSnapshot[]): StateSnapshot[] {
   return [...new Map(states.map((state) => [state.writer, state])).values()];
 }
 
 /**
- * The latest state of each line that a restore could mean: one if that is clear. A restored copy may be a trial or the successor of its
- * original, and the target cannot tell which. So it replaces the original only once it has outlived it by days.
+ * Returns the latest state of each line that the user could mean, so a single state if the choice is clear. A restored
+ * cluster may be a trial or the successor of its original, and the target does not show which. So its line replaces the
+ * original's only once it has outlived the original by several days.
  */
 export function stateCandidates(
   states: readonly StateSnapshot[],

@@ -24,13 +24,13 @@ export const targetId = 'target';
 
 export const backupTargets = new FeatureTable<StoredTarget>({ name: 'backup-target/target' });
 
-/** How the backups of the cluster's state to the target are going. */
+/** The status of the backups of the cluster's state to the target. */
 export interface StateBackup extends ObjectMeta {
   id: string;
-  /** Counts the requests for a backup. One is due while `answered` is lower. */
+  /** Counts the requests for a backup. A backup is due while `answered` is lower. */
   requested: number;
   answered: number;
-  /** The last complete backup. `fingerprint` stands for what was deployed then. */
+  /** The last complete backup. `fingerprint` identifies what was deployed at that time. */
   last?: { atMs: number; fingerprint: string } | undefined;
   failure?: { atMs: number; error: string } | undefined;
   /** `enxame restore --from` has not finished. A backup now would become the newest, and lack what is still missing. */
@@ -56,12 +56,12 @@ export interface RepositoryRecord extends ObjectMeta {
   id: string;
   /** The address of the target that the record is about. */
   target: string;
-  /** When a check last ended, and why it could not be made. */
+  /** When the last check ended. `checkError` is set if the check could not be carried out. */
   checkedAtMs?: number | undefined;
   checkError?: string | undefined;
   /** Set by a check until the next backup has uploaded the missing data. */
   damage?: string | undefined;
-  /** Set by a backup: the older ones that stayed damaged, because their data exists nowhere else. */
+  /** Set by a backup: the older backups that remain damaged, because their data exists nowhere else. */
   lostBackups?: string[] | undefined;
   /** The backup that was restored into the volume since its last backup. */
   restoredFrom?: string | undefined;
@@ -73,8 +73,9 @@ export const repositoryRecords = new FeatureTable<RepositoryRecord>({
 });
 
 /**
- * A restore of the cluster sends no alerts: every service is down, and its user is watching. They begin two minutes after its end, or after
- * a day if it was abandoned. 0 if the cluster was never restored.
+ * Returns the time until which alerts are suppressed, or 0 if the cluster was never restored. During a restore every
+ * service is down and the user is watching. Alerts resume two minutes after the restore ends, or after a day if it was
+ * abandoned.
  */
 export function restoreQuietUntilMs(view: ClusterView): number {
   const { isRestoring, restoreEndedAtMs } = stateBackupOf(view) ?? {};

@@ -58,7 +58,10 @@ export function parseTarget(typed: string, credentials?: string): Target {
   return { address, variables: {} };
 }
 
-/** The variables that restic gets. Without S3 keys it would ask the cloud's metadata address for the machine's own, so that throws. */
+/**
+ * Returns restic's environment variables. Throws if S3 keys are missing, because restic would then ask the cloud's
+ * metadata service for the machine's own credentials.
+ */
 export function variablesOf({ address, variables }: Target): Record<string, string> {
   const missing = address.startsWith('s3:') ? requiredVariables.filter((name) => !variables[name]) : [];
   if (missing.length > 0)

@@ -24,7 +24,10 @@ export function tagsOf(manifest: Manifest): string[] {
   ];
 }
 
-/** In written order. Snapshots that others have put into the repository are neither listed nor removed. */
+/**
+ * Returns the backups in the order in which they were written. Snapshots that other tools have put into the repository
+ * are neither listed nor removed.
+ */
 export function backupsIn(snapshots: readonly Pick<Snapshot, 'id' | 'tags'>[]): VolumeBackup[] {
   return inWrittenOrder(
     snapshots.flatMap(({ id, tags }): VolumeBackup[] => {
@@ -36,7 +39,7 @@ export function backupsIn(snapshots: readonly Pick<Snapshot, 'id' | 'tags'>[]): 
   );
 }
 
-/** What failed jobs have left. Another cluster's incomplete snapshot may belong to a job that still runs. */
+/** Returns the snapshots that failed jobs have left. Skips those of other clusters, whose jobs may still be running. */
 export function abandonedIn<T extends Pick<Snapshot, 'tags'>>(snapshots: readonly T[], writerId = ''): T[] {
   const isOfOther = (tag: string): boolean => tag.startsWith(writerTag('')) && tag !== writerTag(writerId);
   return snapshots.filter(({ tags }) => tags.includes(incompleteTag) && !tags.some(isOfOther));

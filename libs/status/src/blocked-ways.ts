@@ -1,11 +1,14 @@
 /**
- * Derives the blocked ways from each node's findings: a try through the overlay fails at both ends, and only one is closed.
- * Pure.
+ * Derives the blocked paths between nodes from each node's link tests. A test through the overlay fails at both ends
+ * even if only one direction is blocked. Pure.
  */
 import type { GatheredHealth } from '#libs/model';
 import type { BlockedWay } from './facts.js';
 
-/** `nodes`: those that are up. A node that is away answers nobody, which says nothing about its ways. */
+/**
+ * `nodes` must be the nodes that are up. A node that is down responds to no other node, which says nothing about its
+ * paths.
+ */
 export function blockedWays(nodes: readonly GatheredHealth[]): BlockedWay[] {
   const byId = new Map(nodes.map((node) => [node.id, node]));
   const found = nodes.flatMap((node) =>

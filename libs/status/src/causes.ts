@@ -5,7 +5,10 @@ import { keyOf, type Identified } from './findings/finding.js';
 
 /** These fail too when a service's tasks do not run. */
 const symptoms = ['requests', 'autoscaling'];
-/** Trouble that begins later than this after a node was lost is news, so the node's alert must not stand for it. */
+/**
+ * A problem that begins more than this long after a node was lost gets its own alert, and is not attributed to the
+ * node.
+ */
 export const aftermathMs = 10 * 60_000;
 
 export function withCauses({ services, nodes }: ClusterFacts, found: readonly Identified[]): Identified[] {

@@ -1,6 +1,8 @@
 /** The next deployment undoes a `docker service update`, so advice for a stack's service also gives the line for its Compose file. Pure. */
 
-/** Each option that advice suggests, with the change below the service's key that makes it last. */
+/**
+ * Maps each `docker service update` option that is suggested to the equivalent permanent change in the Compose file.
+ */
 const changes: [RegExp, (...values: string[]) => string][] = [
   [/ --limit-memory (\w+) /, (size) => `set deploy.resources.limits.memory: ${size}`],
   [
@@ -18,7 +20,10 @@ const changes: [RegExp, (...values: string[]) => string][] = [
   ],
 ];
 
-/** One sentence for the first command that changes the service's settings. Empty if it is in no stack. */
+/**
+ * Returns one sentence for the first command that changes the service's settings. Empty if the service is not in a
+ * stack.
+ */
 export function composeAdvice(
   service: string,
   stack: string | undefined,

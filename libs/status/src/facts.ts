@@ -1,4 +1,4 @@
-/** Facts that `enxame status` judges. */
+/** The facts that `enxame status` evaluates. */
 import type { Operations } from '#libs/api-client';
 import type {
   BackupPlan,
@@ -22,14 +22,14 @@ export interface ClusterFacts {
   nowMs: number;
   nodes: NodeFacts[];
   services: ServiceFacts[];
-  /** What the manager failed to list, such as `services`. The absence of those facts proves nothing. */
+  /** The lists that the manager failed to return, such as `services`. The absence of those facts proves nothing. */
   unread?: string[];
   /** Absent if the manager runs an earlier version. */
   volumeLocations?: VolumeLocations['locations'];
   volumeHomes?: VolumeHomes['homes'];
   /** The routes that have errors. Absent if the manager runs an earlier version. */
   routes?: Routes;
-  /** Why nothing can be changed now; the nodes' states are those of before. */
+  /** Why the cluster cannot be changed now. While this is set, the nodes' states may be stale. */
   leaderFault?: string;
   certificateLifeMs: number;
   rootEndsAtMs: number;
@@ -37,10 +37,10 @@ export interface ClusterFacts {
   targetBackup?: TargetBackupHealth;
   /** Why the leader's Redis is not storing events and stats. */
   redisProblem?: string;
-  /** What only the leader knows, such as failing requests. Absent if it runs an earlier version. */
+  /** Findings that only the leader has, such as failing requests. Absent if the leader runs an earlier version. */
   observed?: Identified[];
   blocked: BlockedWay[];
-  /** Of traffic between the nodes. */
+  /** The setting for encrypting traffic between nodes. */
   encryption: TrafficEncryption;
   /** Warnings of the node that was asked, as `docker info` shows them. */
   warnings: string[];
@@ -51,7 +51,7 @@ export interface NodeFacts {
   /** Set if another node has the same name, so that commands need the ID. */
   id?: string;
   isRebooting?: true;
-  /** Set if it is not ready, which has been so since this time or longer. */
+  /** Set if the node is not ready. It has been in that state since this time or earlier. */
   updatedAtMs?: number;
   address: string;
   role: 'leader' | 'manager' | 'worker';
@@ -60,18 +60,18 @@ export interface NodeFacts {
   message?: string;
   availability: string;
   version: string;
-  /** Managers: the others reach it. */
+  /** For a manager: whether the other managers can reach it. */
   isReachable?: boolean;
-  /** Other nodes send to a public address. */
+  /** Other nodes reach this node at a public address. */
   isPublic?: true;
   /** The node's kernel has no WireGuard, so its links are not encrypted. */
   lacksWireGuard?: true;
   silence?: NonNullable<GatheredHealth['silence']>;
-  /** Absent: it did not answer. */
+  /** Undefined if the node did not respond. */
   health?: NodeHealth & { clockAheadMs: number };
 }
 
-/** Packets of one node do not get into another. */
+/** A path on which packets from one node do not reach another. */
 export interface BlockedWay {
   from: string;
   into: { name: string; address: string };
@@ -96,7 +96,9 @@ export interface ServiceFacts {
   health?: ServiceHealth;
 }
 
-/** A node as it sees itself: a worker, one that is in no cluster, or one that waits for its cluster. */
+/**
+ * A node's own view of itself, for a worker, a node that is in no cluster, or a node that is waiting for its cluster.
+ */
 export interface NodeAloneFacts {
   kind: 'node';
   nowMs: number;
@@ -113,7 +115,7 @@ export interface NodeAloneFacts {
   warnings: string[];
 }
 
-/** No node answers, or not to this user. */
+/** No Enxame node responds on the socket, or the user may not access it. */
 export interface NoNodeFacts {
   kind: 'none';
   socket: string;

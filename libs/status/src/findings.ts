@@ -27,7 +27,7 @@ const ofCluster =
   (facts) =>
     check(facts).map((found) => about(name, theCluster, found));
 
-/** On a manager. */
+/** The checks that run on a manager. */
 const clusterChecks: Check[] = [
   ofCluster('quorum', quorum),
   ofCluster('managers', managerCount),
@@ -55,7 +55,7 @@ const clusterChecks: Check[] = [
   warnings,
 ];
 
-/** On a worker, or on a node that is not in a cluster. */
+/** The checks that run on a worker, or on a node that is not in a cluster. */
 const nodeChecks: ((facts: NodeAloneFacts) => Found[])[] = [membership, localHealth, portConflicts, warnings];
 
 export function clusterFindings(facts: ClusterFacts): Identified[] {

@@ -1,4 +1,7 @@
-/** How the leader's own findings travel through the API. A command keeps its node, because the SSH login is the reader's. */
+/**
+ * Converts the leader's own findings to and from their API format. A command keeps its node's address instead of an ssh
+ * prefix, because the SSH login depends on the client.
+ */
 import type { Observations } from './facts.js';
 import type { Identified } from './findings/finding.js';
 

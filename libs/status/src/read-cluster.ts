@@ -58,7 +58,10 @@ export type Ask = <T>(path: string) => Promise<T | undefined | null>;
 /** Paths that `clusterIn` asks for. */
 export const clusterPaths = ['/info', `${clusterHealth}?check=1`, '/nodes', '/services?status=true'] as const;
 
-/** The cluster as a manager sees it, with all ways between the nodes tried now. Undefined where no manager answers. */
+/**
+ * Reads the cluster's facts from a manager, and tests all paths between the nodes now. Returns undefined if no manager
+ * responds.
+ */
 export async function clusterIn(ask: Ask): Promise<ClusterFacts | undefined> {
   const [info, health] = [await ask<Info>(clusterPaths[0]), await ask<ClusterHealth>(clusterPaths[1])];
   // An upgrade compares these facts with earlier ones, and nodes before 0.6.0 do not report their warnings.
@@ -178,7 +181,7 @@ function linkFacts(
   };
 }
 
-/** Facts about a node while no manager may answer for the cluster. */
+/** Returns a node's facts for when the cluster has no leader. */
 function withoutLeader(node: GatheredHealth): NodeFacts {
   const { hostname, address, isManager, health } = node;
   return {
@@ -193,7 +196,9 @@ function withoutLeader(node: GatheredHealth): NodeFacts {
   };
 }
 
-/** `28.2.2+enxame.0.2.0` is the engine whose API this is, and the product. */
+/**
+ * An engine version such as `28.2.2+enxame.0.2.0` is the compatible Docker version followed by Enxame's own version.
+ */
 export function productVersionIn(engineVersion: string): string {
   return engineVersion.split('+enxame.')[1] ?? engineVersion;
 }

@@ -87,7 +87,10 @@ function oldestOfEachSlot(tasks: readonly Readonly<Task>[]): Iterable<Readonly<T
   return bySlot.values();
 }
 
-/** Only wanted tasks count: history must not bring back a location that the user has made the cluster forget. */
+/**
+ * Only wanted tasks count, so that old tasks in the history do not bring back a location that the user has told the
+ * cluster to forget.
+ */
 function hasStarted(task: Readonly<Task>): boolean {
   if (!isWanted(task) || task.desiredState === 'ready') return false;
   const { state, message } = task.status;

@@ -1,4 +1,4 @@
-/** What the cluster stores about local volumes: which node has each one's data, and moves to another node. */
+/** The tables for local volumes: which node has each volume's data, and the moves between nodes. */
 import {
   FeatureTable,
   managersWithout,
@@ -19,25 +19,30 @@ export function hasHomes(view: ClusterView): boolean {
   return managersWithout(view, homesFeature).length === 0;
 }
 
-/** The hostname outlives the node object, and finds a machine again that has left the cluster and rejoined with a new id. */
+/**
+ * The hostname outlives the node object, so it identifies a machine that has left the cluster and rejoined with a new
+ * ID.
+ */
 export interface NodeReference {
   id: NodeId;
   hostname: string;
 }
 
-/** Where one slot's data in one volume is. Keyed by names, so it outlives tasks and the service. */
+/** The location of one slot's data in one volume. It is keyed by names, so it outlives tasks and the service. */
 export interface VolumeLocation extends ObjectMeta {
   /** `VOLUME/SLOT/SERVICE`. */
   id: string;
   volume: string;
-  /** From 1, for jobs too. */
+  /** Starts at 1, also for jobs. */
   slot: number;
   /** Empty for a volume that was moved before any service used it. */
   service: string;
   node: NodeReference;
-  /** The slot last ran there, on another volume of the same name, because `node` could not take it. */
+  /**
+   * The node where the slot last ran, on a separate volume of the same name, because `node` could not take the task.
+   */
   standIn?: NodeReference | undefined;
-  /** The last task that started there. Each new one changes the row, and so causes an event. */
+  /** The last task that started on `standIn`. Each new task changes the row, and so causes an event. */
   standInTask?: string | undefined;
 }
 
@@ -72,7 +77,7 @@ export function locationsOfVolume(view: ClusterView, volume: string): readonly R
 export interface VolumeHome extends ObjectMeta {
   /** The volume's name. */
   id: string;
-  /** Names of services. */
+  /** The names of the services that pin the volume. */
   pinnedBy: string[];
   /** Absent until the first task is assigned. */
   node?: NodeReference | undefined;
@@ -130,9 +135,9 @@ export interface VolumeMove extends ObjectMeta {
   copiedBytes: number;
   totalBytes: number;
   error?: string | undefined;
-  /** New name of the volume that the target had. */
+  /** The new name of the volume that already existed on the target. */
   replacedVolume?: string | undefined;
-  /** The tasks still run, while most of the data is copied. */
+  /** Set while the tasks keep running during the copy of most of the data. */
   isLive?: true | undefined;
   /** Volumes that move at the same time. The tasks stop when all of them are nearly copied. */
   together?: string[] | undefined;
@@ -156,7 +161,7 @@ export function referenceTo({ id, description }: Readonly<Node>): NodeReference 
   return { id, hostname: description.hostname };
 }
 
-/** By the nodes table, which stays the same object until a node changes. */
+/** Keyed by the nodes table, which stays the same object until a node changes. */
 const nodesByHostname = new WeakMap<object, Map<string, Readonly<Node>>>();
 
 /** Undefined if the machine is no longer in the cluster. */

@@ -1,4 +1,4 @@
-/** Where a task's local volumes are, and what follows from that for its placement and for the user. */
+/** Locates a task's local volumes, and derives placement rules and warnings from that. */
 import {
   isWanted,
   satisfiesConstraints,
@@ -30,7 +30,10 @@ export interface TaskVolume {
   key: Pick<VolumeLocation, 'volume' | 'slot' | 'service'>;
   /** The slot's own record. */
   own?: Readonly<VolumeLocation>;
-  /** The slot's own record. Otherwise that of the first replica if the volume is pinned, and that of another service if not. */
+  /**
+   * The slot's own record if it has one. Otherwise the first replica's record if the volume is pinned, or another
+   * service's record if it is not.
+   */
   location?: Readonly<VolumeLocation>;
   /** Set if the volume is pinned, unless the task's service is per-node. */
   home?: Readonly<VolumeHome>;
@@ -120,7 +123,10 @@ export function moveHolding(view: ClusterView, task: Readonly<Task>): Readonly<V
     .find((move) => stopsTasks(move) && isHeldBy(view, task, move));
 }
 
-/** True if the task shows that its node has the volume. History from before the last change of the home shows nothing. */
+/**
+ * True if the task proves that its node has the volume. Ended tasks from before the last change of the home prove
+ * nothing.
+ */
 export function hasUsedHome(task: Readonly<Task>, home: Readonly<VolumeHome> | undefined): boolean {
   if (!wasPrepared(task)) return false;
   return (
@@ -128,7 +134,10 @@ export function hasUsedHome(task: Readonly<Task>, home: Readonly<VolumeHome> | u
   );
 }
 
-/** True if the task is not on the node where a pinned volume wants it. A task that ran elsewhere before the volume was pinned may stay. */
+/**
+ * True if the task is not on the node that has its pinned volume. A task that ran elsewhere before the volume was
+ * pinned may stay.
+ */
 export function isAwayFromHome(view: ClusterView, task: Readonly<Task>, volume: TaskVolume): boolean {
   const node = volume.home && nodeOf(volume);
   return node !== undefined && !isNode(view, node, task.nodeId) && volume.own?.standInTask !== task.id;
@@ -149,7 +158,10 @@ export function guardedVolumesOf(view: ClusterView, task: Readonly<Task>): Guard
   });
 }
 
-/** True if the task must be replaced because a volume is moving or getting other data, or because the user has given a volume another home. */
+/**
+ * True if the task must be replaced because a volume is moving or its data is being replaced, or because the user has
+ * given a volume another home.
+ */
 export function mustFollowVolume(view: ClusterView, task: Readonly<Task>): boolean {
   if (!isAssigned(task)) return false;
   if ((moveHolding(view, task) ?? lockHolding(view, task)) !== undefined) return true;

@@ -25,7 +25,7 @@ export interface VolumeCopy {
 }
 
 export interface VolumeData {
-  /** The current ones first. */
+  /** The current copies come first. */
   copies: VolumeCopy[];
   /** The newest backup that is not in doubt, and the command that restores it. */
   backup?: KnownBackup & { command: string };
@@ -62,7 +62,7 @@ export function volumeDataOf(
         ? [copy('replaced', lastRestore.node, lastRestore.replacedVolume)]
         : []),
     ],
-    // While there is doubt, later backups may follow before the user runs the command.
+    // While there is doubt, the command names the backup, because newer backups may be made before the user runs it.
     ...(backup && { backup: { ...backup, command: restoreCommand(volume, backup, backup === doubt?.good) } }),
   };
 }
@@ -75,7 +75,7 @@ function restoreCommand(volume: string, backup: KnownBackup, namesBackup: boolea
 
 const timeOfBackup = ({ atMs }: KnownBackup): string => new Date(atMs).toISOString().replace(/\.\d+/, '');
 
-/** Has a time and not an age, because tasks and alerts keep the text. */
+/** Gives a time instead of an age, because tasks and alerts store the text. */
 export function describeBackup(backup: KnownBackup): string {
   return `the ${backup.kind === 'command' ? 'dump' : 'backup'} of ${timeOfBackup(backup)} (${formatBytes(backup.sizeBytes)})`;
 }

@@ -1,4 +1,7 @@
-/** Warns of what a new spec does to pinned and anonymous volumes. All of it can be intended, so nothing is refused. */
+/**
+ * Warns about the effects of a new spec on pinned and anonymous volumes. Any of them may be intended, so nothing is
+ * rejected.
+ */
 import {
   isJob,
   secondWriterWarning,

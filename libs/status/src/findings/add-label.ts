@@ -1,7 +1,10 @@
-/** How to give a service a label. In a stack that takes a line in the Compose file, or the next deployment removes the label. */
+/**
+ * Suggests how to add a label to a service. In a stack the label must go into the Compose file, or the next deployment
+ * removes it.
+ */
 import { shellWord, type Found } from './finding.js';
 
-/** `when` says in which case to use this one of several fixes. */
+/** `when` describes the case in which to choose this fix over the others. */
 export function addLabel(
   services: readonly { name: string; stack?: string | undefined }[],
   label: string,

@@ -38,21 +38,21 @@ export interface Finding<Command = string> extends Partial<Identity> {
   details?: string[];
   /** Suggested commands, the most likely fix first. A trailing `# comment` says when to use one. */
   commands: Command[];
-  /** The service and the nodes that it is about, by name. The dashboard shows it on their pages. */
+  /** The names of the service and nodes that the finding is about. The dashboard shows the finding on their pages. */
   service?: string;
   nodes?: string[];
   stack?: string;
-  /** The host name of the unavailable node that causes it. */
+  /** The host name of the unavailable node that causes the problem. */
   causeNode?: string;
   /** The key of the problem that explains this one. */
   causeKey?: string;
-  /** It comes from a reboot that the node announced. */
+  /** The problem is caused by a reboot that the node announced. */
   isPlanned?: boolean;
-  /** It reports something that happened once, such as a failed job. */
+  /** The finding reports a one-time event, such as a failed job. */
   isEvent?: boolean;
   /** The service runs again, so this finding does not explain its other problems. */
   isPast?: boolean;
-  /** When the leader first saw it. */
+  /** When the leader first saw the problem. */
   beganAtMs?: number;
 }
 
@@ -74,7 +74,10 @@ export function about(check: string, object: Identity['object'], found: Found, p
 export const aboutService = (check: string, name: string, found: Found, part?: string): Identified =>
   about(check, { type: 'service', name }, { ...found, service: name }, part);
 
-/** A `part` for a finding that is known only by its text. Numbers and reasons change, so it takes the first words. */
+/**
+ * Derives a `part` for a finding that is identified only by its text. It uses only the first words, because numbers and
+ * reasons change.
+ */
 export const partOf = (text: string): string =>
   (text.toLowerCase().match(/[a-z]+/g) ?? []).slice(0, 6).join('-');
 
@@ -98,7 +101,7 @@ export const aboutNode = (check: string, { name }: { name: string }, found: Foun
 
 /** Ends a sentence, with the reason if there is one. */
 export const because = (reason: string | undefined): string => (reason ? `: ${reason}` : '.');
-/** `a, b and c`. */
+/** Formats names as `a, b and c`. */
 export const listed = (names: readonly string[]): string => names.join(', ').replace(/, ([^,]*)$/, ' and $1');
 
 /** Quotes a user's text for a suggested command, if a shell would interpret it. */

@@ -1,4 +1,4 @@
-/** Checks of the node that was asked, when it cannot speak for the cluster. */
+/** Checks of the queried node alone, for when it cannot report on the cluster. */
 import { warningEndings } from '#libs/model';
 import type { NodeAloneFacts, NodeFacts, NoNodeFacts } from '../facts.js';
 import {

@@ -37,7 +37,7 @@ function finding(
     `Port ${port}/${protocol} of service ${service} is also used${where} by ${holders}. ${outcome}.`,
     command,
   );
-  // Clients outside never use a loopback address, so both get what is meant for them.
+  // Only advice, because external clients never use a loopback address, so both programs get their own traffic.
   return isKept && address?.startsWith('127.') ? { ...found, kind: 'advice' } : found;
 }
 
@@ -58,7 +58,7 @@ function fixFor(
   )}   # or stop the other program, or change its port`;
 }
 
-/** The command that moves a published port to a nearby one that no service has. */
+/** Returns the command that moves a published port to a nearby port that no service publishes. */
 export function republish(service: string, port: PortConfig, published: readonly PortConfig[]): string {
   const { TargetPort, PublishedPort = 0, Protocol = 'tcp', PublishMode = 'ingress' } = port;
   const taken = new Set(published.map((each) => each.PublishedPort));
