@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { isOwnProgram } from './leftovers.js';
 
 describe("a node's leftover processes", () => {
-  it("include its own programs, and no user's program that names its files", () => {
+  it("include Enxame's programs, but not a user's program that has the node's files as arguments", () => {
     const own = [
       ['enxame-launcher /run/enxame/node/launcher.sock'],
       ['/my clone/build/enxame-ports', '/run/enxame/node/ports.sock'],

@@ -11,7 +11,7 @@ import { parseRemote } from './backup-place.js';
 import { drill } from './drill.js';
 import { backupOf, cluster } from './testing/example-backup.js';
 
-/** Stands for ssh: runs the command on this machine, in the way of sshd, and notes what it was given. */
+/** A fake ssh that records its arguments and runs the command on this machine, as sshd would. */
 const sshScript = `#!/bin/sh
 printf '%s\\n' "$*" > "$0.given"
 while [ "$1" != -- ]; do shift; done
@@ -85,7 +85,7 @@ describe('enxame backup', () => {
     });
   }
 
-  it('gives ssh the user, the port and the host, and tells what it says', async () => {
+  it("passes the user, port and host to ssh, and reports ssh's error", async () => {
     await makeOn(1, `ssh://ana@host:2222${folder}/there`);
     expect(readFileSync(join(folder, 'ssh.given'), 'utf8')).to.match(/-p 2222 -- ana@host 'sh' '-c'/);
     writeFileSync(join(folder, 'ssh'), '#!/bin/sh\necho "Permission denied (publickey)." >&2; exit 255');
@@ -97,7 +97,7 @@ describe('enxame backup', () => {
       expect(() => parseRemote(address), address).to.throw(/^((?!secret).)*$/);
   });
 
-  it('leaves nothing of one that broke off', async () => {
+  it('leaves no partial file after an interrupted backup', async () => {
     const output = join(folder, 'file');
     await backup({ keep: 7, managerSocket, output });
     expect(readFileSync(output).equals(body)).to.equal(true);
@@ -114,7 +114,7 @@ describe('enxame backup', () => {
     expect(told).to.deep.equal([]);
   });
 
-  it('is proved good by a drill, which finds a key that does not fit', async () => {
+  it('passes a drill, and fails it if the CA key does not match', async () => {
     const [rootCa, other] = [
       await createRootCa({ nowMs: Date.now() }),
       await createRootCa({ nowMs: Date.now() }),

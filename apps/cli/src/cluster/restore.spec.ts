@@ -31,22 +31,22 @@ describe('enxame cluster restore', () => {
       () => 'restored',
       (error: Error) => `${error.constructor.name}: ${error.message}`,
     );
-  /** All checks before it were passed. */
+  /** Whether the restore got past all earlier checks. */
   const passes = (found: string): boolean => found.endsWith('the backup contains no cluster state');
 
-  it('refuses a file that is not there, or is a folder', async () => {
+  it('rejects a backup path that is missing or is a directory', async () => {
     expect(await words(join(folder, 'none'))).to.match(/^UserError: cannot read .*none: ENOENT/);
     expect(await words(folder)).to.match(/^UserError: cannot read .*: EISDIR/);
   });
 
-  it('refuses a folder that is of no node, or whose configuration is damaged', async () => {
+  it('rejects a directory that belongs to no node, or whose configuration is damaged', async () => {
     write('config.json', '{');
     expect(await words()).to.match(/^UserError: .*config\.json: invalid JSON/);
     rmSync(join(stateDir, 'config.json'));
     expect(await words()).to.match(/^UserError: .* is not a node's state directory/);
   });
 
-  it('refuses the folder of a node in a cluster, not of one that has left it', async () => {
+  it('rejects the directory of a node in a cluster, but not of a node that has left it', async () => {
     write('swarm.json', { membership: { kind: 'join' } });
     expect(await words()).to.match(/already belongs to a cluster \(swarm\.json\)/);
     write('swarm.json', { membership: { kind: 'none' } });
@@ -58,7 +58,7 @@ describe('enxame cluster restore', () => {
     expect(existsSync(join(stateDir, 'raft'))).to.equal(true);
   });
 
-  it('refuses the folder of a node that is running', async () => {
+  it('rejects the directory of a running node', async () => {
     const server = createServer((_request, response) => response.end());
     await new Promise<void>((resolve) => server.listen(join(folder, 'node.sock'), resolve));
     expect(await words()).to.match(/cannot restore into .* while the node is running: stop the node/);
@@ -66,7 +66,7 @@ describe('enxame cluster restore', () => {
     expect(await words()).to.satisfy(passes);
   });
 
-  it('says that a cluster whose managers lock themselves starts locked, and seals all keys', async () => {
+  it('says that a cluster with autolock starts locked, and seals all keys', async () => {
     write('config.json', { apiSocket: join(folder, 'node.sock'), address: '10.0.0.1', clusterPort: 2377 });
     const rootCa = await createRootCa({ nowMs: Date.now() });
     const unlockKey = makeUnlockKey(randomBytes(32));

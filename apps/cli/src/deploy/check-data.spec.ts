@@ -28,7 +28,7 @@ describe("checking the plan's data against the nodes", () => {
     return dataLines(await checkData({ call } as unknown as ApiClient, [data], places))[1];
   };
 
-  it('does not call a lost volume kept, and asks no node for that', async () => {
+  it('does not report a lost volume as kept, and queries no node to find that out', async () => {
     expect(await lineOf('kept', { hostnames: new Map([['a', 'n1']]) })).to.include('kept on n1');
     expect(await lineOf('kept', { hostnames: new Map() })).to.include('kept on n1');
     expect(await lineOf('kept', { hostnames: new Map([['b', 'n2']]) })).to.include(

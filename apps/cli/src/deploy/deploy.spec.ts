@@ -48,7 +48,7 @@ describe("a project on the user's disk", () => {
     expect(() => stackOf({ '.env': Buffer.from('\nA=ü\n', 'latin1') })).to.throw('not valid UTF-8 in line 2');
   });
 
-  it('is sent to a build without what .dockerignore excludes, and hashed without its times', async () => {
+  it('is sent to a build without the files that .dockerignore excludes, and hashed without timestamps', async () => {
     const { services } = stackOf({
       'compose.yaml': 'services: {web: {build: {context: app, dockerfile: ../Dockerfile}}}',
       Dockerfile: 'FROM scratch',

@@ -4,7 +4,7 @@ import { clusterNamePattern, devClusterIndexMax, layOutDevCluster } from './layo
 const options = { name: 'dev', managers: 1, workers: 2, heartbeatPeriodMs: 1000 };
 
 describe('layout of a local cluster', () => {
-  it('puts node 1 into the machine and the others into namespaces', () => {
+  it("puts node 1 in the host's network namespace and the others in their own", () => {
     const layout = layOutDevCluster(options, 0);
     expect(
       layout.nodes.map(({ name, address, namespace, hostLink }) => ({ name, address, namespace, hostLink })),
@@ -17,7 +17,7 @@ describe('layout of a local cluster', () => {
     expect(layout.nodes[0]?.config.stateDir).to.equal('/var/lib/enxame/dev/node-1');
   });
 
-  it('gives clusters side by side nothing in common', () => {
+  it('gives different clusters no names, subnets or ports in common', () => {
     const seen = new Set<string>();
     let lastId = 2 ** 31 - 1;
     for (let index = 0; index <= devClusterIndexMax; index++) {
@@ -58,7 +58,7 @@ describe('layout of a local cluster', () => {
     }
   });
 
-  it('takes names that are safe in paths and kernel names', () => {
+  it('accepts only names that are safe in paths and kernel names', () => {
     for (const good of ['dev', 'a', 'e2e-1']) expect(good).to.match(clusterNamePattern);
     for (const bad of ['', 'Dev', '1a', 'a/b', '..', 'a'.repeat(21), 'a b'])
       expect(bad).not.to.match(clusterNamePattern);

@@ -19,7 +19,7 @@ describe("Traefik's acme.json", () => {
       expect(found).to.deep.equal([{ name: 'a.test', pem: 'CHAIN\nKEY' }]);
   });
 
-  it('is refused without being quoted', () => {
+  it('is rejected if invalid, without quoting its content', () => {
     expect(() => read('{"key": secret')).to.throw(
       /^acme.json is not valid JSON. Expected Traefik's acme.json$/,
     );

@@ -7,12 +7,12 @@ describe('waiting for the node after an installation', function () {
   const wait = (enxame: string, seconds: number) =>
     spawnSync('sh', ['-ec', `enxame() { ${enxame}; }\n${awaitingNode(seconds)}`], { encoding: 'utf8' });
 
-  it('outlasts a restart', () => {
+  it('keeps waiting through a restart', () => {
     const answersAtMs = Date.now() + 1500;
     expect(wait(`[ "$(date +%s%3N)" -gt ${answersAtMs} ]`, 20)).to.include({ status: 0, stderr: '' });
   });
 
-  it('ends with the last error of a node that never answers', () => {
+  it('fails with the last error if the node never responds', () => {
     const silent = 'echo the node does not respond >&2; false';
     expect(wait(silent, 1)).to.include({ status: 1, stderr: 'the node does not respond\n' });
   });
