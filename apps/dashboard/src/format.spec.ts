@@ -13,7 +13,7 @@ describe('formatting in the dashboard', () => {
     ]);
   });
 
-  it('shortens names, but keeps a digest that stands alone', () => {
+  it('shortens names, but keeps the digest of an image without a tag', () => {
     expect(['web:1@sha256:ab', 'host:5000/web@sha256:ab'].map(shortImage)).to.deep.equal([
       'web:1',
       'host:5000/web@sha256:ab',

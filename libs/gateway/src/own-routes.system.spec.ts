@@ -67,7 +67,7 @@ describe('routes from enxame.http, in a real HAProxy', () => {
     expect((await gateway.send('http://a.test/', { method: 'POST' })).status).to.equal(308);
   });
 
-  it('serves several ports, redirects other names, and gives the default route only what is left', async () => {
+  it('serves several ports, redirects other names, and gives the default route only unmatched requests', async () => {
     await gateway.serve({
       services: {
         rest: { 'enxame.http': '*' },
@@ -99,7 +99,7 @@ describe('routes from enxame.http, in a real HAProxy', () => {
     });
   });
 
-  it('checks the address that a trusted peer names, and otherwise that of the connection', async () => {
+  it("checks the client address that a trusted peer supplies, and otherwise the connection's address", async () => {
     const services = {
       near: { 'enxame.http': 'near.test', 'enxame.http.allow': '127.0.0.0/8' },
       far: { 'enxame.http': 'far.test', 'enxame.http.allow': '192.0.2.0/24, ::1' },
@@ -118,7 +118,7 @@ describe('routes from enxame.http, in a real HAProxy', () => {
     expect(await statuses()).to.deep.equal([403, 200, 404]);
   });
 
-  it('leaves a name with the older service, and serves the other names of the newer one', async () => {
+  it('leaves a contested name with the older service, and serves the other names of the newer one', async () => {
     await gateway.serve({
       services: { older: { 'enxame.http': 'a.test' }, newer: { 'enxame.http': 'a.test,b.test' } },
     });

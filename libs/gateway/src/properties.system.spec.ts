@@ -14,7 +14,7 @@ const sample = <T>(arbitrary: fc.Arbitrary<T>, numRuns: number): T[] =>
 const joined = (pieces: string[], maxLength: number) =>
   fc.array(fc.constantFrom(...pieces), { minLength: 1, maxLength }).map((all) => all.join(''));
 
-/** What means something to HAProxy's configuration, formats, converters, maps or commands. */
+/** Strings that have a special meaning in HAProxy's configuration, formats, converters, maps or commands. */
 const syntax = [
   ...' "\'\\#$%;,()[]{}<>@!-/.:*?&|=~^+aé😀',
   '${HOME}',
@@ -41,7 +41,7 @@ describe(`properties of the gateway, in a real HAProxy (SEED=${seed})`, () => {
   const router = (index: number, rule: string, middlewares: Labels = {}, more: Labels = {}) =>
     routed(`r${index}`, rule, middlewares, { service: `r${index}`, ...more });
 
-  it('keeps label text as text', async () => {
+  it('treats label text literally', async () => {
     const texts = sample(specialText, 120);
     const routers = texts.map((each, index) => {
       const value = JSON.stringify(each);

@@ -32,7 +32,7 @@ describe("Traefik's labels, in a real HAProxy", () => {
     });
   }
 
-  it('asks the agent about a password once, and refuses requests while the agent is away', async () => {
+  it('asks the agent about a password only once, and refuses requests while the agent is unavailable', async () => {
     const options = { users, realm: 'My "Shop"', removeheader: 'true', headerfield: 'X-User' };
     const labels = Object.entries(options).map(([name, value]) => [`m.basicauth.${name}`, value]);
     await gateway.serve({
@@ -114,7 +114,7 @@ describe("Traefik's labels, in a real HAProxy", () => {
     expect(headers['set-cookie']).to.deep.equal(['b=1', ...cookies]);
   });
 
-  it('refills a rate limit, and says when to come back', async () => {
+  it('refills a rate limit, and says when to retry', async () => {
     await gateway.serve({
       services: {
         ...routed('quick', 'Host(`a.test`)', { 'm.ratelimit.average': '20' }),

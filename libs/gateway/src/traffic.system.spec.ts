@@ -150,7 +150,7 @@ describe('traffic through a real HAProxy', () => {
     await slow;
   });
 
-  it('repeats a request after a dropped connection only if it is idempotent', async () => {
+  it('retries a request after a dropped connection only if it is idempotent', async () => {
     await gateway.serve({ services: { web }, tasks: { web: ['old', 'old'] } });
     let tries = 0;
     gateway.intercept = (_, request) => ++tries === 1 && request.socket.destroy().destroyed;
@@ -162,7 +162,7 @@ describe('traffic through a real HAProxy', () => {
     expect(records[1]).to.include({ status: 502, retries: 0, isTaskFailure: true });
   });
 
-  it('repeats a request unchanged, whatever its size and however the gateway has edited it', async () => {
+  it('retries a request unchanged, whatever its size and however the gateway has edited it', async () => {
     // Only a complete request can be repeated, so HAProxy must not start sending earlier.
     await gateway.serve({ services: { web } }, (file) =>
       file.replace('defaults routes\n', '$&  option http-buffer-request\n'),
@@ -231,7 +231,7 @@ describe('traffic through a real HAProxy', () => {
     expect((await send()).seen?.address).not.to.equal(first.seen?.address);
   });
 
-  it('believes X-Forwarded-* headers only from trusted peers', async () => {
+  it('trusts X-Forwarded-* headers only from trusted peers', async () => {
     const headers = {
       'x-forwarded-for': '192.0.2.1',
       'x-forwarded-proto': 'https',
@@ -314,7 +314,7 @@ describe('traffic through a real HAProxy', () => {
       expect((await send({ headers: { 'enxame-version': 'new' } }, '/sick')).seen?.revision).to.equal('new');
     });
 
-    it('repeats a GET that fails on the new version on the old one, and counts it against the new one', async () => {
+    it('retries a GET that fails on the new version on the old one, and counts it against the new one', async () => {
       await gateway.serve({ services: canary, tasks, percent: 100 });
       gateway.intercept = ({ revision }, _, response) =>
         revision === 'new' && Boolean(response.writeHead(500).end());
@@ -389,7 +389,7 @@ describe('traffic through a real HAProxy', () => {
     client.on('error', () => {}).destroy();
   });
 
-  it('logs each request, with its texts if the access log is on', async () => {
+  it('logs each request, with its host, target and user agent if the access log is on', async () => {
     await gateway.serve({ services: { web }, settings: { writesAccessLog: true } });
     await send({ headers: { 'user-agent': 'a "b" c' } }, '/x?y=1');
     await gateway.send('http://b.test/');

@@ -67,10 +67,10 @@ const exchanges: Record<string, Exchange> = {
   "the task's own 503": { headers: ['Accept: text/html'], status: '503 Busy' },
 };
 
-/** These describe one connection, or are the gateway's to add. */
+/** Headers that apply to a single connection, or that the gateway adds. */
 const hopHeader = /^(?:connection|content-length|transfer-encoding|x-real-ip|x-forwarded-.*)$/;
 
-/** As a tolerant program reads them: it trims names, and skips the lines that have no usable name. */
+/** Parses headers as a tolerant program does: trims names, and skips lines that have no usable name. */
 function fieldsOf(lines: readonly string[]): [string, string][] {
   return lines
     .flatMap((line): [string, string][] => {
@@ -248,7 +248,7 @@ describe('awkward requests and responses, in a real HAProxy', () => {
     expect(await statusOf(utf8('/caf%C3%A9?é'))).to.equal('200');
   });
 
-  it('refuses a response whose end is in doubt', async () => {
+  it('refuses a response whose length is ambiguous', async () => {
     for (const line of ['Content-Length : 1', 'Transfer-Encoding : chunked'])
       expect((await overHttp1({ responseHeaders: [line] })).response?.start).to.equal('502');
   });

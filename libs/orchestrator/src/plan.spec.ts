@@ -28,12 +28,12 @@ interface Given {
   tasks?: (Omit<Partial<Task>, 'id'> & { id: string; state?: TaskStatus['state'] })[];
   nodes?: Record<string, 'ready' | 'down' | 'disconnected' | 'unknown'>;
   drained?: string;
-  /** Cannot start containers. */
+  /** The node that cannot start containers. */
   faulty?: string;
   withoutService?: boolean;
 }
 
-/** Plans for one service `s` with its revision `r` on the given nodes; `n1` is there and ready unless said. */
+/** Plans for one service `s` with revision `r` on the given nodes. The default is one ready node, `n1`. */
 function planOf(given: Given) {
   const { template = {}, historyLimit = 5, nodes = { n1: 'ready' } } = given;
   let ids = 0;
@@ -108,7 +108,7 @@ function planOf(given: Given) {
   });
 }
 
-/** Renders changes, one a line. */
+/** Renders changes, one per line. */
 function linesOf(changes: readonly Change[]): string[] {
   return changes.map((change) => {
     if (change.op === 'delete') return `delete ${change.table} ${change.id}`;

@@ -43,7 +43,7 @@ describe("a task's data", () => {
     [volume('data', undefined, 'rclone'), 2, undefined],
     [bind('/srv/db'), 2, undefined],
   ];
-  it('is in a local volume only if it has a lasting name and lies on the node', () => {
+  it('is in a local volume only if the volume has a stable name and is stored on the node', () => {
     const found = local.map(
       ([mount, slot]) => dataOf({ Mounts: [mount] }, slot).find((one) => one.localVolume)?.localVolume,
     );

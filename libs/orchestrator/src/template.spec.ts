@@ -66,7 +66,7 @@ describe('comparing task templates', () => {
     });
   }
 
-  it('takes a template that is not there as equal to itself only', () => {
+  it('treats a missing template as equal only to itself', () => {
     const comparison = comparisonOf({ a: {} });
     expect(comparison.same(b, b)).to.equal(true);
     expect(comparison.same(a, b)).to.equal(false);

@@ -19,7 +19,7 @@ describe('a full backup target', function () {
     rmdirSync(address);
   });
 
-  it('gets back the space of the failed upload, and keeps the good backup', async () => {
+  it('frees the space of the failed upload, and keeps the good backup', async () => {
     const repository = new Repository({ target: { address, variables: {} }, name: 'data', password: 'key' });
     const store = (data: Buffer) => repository.backup({ stdin: Readable.from([data]), filename: 'dump' });
     await repository.run(['init']);

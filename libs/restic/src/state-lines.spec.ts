@@ -45,7 +45,7 @@ describe('the lines of states at a target', () => {
     expect(stateCandidates(states, { line: '0123456789ab' })).to.have.length(1);
   });
 
-  it('expire one by one, and never lose the newest to a clock that was ahead', () => {
+  it('expire separately, and never lose their newest state to a clock that was ahead', () => {
     const states = statesOf('a', 'a-1', 'a-1', 'a-1@9', 'a-1');
     expect(expiredStates({ states, images: [] }, 'a-1', { last: 1 })).to.have.members(['1', '2']);
   });

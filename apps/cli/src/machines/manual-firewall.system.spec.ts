@@ -24,7 +24,7 @@ describe('enxame up with a firewall that it cannot open', function () {
   this.timeout(60_000);
   const rejecting = 'iptables -A INPUT -p tcp --dport 22 -j ACCEPT; iptables -A INPUT -j REJECT';
 
-  it('names the ports that a last REJECT closes, with the commands that open them', () => {
+  it('names the ports that a final REJECT rule blocks, with the commands that open them', () => {
     expect(problemsOf(machineWith('m1', rejecting), machineWith('m2', 'true'))).to.deep.equal([
       `m1: its iptables rules block 2377/tcp, 2378/tcp, 4789/udp from the other nodes. Run these commands on that machine, and add the same rules to your saved rules (such as /etc/iptables/rules.v4):
     iptables -I INPUT -p tcp --dport 2377 -j ACCEPT
@@ -33,14 +33,14 @@ describe('enxame up with a firewall that it cannot open', function () {
     ]);
   });
 
-  it('goes on once those commands were run, and for a single machine', () => {
+  it('continues once those commands have been run, or if there is only one machine', () => {
     const [closed, other] = [machineWith('m1', rejecting), machineWith('m2', 'true')];
     const commands = problemsOf(closed, other)[0]!.split('\n').slice(1);
     expect(problemsOf(machineWith('m1', [rejecting, ...commands].join('\n')), other)).to.deep.equal([]);
     expect(problemsOf(closed)).to.deep.equal([]);
   });
 
-  it('names only what a worker needs of the ports that nftables closes', () => {
+  it('names only those ports blocked by nftables that a worker needs', () => {
     const chain = 'type filter hook input priority 0; policy drop; tcp dport { 22, 2378 } accept;';
     const worker = machineWith('m2', `nft 'table inet filter { chain input { ${chain} }; }'`);
     const [problem] = problemsOf(machineWith('m1', 'true'), worker);

@@ -23,7 +23,9 @@ const fresh = (number: number, fields: Partial<MachineFacts> = {}): MachineFacts
   ...fields,
 });
 
-/** Of a cluster with managers 1 to `managers` and workers up to `count`. */
+/**
+ * Returns the nodes of a cluster in which nodes 1 to `managers` are managers, and the rest up to `count` are workers.
+ */
 function nodesOf(managers: number, count: number): ClusterNode[] {
   return Array.from({ length: count }, (_, place) => {
     const number = place + 1;
@@ -65,7 +67,7 @@ function grow(
 const linesOf = (steps: Step[]): string[] => planLines(steps).map((line) => line.trimEnd());
 
 describe('plans for machines', () => {
-  it('makes fresh machines a cluster', () => {
+  it('turns fresh machines into a cluster', () => {
     const firewall = { kind: 'ufw' as const, closedPorts: ['2377/tcp', '4789/udp'] };
     const { problems, lines } = grow([fresh(1), fresh(2, { firewall }), fresh(3)]);
     expect(problems).to.deep.equal([]);
@@ -80,7 +82,7 @@ describe('plans for machines', () => {
     ]);
   });
 
-  it('opens the port for API tokens everywhere, but only on managers where all traffic is encrypted', () => {
+  it('opens the port for API tokens on every machine, or only on managers if all traffic is encrypted', () => {
     const firewall = { kind: 'ufw' as const, closedPorts: ['7443/tcp'] };
     const machines = [1, 2].map((number) => fresh(number, { ...installed, firewall }));
     const opened = (encryption: TrafficEncryption): string[] =>
@@ -171,13 +173,13 @@ describe('plans for machines', () => {
     it(what, () => expect(grow(machines, undefined, encryption)).to.deep.equal({ problems: [], lines }));
   }
 
-  it('refuses to encrypt all traffic where a kernel cannot', () => {
+  it('refuses to encrypt all traffic if a kernel lacks WireGuard', () => {
     expect(grow([fresh(1, { hasWireGuard: false })], undefined, 'on').problems).to.deep.equal([
       "root@10.0.1.11: --encryption on needs WireGuard, which is missing from the machine's kernel",
     ]);
   });
 
-  it('wants an odd number of managers, whatever comes', () => {
+  it('plans an odd number of managers, however many machines join', () => {
     expect([1, 2, 3, 4, 6, 7, 50].map(managersWanted)).to.deep.equal([1, 1, 3, 3, 3, 5, 5]);
     for (let managers = 1; managers <= 5; managers += 2) {
       for (let count = managers; count <= 8; count++) {
@@ -278,7 +280,7 @@ describe('plans for machines', () => {
     });
   }
 
-  it('removes no manager that nobody could follow', () => {
+  it('refuses a removal if no other manager can carry it out', () => {
     const only = planRemoval({ machine: member(1, nodesOf(1, 2)), withState: false });
     expect(only).to.deep.equal({
       problem:
@@ -430,7 +432,7 @@ describe('plans for machines', () => {
       expect(upgrade(nodes, machines)).to.deep.equal({ problems: [words], steps: [] }));
   }
 
-  it('reads what a machine says', () => {
+  it('parses the output of the inspection script', () => {
     const info = {
       ContainersRunning: 1,
       Swarm: {

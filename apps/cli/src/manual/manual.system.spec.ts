@@ -8,7 +8,7 @@ import { completion, shells } from './completion.js';
 import { manPage } from './man-page.js';
 import { wordsOf } from './words.js';
 
-/** What a shell prints that runs a script with these completions. */
+/** Runs a script in a shell and returns its output. */
 function printedBy(shell: string, option: string, script: string): string {
   const { stdout, stderr } = spawnSync(shell, [option, '-c', script], { encoding: 'utf8' });
   expect(stderr).to.equal('');
@@ -17,7 +17,7 @@ function printedBy(shell: string, option: string, script: string): string {
 
 const hasShell = (name: string): boolean => spawnSync(name, ['-c', 'true']).status === 0;
 
-/** Completions that bash offers behind these words. */
+/** Returns the completions that bash offers after these words. */
 function offeredBy(typed: string): string[] {
   const words = typed.split(' ');
   const script = `${completion(program, 'bash')}
@@ -34,7 +34,7 @@ describe('manual', () => {
     expect(offeredBy('enxame dev up up-')).to.deep.equal([]);
   });
 
-  it('is loaded by zsh from its folder, and offers the same there', function () {
+  it('is loaded by zsh from its directory, and offers the same completions', function () {
     if (!hasShell('zsh')) {
       console.log('      skipped: zsh is not installed');
       this.skip();
@@ -42,7 +42,7 @@ describe('manual', () => {
     const folder = mkdtempSync(join(tmpdir(), 'enxame-zsh-'));
     try {
       writeFileSync(join(folder, '_enxame'), completion(program, 'zsh'));
-      // Outside of a line that is typed there is nothing that could show what is offered.
+      // zsh can show completions only on an interactive line, so stubs print them instead.
       const script = `fpath=(${folder} $fpath); autoload -Uz compinit; compinit -D -u; print $_comps[enxame]
         _describe() { print -l -- "\${(P@)2}" }; _files() { print files }
         typed() { words=("$@"); CURRENT=$#; PREFIX=$words[-1]; $_comps[enxame] }
@@ -62,7 +62,7 @@ describe('manual', () => {
     }
   });
 
-  it('is loaded by fish, which shows what it offers', function () {
+  it('is loaded by fish, which lists the completions', function () {
     if (!hasShell('fish')) {
       console.log('      skipped: fish is not installed');
       this.skip();
@@ -102,7 +102,7 @@ describe('manual', () => {
     expect(manPage(program)).to.contain('Example: \\fBenxame check\\fR');
   });
 
-  it('names every command in each of its forms, and hides what is not for people', () => {
+  it('lists every command in the man page and the completions, except hidden commands', () => {
     const paths = wordsOf(program).map(({ path }) => path);
     expect(paths).to.include.members(['enxame', 'enxame dev up', 'enxame restore']);
     expect(paths).to.not.include('enxame installed').and.not.include('enxame cluster');

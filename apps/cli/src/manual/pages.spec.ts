@@ -23,7 +23,7 @@ function commandsIn(script: string): string[][] {
   );
 }
 
-/** Why the CLI would refuse these arguments. No action runs. */
+/** Returns the error with which the CLI would reject these arguments. No action runs. */
 async function refusalOf(args: string[]): Promise<CommanderError | undefined> {
   const silence = (command: Command): void => {
     command.exitOverride().configureOutput({ writeOut: () => undefined, writeErr: () => undefined });
@@ -63,7 +63,7 @@ describe("the manual's pages", () => {
     expect(wrong).to.deep.equal([]);
   }).timeout(60_000);
 
-  it('would not pass with a wrong command, option or argument', async () => {
+  it('would fail the check with a wrong command, option or argument', async () => {
     const page =
       '`enxame why`, `enxame volume mv`, `enxame status --all`\n```sh\nenxame why   # web\necho | enxame check now\n```';
     expect((await wrongCommandsIn(page)).map((line) => line.split(':')[0])).to.deep.equal([

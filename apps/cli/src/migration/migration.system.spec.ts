@@ -135,7 +135,7 @@ function plan(fields: Partial<MigrationRequest> = {}): ReturnType<typeof planMig
 }
 
 describe('migration', () => {
-  it('takes along what is to run again, and says what stays and differs', () => {
+  it('migrates the workloads that should keep running, and reports what stays and what differs', () => {
     const made = plan();
     expect(made.problems).to.deep.equal([]);
     expect(comingLines(made).map((line) => line.trimEnd())).to.deep.equal([
@@ -199,13 +199,13 @@ describe('migration', () => {
     });
   }
 
-  it('needs no value of a secret whose service stays, and goes on with what it has made', () => {
+  it('needs no value for a secret whose service is excluded, and resumes with the objects that it has already created', () => {
     expect(plan({ except: ['shop_web'], knownSecrets: new Set() }).problems).to.deep.equal([]);
     const taken = { ...none, volumes: ['data'] };
     expect(plan({ new: { ...fresh, taken }, made: taken }).problems).to.deep.equal([]);
   });
 
-  it('gives images names where services asked for digests', () => {
+  it('names the images that services refer to by digest', () => {
     const names = new ImageNames(images);
     const asked: [reference: string, name: string][] = [
       [`nginx:1@${digest('1')}`, 'nginx:1'],
@@ -226,7 +226,7 @@ describe('migration', () => {
     ]);
   });
 
-  it('lets a service rest, and names by the ids of another engine what it uses', () => {
+  it("makes a service spec idle, and maps its references to another engine's IDs", () => {
     const rested = atRest(web);
     expect(rested).to.deep.equal({
       ...web,
@@ -247,7 +247,7 @@ describe('migration', () => {
     expect(TaskTemplate.Placement?.Constraints?.[0]).to.equal('node.id == new');
   });
 
-  it('makes a container again with its nameless volumes and its neighbours', () => {
+  it('recreates a container with its anonymous volumes and its references to other containers', () => {
     const mounts = [
       { Type: 'volume', Name: 'v1', Source: '/x', Destination: '/data', RW: true },
       { Type: 'volume', Name: 'v2', Source: '/y', Destination: '/more', RW: false },
@@ -279,7 +279,7 @@ describe('migration', () => {
     });
   });
 
-  it('finds where a container has a secret, in memory alone', () => {
+  it("finds a secret's mount in a container, but only on a tmpfs", () => {
     const lines = [
       '900 880 0:300 /abc /run/secrets/my\\040key ro,relatime - tmpfs tmpfs rw',
       '901 880 8:1 /def /run/secrets/other ro - ext4 /dev/sda1 rw',
@@ -291,7 +291,7 @@ describe('migration', () => {
     expect(secretPlace(lines, 'def')).to.equal(undefined);
   });
 
-  it('copies a volume while it is in use, and then what has changed', async () => {
+  it('copies a volume while it is in use, and then the changed files', async () => {
     const folder = mkdtempSync('/dev/shm/enxame-volume-');
     const [from, to] = [join(folder, 'from'), join(folder, 'to')];
     const copy = { name: 'data', from, to, stateFile: join(folder, 'state') };
@@ -310,7 +310,7 @@ describe('migration', () => {
       writeFileSync(join(from, 'log/2'), 'two');
       rmSync(join(from, 'log/1'));
       renameSync(join(from, 'log'), join(from, 'logs'));
-      // Once more, as after a run that was broken off.
+      // Twice, as after an interrupted run.
       for (const _ of [1, 2]) await copyChanges(copy);
       expect(existsSync(join(to, 'log'))).to.equal(false);
       expect(readdirSync(join(to, 'logs'))).to.deep.equal(['2']);

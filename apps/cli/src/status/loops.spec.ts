@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { loopsScreen } from './loops.js';
 
 describe('enxame debug loops', () => {
-  it('shows what each did last, why, and what went wrong', () => {
+  it("shows each loop's last run, its cause and its error", () => {
     const shown = loopsScreen([
       {
         name: 'services and tasks',
@@ -28,7 +28,7 @@ describe('enxame debug loops', () => {
     ]);
   });
 
-  it('leads to the leader', () => {
+  it('points to the leader when run on another manager', () => {
     const off = { name: 'attachments', state: 'off', runs: 4, failures: 0 } as const;
     expect(loopsScreen([off])).to.deep.equal([
       'This manager is not the leader. `docker node ls` shows the leader.',

@@ -94,7 +94,7 @@ describe('facts of a cluster', () => {
       });
     });
 
-  it('have no blocked way that is open by now', async () => {
+  it('omit a blocked path that has opened since it was last tested', async () => {
     answers[clusterHealth] = healthOf(1);
     answers[`${clusterHealth}?check=1`] = healthOf(0);
     expect(await readFacts({ host: `unix://${socket}` })).to.deep.include({ kind: 'cluster', blocked: [] });

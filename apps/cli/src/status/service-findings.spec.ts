@@ -191,7 +191,7 @@ describe('status findings for services', () => {
     );
   });
 
-  it('mentions ignored Traefik labels, unless a proxy of the user may read them', () => {
+  it("mentions ignored Traefik labels, unless the user's own proxy may read them", () => {
     const kindsWith = (PublishedPort: number): string[] => {
       const facts = { routes: { ignoredTraefikServices: 2 }, services: [{ ports: [{ PublishedPort }] }] };
       return ignoredTraefikLabels(facts as ClusterFacts).map(({ kind }) => kind);
@@ -199,7 +199,7 @@ describe('status findings for services', () => {
     expect([kindsWith(8080), kindsWith(443)]).to.deep.equal([['advice'], []]);
   });
 
-  it('ranks a problem by the replicas that serve', () => {
+  it("sets a problem's severity by the number of working replicas", () => {
     const severityOf = (running: number, unsteady = 0): unknown => {
       const health = { completed: 0, abandoned: 0, isCrashLooping: unsteady > 0, unsteady, tasks: [] };
       const services = [

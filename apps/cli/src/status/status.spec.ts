@@ -77,7 +77,7 @@ const silent = (facts: NodeFacts): NodeFacts => {
   return rest;
 };
 
-/** `+` is advice, `!` is wrong; then the commands. */
+/** In `found`, `+` marks advice and `!` marks a problem. The suggested commands follow. */
 const cases: [what: string, facts: Facts, found: string[][]][] = [
   ['a cluster that is well', well, []],
   [
@@ -344,7 +344,10 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
   ],
 ];
 
-/** Of nodes 1 to 3: whose tries found what, and whom they heard. */
+/**
+ * Returns the health of nodes 1 to 3. `faults` has each node's failed link tests, and `heard` has the nodes whose
+ * packets it received.
+ */
 function gathered(faults: Record<number, LinkFault[]>, heard: Record<number, number[]>): GatheredHealth[] {
   return [1, 2, 3].map((number) => ({
     id: `n${number}` as NodeId,
@@ -365,7 +368,7 @@ const fault = (to: number, port: string, how: LinkFault['how'] = 'silent'): Link
   how,
 });
 
-describe('ways between nodes', () => {
+describe('paths between nodes', () => {
   const ways: [what: string, nodes: GatheredHealth[], found: string[]][] = [
     ['open ones', gathered({}, {}), []],
     [
@@ -480,7 +483,7 @@ describe('enxame status', () => {
     expect(causes).to.deep.equal(['node/node/m2', undefined]);
   });
 
-  it('keeps the key of a disk from the forecast until it is full', () => {
+  it('keeps the same key for a disk problem from the forecast until the disk is full', () => {
     const filling = { ...health, disk: { ...health.disk, fullInMs: dayMs / 2 } };
     const [soon, full] = [filling, withDisk(0)].flatMap((each) =>
       problemsOf(withNodes(manager(1, { health: each }))),
@@ -509,7 +512,7 @@ Problems
 `);
   });
 
-  it('tells a worker`s user who sees the cluster', () => {
+  it('tells the user on a worker to ask a manager for the whole cluster', () => {
     expect(screenOf(alone, [])).to.equal(`m4 runs Enxame 0.7.0. Disk: 41.5 GB of 100 GB free.
 It is a worker. To see the whole cluster, ask a manager:
       ssh root@10.0.1.11 enxame status

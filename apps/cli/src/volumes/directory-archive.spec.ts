@@ -20,7 +20,7 @@ describe('the archive of a directory', () => {
     expect(outcome).to.contain('./a changed during the import');
   });
 
-  it('takes only numeric owners', () => {
+  it('accepts only numeric owners', () => {
     expect(['7', ' 0:12 ', 'postgres', '7:', '-1'].map(parseOwner)).to.deep.equal([
       { uid: 7, gid: 7 },
       { uid: 0, gid: 12 },

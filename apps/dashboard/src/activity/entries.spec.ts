@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { timeline, type Entry } from './entries.js';
 
 describe('the timeline', () => {
-  it('folds equal audit entries of one caller, and sorts them among the events', () => {
+  it('merges equal audit entries of one caller, and sorts them among the events', () => {
     const at = (minute: number): string => `2026-01-01T03:0${minute}:00Z`;
     const call = (minute: number, token: string, status: number) =>
       ({ time: at(minute), token, status, method: 'POST', path: '/build' }) as AuditEntry;

@@ -101,7 +101,7 @@ describe("the dashboard's connection", () => {
       return { isVisible, acquire, release: acquire(path, {}), state: watchOf(path).state };
     }
 
-    it('share a channel until the last screen has gone', async () => {
+    it('share a channel until the last screen releases it', async () => {
       const { acquire, release } = watch();
       acquire(path, {})();
       await pass(200);

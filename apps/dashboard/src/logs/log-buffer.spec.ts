@@ -10,7 +10,7 @@ const textsOf = (buffer: LogBuffer, search?: string): string[] =>
   buffer.lines(search).map(({ text }) => text);
 
 describe('LogBuffer', () => {
-  it('reads the same lines however the stream is cut, with and without a TTY', () => {
+  it('reads the same lines however the stream is split, with and without a TTY', () => {
     const line = fc.record({ text: fc.string({ unit: 'grapheme' }), isStderr: fc.boolean() });
     const property = fc.property(
       fc.array(line),
@@ -44,7 +44,7 @@ describe('LogBuffer', () => {
     expect(textsOf(buffer)).to.deep.equal(['red\tand', `${'x'.repeat(lineLengthMax)}…`]);
   });
 
-  it('keeps the newest lines, and searches those as they come', () => {
+  it('keeps the newest lines, and searches new lines as they arrive', () => {
     const buffer = new LogBuffer();
     buffer.push(lineOf('First Error'));
     expect(textsOf(buffer, 'eRR')).to.deep.equal(['First Error']);

@@ -15,7 +15,7 @@ const samples: unknown[] = [
   ...'host always none global dnsrr pause start-first udp golang disabled service_healthy image'.split(' '),
 ];
 
-/** What the keys under a path need beside them. */
+/** The sibling keys that the keys under each path require. */
 const contexts: Record<string, unknown> = {
   'services.*.build': { context: '.' },
   'services.*.configs': [{ source: 'a' }],
@@ -68,7 +68,7 @@ function projectFor(key: string): unknown {
   return project;
 }
 
-/** The stack with its warnings, or a refusal that is not about the form of a value. */
+/** Returns the stack with its warnings, or an error unless the error is about a value's format. */
 function outcomeOf(project: unknown): string | undefined {
   try {
     return JSON.stringify(
@@ -91,7 +91,7 @@ describe("the keys of Compose's schema", () => {
         [before, undefined].includes(outcomeOf(put(project, key.split('.'), sample))),
       );
     });
-    // These choose other files. The tests of loading cover them.
+    // These keys refer to other files. The loader's tests cover them.
     const loading = /^include\.|\.(extends|env_file)\./;
     expect(withoutEffect.filter((key) => !loading.test(key))).to.deep.equal([
       // Compose starts the same containers with and without these.

@@ -347,7 +347,7 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     expect(warningsOf(stack).join()).to.match(/enxame.http=HOSTNAME.*enxame forward web 15432:5432/);
   });
 
-  it('refuses with the line what it cannot deploy', () => {
+  it('rejects what it cannot deploy, and names the line', () => {
     const large = Object.fromEntries(Array.from({ length: 101 }, (_each, index) => [`site/${index}`, 'x']));
     const cases: [string, string][] = [
       ['mem_limit: lots', 'services.web.mem_limit: expected a size such as 512m, but found "lots"'],

@@ -33,7 +33,7 @@ function mountsOf({ services }: Stack): string[] {
 }
 
 describe('--binds-as-volumes', () => {
-  it('keeps together what was together', () => {
+  it('keeps binds that shared files in one volume', () => {
     expect(
       mountsOf(convert({ nginx: './media/:/n:ro', app: './media:/a', thumbs: './media/small:/t:ro' })),
     ).to.deep.equal(['shop_media:/n:ro', 'shop_media:/a', 'shop_media/small:/t:ro']);
@@ -52,7 +52,7 @@ describe('--binds-as-volumes', () => {
     ).to.deep.equal(['shop_site-uploads:/a', 'shop_site-uploads:/n/uploads:ro /n/index.html']);
   });
 
-  it('keeps apart what was apart', () => {
+  it('gives unrelated paths separate volumes', () => {
     const { services } = convert({
       a: 'data:/a',
       b: './data:/a',
@@ -86,7 +86,7 @@ describe('--binds-as-volumes', () => {
     ).to.deep.equal(['shop_x:/a']);
   });
 
-  it('keeps the volumes of 0.4.0, which converted each bind by itself', () => {
+  it('keeps the volumes of 0.4.0, which converted each bind separately', () => {
     const mounts = { app: './data:/a', db: 'data:/d', worker: './data/uploads:/w' };
     const after = Object.entries(mounts).map(([name, list]) => convert({ [name]: list }));
     const stack = convert(mounts, { after });
@@ -113,7 +113,7 @@ describe('--binds-as-volumes', () => {
     );
   });
 
-  it('copies what the program edits into the volume, and goes on sending settings and scripts', () => {
+  it('copies files that the program edits into the volume, and keeps sending settings and scripts', () => {
     const files = {
       'config/app.yaml': 'x',
       'db.sqlite3': 'x',

@@ -201,7 +201,7 @@ describe('loading a Compose project', () => {
     for (const [files, message] of cases) expect(() => projectOf(files)).to.throw(ComposeError, message);
   });
 
-  it('refuses input that is too large, or would become so', () => {
+  it('rejects input that is too large, or would be after expansion', () => {
     const levels = (line: (level: number) => string): string =>
       Array.from({ length: 30 }, (_each, level) => line(level)).join('\n');
     const cases: [Files, string][] = [

@@ -130,7 +130,7 @@ describe('planning a stack', () => {
     ]);
   });
 
-  it('leaves to the cluster the restart counter, the label of a token on volumes, and an autoscaled count', () => {
+  it("keeps the cluster's restart counter, the volume label added for a token, and an autoscaled count", () => {
     const scaled = stackOf(withWeb(`${keys}\ndeploy: {labels: [enxame.scale=1..9]}`, rest));
     for (const [each, expected] of [
       [scaled, 'unchanged'],
@@ -183,7 +183,7 @@ describe('planning a stack', () => {
     expect(summary(job, deployed(stackOf(withWeb(''))))[0]).to.match(/^recreate/);
   });
 
-  it('finds what left the project, except the parts of an inactive profile', () => {
+  it('finds resources that were removed from the project, except those of an inactive profile', () => {
     const file = withWeb(
       'ports: [80:80]',
       '  debug: {image: a, profiles: [a], networks: [n]}\nnetworks: {n: }',
@@ -238,7 +238,7 @@ describe('planning a stack', () => {
     ).to.deep.equal([['db'], ['db'], [], []]);
   });
 
-  it('shows a renamed volume as one that is left and one that starts empty', () => {
+  it('shows a renamed volume as one unmounted volume and one new, empty volume', () => {
     const project = (name: string): Stack =>
       stackOf(withWeb(`volumes: [${name}:/a, same:/b, /c]`, `volumes: {${name}: , same: }`));
     const volumes = ['shop_old', 'shop_same'].map((name) => ({ name, nodes: ['n1'] }));
@@ -278,7 +278,7 @@ describe('planning a stack', () => {
     expect(planStack(internal, deployed(stack), imagesOf(internal)).warnings).to.have.length(1);
   });
 
-  it('notices a change by somebody else, but not the progress of an update', () => {
+  it('notices a change by another user, but not the progress of an update', () => {
     const [before, after] = [deployed(stack), deployed(stack)];
     Object.assign(after.services[0]!, {
       Version: { Index: 2 },

@@ -21,7 +21,7 @@ describe("HAProxy's log", () => {
     });
   });
 
-  it('keeps every total, and moves no request past a failure', () => {
+  it('keeps every total, and never merges requests across a failure', () => {
     const outcome = fc.constantFrom(
       '200 0 --',
       '200 0 --',

@@ -37,7 +37,7 @@ describe('the route table', () => {
     [{ 'enxame.http.sticky': 'yes' }, 'is neither true nor false'],
     [{ 'enxame.http.timeout': 'soon' }, 'is not a duration'],
   ];
-  it('refuses a wrong value of its own labels, and names the label', () => {
+  it('rejects an invalid value in an enxame.http label, and names the label', () => {
     for (const [labels, reason] of refusals) {
       expect(ownRoutes('web', { Labels: { 'enxame.http': 'a.test', ...labels } })[0]?.error)
         .to.include(`invalid label ${Object.entries(labels)[0]?.join('=')}: `)
@@ -126,7 +126,7 @@ describe('the route table', () => {
     expect(statesWith('middlewares')).to.deep.equal(['web@swarm closed']);
   });
 
-  it("takes a middleware from the router's own stack first, and closes the route where that leaves a choice", () => {
+  it("takes a middleware from the router's own stack first, and closes the route if the name is ambiguous", () => {
     const inStack = (stack: string, labels: Labels) => ({ ...labels, 'com.docker.stack.namespace': stack });
     const defining = (stack: string) =>
       inStack(stack, labelsOf(stack, `Host(\`${stack}\`)`, { 'm.addprefix.prefix': `/${stack}` }));
@@ -140,7 +140,7 @@ describe('the route table', () => {
     });
   });
 
-  it('is the same after any changes as when it is built from nothing, and names every service that changed', () => {
+  it('equals a freshly built table after any sequence of changes, and reports every service that changed', () => {
     const variants = [
       undefined,
       {},

@@ -111,7 +111,7 @@ describe('cron expressions', () => {
     )
     .map(([day, ms]) => Date.parse(day) + ms);
 
-  it('give the same times from wherever one starts, or an error for the user', () => {
+  it('give the same times from any starting point, or a user error', () => {
     let parsed = 0;
     const property = fc.property(
       fc.array(field, { minLength: 2, maxLength: 3 }),

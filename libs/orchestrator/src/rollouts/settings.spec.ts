@@ -15,7 +15,7 @@ function specWith(labels: Record<string, string>, more: Partial<ServiceSpec> = {
 }
 
 describe('the rollout labels', () => {
-  it('have defaults, and take values as people write them', () => {
+  it('have defaults, and accept values as people write them', () => {
     expect(rolloutSettings(specWith({}))).to.deep.equal({
       strategy: 'canary',
       steps: [10, 50],
@@ -33,7 +33,7 @@ describe('the rollout labels', () => {
     });
   });
 
-  it('refuse wrong values by name, and ignore them in a spec that was stored earlier', () => {
+  it('reject invalid values and name the label, but ignore them in a spec that was stored earlier', () => {
     const wrong = {
       steps: ['', '0', '50,10', '10,10', '10,', '101', '2.5'],
       'step-time': ['60x', '0', '500ms'],

@@ -36,7 +36,7 @@ describe('the verdict on a new version', () => {
     });
   }
 
-  it('gives its numbers', () => {
+  it('includes the figures in its reason', () => {
     expect(judge({ old: traffic(0, 270), new: traffic(0, 30, slow(1)) }, 0.01, 'end').reason).to.equal(
       'slow responses: 30 of 30 requests (100%) took over 100 ms on the new version, 0 of 270 on the old',
     );

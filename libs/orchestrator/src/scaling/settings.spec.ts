@@ -36,7 +36,7 @@ const pieces = [
 const texts = fc.array(fc.constantFrom(...pieces), { maxLength: 6 }).map((parts) => parts.join(''));
 
 describe('the labels of autoscaling and start order', () => {
-  it('take a URL as people write it', () => {
+  it('accept a URL as people write it', () => {
     const urlOf = (text: string) => scaleSettingsOf(specOf({ 'enxame.scale.url': text }))?.url;
     for (const text of [
       ':80/q?a=1',
