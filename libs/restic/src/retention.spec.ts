@@ -46,7 +46,7 @@ describe('the retention of backups', () => {
     expect(survivors(all, { last: 1 })).to.deep.equal([3]);
   });
 
-  it("keeps backups that any service's retention wants, backups of another kind, and everything if there is no retention", () => {
+  it('keeps backups that any service wants, other kinds, and everything if no retention is set', () => {
     const all = [backupAt(1, { kind: 'command' }), backupAt(2), backupAt(3), backupAt(4)];
     expect(survivors(all, { last: 1 }, { last: 2 })).to.deep.equal([1, 3, 4]);
     expect(survivors(all)).to.deep.equal([1, 2, 3, 4]);

@@ -199,7 +199,7 @@ describe('migration', () => {
     });
   }
 
-  it('needs no value for a secret whose service is excluded, and resumes with the objects that it has already created', () => {
+  it('needs no secret of an excluded service, and resumes with objects it already created', () => {
     expect(plan({ except: ['shop_web'], knownSecrets: new Set() }).problems).to.deep.equal([]);
     const taken = { ...none, volumes: ['data'] };
     expect(plan({ new: { ...fresh, taken }, made: taken }).problems).to.deep.equal([]);

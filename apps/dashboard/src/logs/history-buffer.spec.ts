@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { HistoryBuffer } from './history-buffer.js';
 
 describe('HistoryBuffer', () => {
-  it('reads lines from arbitrary chunks, lists a missing node once, and is loaded only when the manager has caught up', () => {
+  it('reads lines from any chunks, lists a missing node once, and is loaded only once caught up', () => {
     const buffer = new HistoryBuffer();
     const send = (batch: object): void => {
       for (const byte of Buffer.from(`${JSON.stringify({ lines: [], ...batch })}\n`))
