@@ -1,7 +1,7 @@
-/** The Docker API as the benches call it. */
+/** A minimal Docker API client for the benchmarks. */
 import { request } from 'node:http';
 
-/** A call of the Docker API over the socket, without the CLI's own time. */
+/** Calls the Docker API directly over the socket, so that measurements exclude the time of the CLI. */
 export function call<T>(socketPath: string, method: string, path: string, body?: unknown): Promise<T> {
   return new Promise((resolve, reject) => {
     const payload = body === undefined ? undefined : JSON.stringify(body);

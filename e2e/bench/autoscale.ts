@@ -12,7 +12,7 @@ import { eventually, TestCluster } from '../harness/cluster.js';
 import { GatewayClient } from '../harness/gateway.js';
 import { machineLoad, spread, summarize } from './figures.js';
 
-/** For the count to reach the new load. */
+/** Time allowed for the replica count to adjust to the new load. */
 const settleMs = 12_000;
 
 export async function benchAutoscale(isQuick: boolean): Promise<void> {
@@ -64,7 +64,7 @@ async function fromContainer(cluster: TestCluster, runs: number): Promise<void> 
 async function fromZero(cluster: TestCluster, gateway: GatewayClient, runs: number): Promise<void> {
   const url = 'https://sleepy.localhost/';
   const nodeOf = (turn: number) => ({ node: gateway.nodes[turn % gateway.nodes.length], waitMs: 70_000 });
-  // With a replica on every node at first, each has the image, as after any deployment that has run there.
+  // Start with a replica on every node, so that each node has the image, as it would after an earlier deployment.
   await createDemo(
     cluster,
     'sleepy',
@@ -93,7 +93,7 @@ async function fromZero(cluster: TestCluster, gateway: GatewayClient, runs: numb
 }
 
 async function underLoad(cluster: TestCluster, gateway: GatewayClient, steadyMs: number): Promise<void> {
-  // Slow answers keep the requests open, instead of the clients busy with handshakes.
+  // Slow responses keep requests open, and keep the clients from spending their time on handshakes.
   const url = 'https://web.localhost/?delay=2500';
   // A short window, so that any flapping shows within the run.
   const labels = [

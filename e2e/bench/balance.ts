@@ -1,7 +1,8 @@
 /**
- * `npm run bench -- balance`: what a client outside gets through a published port, of what it gets from the same program on the
- * node itself; beside HAProxy and dockerd's published port. `BALANCE=10,10000` names how many services the cluster has; the others
- * have a published port, too, and their tasks on simulated nodes. `NODES=2000` says how many of those there are.
+ * `npm run bench -- balance`: the throughput that an external client gets through a published port, as a share of what
+ * it gets from the same program running directly on the node. Compares with HAProxy and dockerd's published port.
+ * `BALANCE=10,10000` sets the numbers of services in the cluster. The additional services also publish a port, and
+ * their tasks are on simulated nodes. `NODES=2000` sets the number of simulated nodes.
  */
 import { findHaproxy } from '#libs/configuration';
 import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
@@ -25,12 +26,15 @@ const seconds = 2;
 const [publishedPort, haproxyPort, localPort, ownPort] = [18_080, 18_081, 18_082, 8_080];
 const archive = join(demoImages, 'enxame-demo-1.tar');
 const others = { nodes: Number(process.env['NODES'] ?? 10), replicas: 3, waitMs: 10 * 60_000 };
-/** Of the block for benchmarks (RFC 2544): real nodes build their ways there, and nothing is sent. */
+/** From the address block for benchmarks (RFC 2544). Real nodes add routes to it, but send nothing there. */
 const simulatedSubnet = '198.19';
 const nowhere = ['unreachable', `${simulatedSubnet}.0.0/16`];
-/** Heartbeats go on. */
+/** The machine is never completely idle, because the nodes keep sending heartbeats. */
 const busyShareMax = 0.05 + Math.min(0.2, others.nodes / 10_000);
-/** The machines' wire is a bridge in the first one, whose firewall would see what the others send each other, and its own packets twice. */
+/**
+ * The nodes are connected by a bridge on the first node. With this setting on, that node's firewall would see the
+ * traffic between the other nodes, and would see its own packets twice.
+ */
 const wireFirewall = '/proc/sys/net/bridge/bridge-nf-call-iptables';
 
 export async function benchBalance(): Promise<void> {
@@ -109,7 +113,7 @@ export async function benchBalance(): Promise<void> {
   }
 }
 
-/** The node that joined last is the hardest to find among all. */
+/** Makes the node leave and rejoin. The node that joined last is the worst case for a lookup among all nodes. */
 async function joinAgain(cluster: TestCluster, node: number): Promise<void> {
   const { joinToken, target } = await placeOf(cluster);
   await cluster.docker(['swarm', 'leave'], { node });
@@ -117,8 +121,8 @@ async function joinAgain(cluster: TestCluster, node: number): Promise<void> {
 }
 
 /**
- * As from another client: a container refuses a port that it has just served through another node, whose clients' clocks are
- * others for TCP.
+ * Gives the client a separate source address for the target, so that it looks like another client. A container refuses
+ * a source port that it has just served through another node, because the TCP timestamps on the two paths differ.
  */
 async function useOwnAddress(client: OutsideClient, target: string): Promise<void> {
   const own = client.address.replace(/\.\d+$/, '.210');
@@ -126,7 +130,7 @@ async function useOwnAddress(client: OutsideClient, target: string): Promise<voi
   await client.run('ip', ['route', 'add', `${target}/32`, 'dev', 'eth0', 'src', own]);
 }
 
-/** The ways take turns, so that a slow moment of the machine is every way's. */
+/** Measures the paths in turns, so that a slow period of the machine affects all of them. */
 async function compare(
   client: OutsideClient,
   ways: Record<string, string>,
@@ -162,7 +166,7 @@ async function rateOf(client: OutsideClient, target: string, isKept: boolean): P
   return Number(rate);
 }
 
-/** What a node's table holds beside the service that is measured. */
+/** Creates additional services, to fill each node's load-balancing table. */
 async function createServices(socket: string, from: number, to: number): Promise<void> {
   const Constraints = ['node.hostname!=node-1', 'node.hostname!=node-2'];
   await forEachOf(Math.max(0, to - from), (number) =>

@@ -1,11 +1,12 @@
 /**
- * The most that any balancer could reach on the same devices: two machines on a local cluster's wire without a rule, a translation or
- * a table of connections. One routes to a container of its own; the other passes packets on to it by VXLAN, and the answers back.
+ * A baseline: the best that any load balancer could reach on the same devices. Two machines are attached to a local
+ * cluster's bridge, without firewall rules, NAT or connection tracking. One routes packets to its own container. The
+ * other forwards packets to that container over VXLAN, and forwards the replies back.
  */
 import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import type { OutsideClient } from '../harness/outside-client.js';
 
-/** The container's addresses, of the block for benchmarks (RFC 2544). */
+/** The container's addresses, from the block for benchmarks (RFC 2544). */
 export const bareAddresses = { routed: '198.18.0.2', passedOn: '198.18.0.3' };
 const [home, entry, container] = [
   'enxame-bench-home',
@@ -55,7 +56,7 @@ export class BareWays {
       'route add default via 198.18.0.1',
     );
     await client.run('ip', ['route', 'add', routed, 'via', onWire(0)]);
-    // The answers find their way back through the tunnel by an address of the client's that comes this way alone.
+    // The client uses a separate source address for this path, so that the replies are routed back through the tunnel.
     await client.run('ip', ['addr', 'add', `${onWire(2)}/24`, 'dev', 'eth0']);
     await client.run('ip', ['route', 'add', passedOn, 'via', onWire(1), 'src', onWire(2)]);
     this.#server = spawn('ip', ['netns', 'exec', container, program], { stdio: 'ignore' });

@@ -1,4 +1,4 @@
-/** One small image, the same in every engine that is measured: busybox alone. */
+/** A small image that contains only busybox. Every engine is measured with this same image. */
 import { copyFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '../harness/cluster.js';
@@ -7,7 +7,7 @@ import type { DockerdPeer } from './dockerd.js';
 export const benchImage = 'bench/busybox:1';
 export const idleCommand = ['/bin/busybox', 'sleep', '100000'];
 
-/** A root file system of busybox, for a runtime that takes folders. */
+/** Creates a busybox root file system, for a runtime that takes a directory instead of an image. */
 export function makeRootfs(folder: string): string {
   const rootfs = join(folder, 'rootfs');
   mkdirSync(join(rootfs, 'bin'), { recursive: true });
@@ -15,7 +15,10 @@ export function makeRootfs(folder: string): string {
   return rootfs;
 }
 
-/** The same image for both: imported by dockerd, saved as an archive, loaded by us. */
+/**
+ * Imports the root file system into dockerd and saves the image as an archive for Enxame to load, so that both use the
+ * same image. Returns the archive's path.
+ */
 export async function importAndSave(dockerd: DockerdPeer, rootfs: string, folder: string): Promise<string> {
   const layer = join(folder, 'rootfs.tar');
   const archive = join(folder, 'image.tar');

@@ -1,4 +1,7 @@
-/** `npm run bench -- build`: ten steps, two of them commands, with either way to build, beside dockerd. */
+/**
+ * `npm run bench -- build`: builds a Dockerfile of ten steps, two of them `RUN`, with the classic builder and with
+ * buildx. Compares with dockerd.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,9 +17,9 @@ const files = 20;
 
 interface Builder {
   name: string;
-  /** Times as fast as dockerd: most of a build with buildx is what the plugin itself takes. */
+  /** Target speedups over dockerd. With buildx, most of a build's time is spent in the plugin itself. */
   aims: { uncached: number; cached: number };
-  /** Of `docker`. */
+  /** The arguments for `docker`. */
   command: readonly string[];
   env: Record<string, string>;
 }
@@ -106,7 +109,7 @@ function buildersIn(folder: string): Builder[] {
   ];
 }
 
-/** Seconds of each build, as the CLI sees it. One more is made first. */
+/** Returns the duration of each build in seconds, as the CLI sees it. An extra warm-up build runs first. */
 async function timedBuilds(socket: string, { command, env }: Builder, runs: number): Promise<number[]> {
   const samples: number[] = [];
   for (let i = 0; i <= runs; i++) {

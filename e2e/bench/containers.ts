@@ -1,7 +1,7 @@
 /**
- * `npm run bench -- containers`: what a node's engine takes for the everyday things, beside dockerd in the same run:
- * `docker run`, `docker exec`, a hundred starts at once, long logs, a container that talks without pause, and what a
- * thousand idle containers cost.
+ * `npm run bench -- containers`: the cost of everyday operations on one node, compared with dockerd in the same run:
+ * `docker run`, `docker exec`, a hundred simultaneous starts, long logs, a container that writes output continuously,
+ * and a thousand idle containers.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -202,7 +202,7 @@ async function cliTimes(engine: Engine, args: readonly string[]): Promise<number
   return samples;
 }
 
-/** What of `docker exec` is the CLI's own. */
+/** Measures how much of the time of `docker exec` is spent in the CLI itself. */
 async function cliAloneMs(socket: string): Promise<number[]> {
   const server = await listenSilently(socket);
   try {
@@ -212,7 +212,7 @@ async function cliAloneMs(socket: string): Promise<number[]> {
   }
 }
 
-/** What the engine alone takes, without the CLI's own start: until the connection of the exec ends. */
+/** Measures an exec through the API, without the CLI's startup time, until the exec's connection closes. */
 async function apiExecTimes(socket: string, container: string): Promise<number[]> {
   const samples: number[] = [];
   for (let i = 0; i < cliRuns + 2; i++) {
@@ -234,7 +234,7 @@ async function start(socket: string, command: readonly string[] = idleCommand): 
   const created = await call<{ Id: string }>(socket, 'POST', '/containers/create', {
     Image: benchImage,
     Cmd: command,
-    // dockerd lets a log grow without end unless it is told otherwise; we rotate: neither is to happen here.
+    // Enxame rotates logs by default, and dockerd does not. This limit is high enough that neither rotates here.
     HostConfig: { LogConfig: { Type: 'json-file', Config: { 'max-size': '4g' } } },
   });
   await call(socket, 'POST', `/containers/${created.Id}/start`);
@@ -245,7 +245,7 @@ async function remove(socket: string, id: string): Promise<void> {
   await call(socket, 'DELETE', `/containers/${id}?force=1`);
 }
 
-/** Containers per second, all asked for in the same moment. */
+/** Requests all containers at once, and returns the number started per second. */
 async function startBurst(socket: string): Promise<number> {
   const startedAt = performance.now();
   const started = await Promise.all(Array.from({ length: burst }, () => start(socket)));
@@ -267,7 +267,10 @@ async function readLongLog(engine: Engine): Promise<number> {
   return seconds;
 }
 
-/** A container that writes as fast as it is listened to, and how the engine answers others meanwhile. */
+/**
+ * Runs a container that writes output as fast as the engine reads it, and measures how quickly the engine answers pings
+ * meanwhile.
+ */
 async function talkWithoutPause(engine: Engine): Promise<Measured['talk']> {
   const line = 'x'.repeat(99);
   const script = `/bin/busybox yes ${line} | /bin/busybox head -c ${talkBytes}`;
@@ -323,7 +326,7 @@ async function manyIdle(
   return { running: running.length, seconds, megabytesEach, agentMegabytes };
 }
 
-/** The agent of the bench's own cluster. */
+/** Whether the command line is that of the benchmark cluster's agent. */
 function isAgent(title: readonly string[]): boolean {
   return (
     title.some((word) => word.endsWith('/programs/agent.js')) &&

@@ -12,7 +12,7 @@ const managers = [1, 2, 3];
 export async function benchCron(isQuick: boolean): Promise<void> {
   const kills = isQuick ? 2 : 10;
   const cluster = new TestCluster('bench-cron', 0, managers.length);
-  // Collected as it goes, because the cluster keeps a limited history.
+  // Runs are collected throughout the benchmark, because the cluster keeps a limited history.
   const runs = new Map<number, Run>();
   const tasks = new Set<string>();
   const collect = (untilMs: number) =>
@@ -26,7 +26,7 @@ export async function benchCron(isQuick: boolean): Promise<void> {
   try {
     await cluster.up();
     await loadBusybox(cluster);
-    // Every task stays, so that they can be counted against the records.
+    // Keep every task, so that the tasks can be counted against the records.
     await cluster.docker(['swarm', 'update', '--task-history-limit', '1000']);
     const label = ['--label', 'enxame.cron=* * * * * *'];
     await cluster.docker([

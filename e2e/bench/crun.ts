@@ -1,4 +1,7 @@
-/** crun on a bundle of the same root file system as a peer: create, start, delete without network set-up. */
+/**
+ * Measures crun for comparison, on a bundle with the same root file system: create, start and delete, without network
+ * setup.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('../../../build/tools/crun', import.meta.url));
 
-/** Milliseconds of `crun create` + `crun start` of a sleeping container, for each of `runs`. */
+/** Returns the milliseconds that `crun create` and `crun start` take for a sleeping container, one sample per run. */
 export function measureCrun(rootfs: string, runs: number): number[] {
   const folder = mkdtempSync(join(tmpdir(), 'enxame-bench-crun-'));
   try {
@@ -19,8 +22,8 @@ export function measureCrun(rootfs: string, runs: number): number[] {
     config.process.terminal = false;
     config.process.args = ['/bin/busybox', 'sleep', '1000'];
     writeFileSync(join(folder, 'config.json'), JSON.stringify(config));
-    // A machine with cgroup v1 controllers and an empty cgroup2 mount beside them: crun refuses that mixture, so it
-    // runs in a mount namespace without the latter.
+    // crun refuses a machine that has both cgroup v1 controllers and an empty cgroup2 mount, so it runs in a mount
+    // namespace without the cgroup2 mount.
     const script = `umount /sys/fs/cgroup/unified 2>/dev/null
 for i in $(seq ${runs + 3}); do
   a=$(date +%s%N)

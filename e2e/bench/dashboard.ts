@@ -14,11 +14,14 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - startedAtMs;
 }
 
-/** For scripts in the page: `evaluate` has no time limit of its own. */
+/** Returns code that fails a page script after two minutes, because `evaluate` has no timeout of its own. */
 const giveUp = (what: string): string =>
   `setTimeout(fail, 120_000, new Error(${JSON.stringify(`not within two minutes: ${what}`)}))`;
 
-/** Checked in every frame: a locator's own waiting backs off to half a second. */
+/**
+ * Waits for the text, checking in every frame. A locator is too imprecise, because its polling backs off to half a
+ * second.
+ */
 function untilShown(page: Page, selector: string, text: string): Promise<unknown> {
   const isShown = `[...document.querySelectorAll('${selector}')].some((each) => each.textContent.includes('${text}'))`;
   return page.evaluate(

@@ -38,7 +38,7 @@ export async function benchDeploy(isQuick: boolean): Promise<void> {
     await cluster.up();
     await cluster.loadDemo();
     await project.deploy('-p', 'bench', '--yes');
-    // Without --yes it fails if it finds anything to change.
+    // Without --yes, the command fails if it finds anything to change.
     await time('enxame deploy', () => project.deploy('-p', 'bench'));
     const file = join(project.path, 'compose.yaml');
     await time('docker stack deploy --detach', () =>

@@ -1,4 +1,7 @@
-/** Debian's dockerd as a peer: its own data root, socket and network namespace, gone when the bench ends. */
+/**
+ * Runs Debian's dockerd for comparison, with its own data root, socket and network namespace. All are removed when the
+ * benchmark ends.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
   closeSync,
@@ -45,7 +48,8 @@ export class DockerdPeer {
     const work = join(this.#folder, 'etc-work');
     for (const folder of [upper, work]) mkdirSync(folder);
     const mounts = `mount -t tmpfs -o mode=0755 run /run && mount -t overlay -o lowerdir=/etc,upperdir=${upper},workdir=${work} etc /etc`;
-    // A mount namespace of its own: what it keeps in /run and /etc, and every mount it forgets, goes with it.
+    // dockerd gets its own mount namespace, so that its files in /run and /etc, and any mounts that it leaves,
+    // disappear when it exits.
     this.#child = spawn(
       'nsenter',
       [
@@ -90,7 +94,10 @@ export class DockerdPeer {
     });
   }
 
-  /** Puts it beside the nodes of a local cluster. Resolves with its address there. `nodeAddress`: of any of them. */
+  /**
+   * Attaches dockerd to a local cluster's bridge, and returns its address there. `nodeAddress` is the address of any
+   * node of the cluster.
+   */
   async joinBridge(nodeAddress: string): Promise<string> {
     const index = nodeAddress.split('.')[2]!;
     const own = `10.98.${index}.201`;
@@ -109,11 +116,12 @@ export class DockerdPeer {
     const child = this.#child;
     if (child && child.exitCode === null && child.signalCode === null) {
       const gone = new Promise((resolve) => child.once('exit', resolve));
-      // Each of the programs before dockerd became the next one, so this is dockerd itself.
+      // Each wrapper program has exec'd the next one, so the child is dockerd itself.
       child.kill('SIGTERM');
       await gone;
     }
-    // By itself it would go some time after its namespace, and the next dockerd of this process wants the name.
+    // The kernel would delete the link only some time after the namespace, and the next dockerd of this process needs
+    // the same name.
     await run('ip', ['link', 'del', this.#link]);
     await run('ip', ['netns', 'del', this.namespace]);
     await eventually('the cgroups of dockerd empty', 10_000, async () => {
@@ -128,7 +136,7 @@ export class DockerdPeer {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /** dockerd leaves the parent of its containers' cgroups, in every hierarchy. */
+  /** Removes the parent cgroup of dockerd's containers, which dockerd leaves behind in every hierarchy. */
   #removeCgroups(): void {
     for (const hierarchy of ['', ...readdirSync('/sys/fs/cgroup')]) {
       const folder = join('/sys/fs/cgroup', hierarchy, this.namespace);
@@ -137,7 +145,7 @@ export class DockerdPeer {
   }
 }
 
-/** Deepest first; a cgroup folder goes by rmdir alone. */
+/** Removes the deepest cgroups first. A cgroup directory can be removed only with rmdir. */
 function removeCgroupTree(folder: string): void {
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     if (entry.isDirectory()) removeCgroupTree(join(folder, entry.name));

@@ -1,4 +1,7 @@
-/** How long a cluster of three managers takes no write after its leader was killed, seen by a client of a survivor. */
+/**
+ * Measures how long a cluster of three managers accepts no writes after its leader is killed, as seen by a client of a
+ * surviving manager.
+ */
 import { eventually, TestCluster } from '../harness/cluster.js';
 import { summarize } from './figures.js';
 
@@ -38,6 +41,6 @@ async function write(cluster: TestCluster, node: number, Name: string): Promise<
       Mode: { Replicated: { Replicas: 0 } },
     },
   });
-  // 409: an earlier try was written though its answer did not come.
+  // 409 means that an earlier attempt succeeded, but its response was lost.
   return status === 201 || status === 409;
 }

@@ -20,7 +20,7 @@ export function spread(summary: { min: number; median: number; max: number }): s
   return `${summary.min.toFixed(1)} / ${summary.median.toFixed(1)} / ${summary.max.toFixed(1)} (min/median/max)`;
 }
 
-/** Of the last minute: figures of a busy machine are worth less. */
+/** The load average of the last minute. Figures from a busy machine are less reliable. */
 export function machineLoad(): string {
   return `${loadavg()[0]?.toFixed(1)} on ${cpus().length} cores`;
 }
@@ -31,7 +31,7 @@ export interface Row {
   ours: number;
   peer: string;
   theirs: number;
-  /** More is better; less is, when not set. */
+  /** True if higher values are better. By default, lower values are better. */
   more?: boolean;
   /** The aim, in words, and whether this run met it. */
   aim: string;

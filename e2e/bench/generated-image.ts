@@ -1,4 +1,7 @@
-/** Layers like those of real images: many small files, some big ones, text that packs to about a third. */
+/**
+ * Generates layers like those of real images: many small files, some big ones, and text that compresses to about a
+ * third.
+ */
 import { createHash, type Hash } from 'node:crypto';
 import { finished } from 'node:stream/promises';
 import { createGzip, gzipSync } from 'node:zlib';
@@ -9,7 +12,7 @@ export interface GeneratedLayer {
   diffId: string;
   files: number;
   plainBytes: number;
-  /** Of the plain tar so far. */
+  /** The running hash of the uncompressed tar. */
   hash: Hash;
 }
 
@@ -18,7 +21,7 @@ const fileBytesMin = 100;
 const fileBytesMax = 300_000;
 const filesPerFolder = 40;
 
-/** A small generator of its own (mulberry32), so that every run and machine has the same files. */
+/** A small seeded random generator (mulberry32), so that every run and machine gets the same files. */
 function randomOf(seed: number): () => number {
   let state = seed;
   return () => {
@@ -96,8 +99,8 @@ function diffIdOf(hash: Hash): string {
 const blockBytes = 512;
 
 /**
- * The same files as layers that nobody has seen yet: as many more empty blocks after the end of the archive, which
- * every reader skips and every digest counts.
+ * Returns layers with the same files but new digests, so that no cache has them. Appends `blocks` empty blocks after
+ * the end of each archive, which readers skip but digests include.
  */
 export function freshLayers(layers: readonly GeneratedLayer[], blocks: number): GeneratedLayer[] {
   const more = Buffer.alloc(blocks * blockBytes);

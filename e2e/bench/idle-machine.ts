@@ -1,11 +1,14 @@
-/** What one side leaves to clean up must not be in the other's figures. */
+/** Waits for an idle machine between measurements, so that one engine's cleanup does not affect the other's figures. */
 import { cpus } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 
 const lookMs = 500;
 const waitMsMax = 60_000;
 
-/** Resolves once the processors have had next to nothing to do for a moment; says so when they do not come to rest. */
+/**
+ * Resolves once the CPUs have been almost idle for a moment. If that does not happen in time, prints a warning and
+ * resolves anyway.
+ */
 export async function machineIsIdle(busyShareMax = 0.05): Promise<void> {
   const deadline = performance.now() + waitMsMax;
   for (;;) {

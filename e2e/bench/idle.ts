@@ -14,7 +14,7 @@ interface Usage {
   pid: string;
   parent: string;
   command: string;
-  /** With that of its children that have exited. */
+  /** Includes the CPU time of its children that have exited. */
   cpuSeconds: number;
   rssMb: number;
 }
@@ -114,7 +114,7 @@ export async function benchIdle(isQuick: boolean): Promise<void> {
       await Promise.all([cluster.docker(command), dockerd.docker(command)]);
     await new GatewayClient(cluster).until('https://web.localhost/', 200);
     await eventually("dockerd's task", async () => (await dockerd.docker(['ps', '-q'])).stdout !== '');
-    // Both return the memory of their start only after a while.
+    // Both engines take a while to release the memory that they used at startup.
     await delay(seconds * 1000);
     const [ours, theirs] = await Promise.all([
       watch(`/enxame/${cluster.name}/`, seconds),

@@ -1,4 +1,7 @@
-/** Puts a large cluster into the state folder of a manager that is down: services whose tasks run on nodes that are away. */
+/**
+ * Writes a large cluster into the state directory of a stopped manager: services whose tasks run on nodes that never
+ * connect.
+ */
 import {
   nanosecondsPerMillisecond,
   type Cluster,
@@ -26,7 +29,7 @@ const tasksPerNode = 100;
 const replicas = 100;
 const servicesPerNetwork = 5;
 const vniFirst = 5_000;
-/** Nodes that are away are given up after a few of these: the bench is over before. */
+/** Absent nodes are marked down after a few of these periods. The benchmark ends before that. */
 const heartbeatPeriodMs = 3_600_000;
 const linesAtOnce = 100;
 const atMs = Date.now();
@@ -34,7 +37,7 @@ const meta = { version: 1, createdAtMs: atMs, updatedAtMs: atMs };
 
 type Line = { [T in TableName]: { table: T; object: Tables[T] } }[TableName];
 
-/** `stateDir`: of a sole manager. */
+/** `stateDir` must belong to the cluster's only manager. */
 export async function fillState(stateDir: string, taskCount: number): Promise<void> {
   const stored = readStorageKeys(stateDir);
   if (stored?.kind !== 'open') throw new Error(`${stateDir} has no open storage keys`);
@@ -110,13 +113,13 @@ function* linesOf(taskCount: number): Generator<Line> {
   }
 }
 
-/** As long as real ones. */
+/** Returns an ID of the same length as a real one. */
 function idOf<Id extends string>(kind: string, index: number): Id {
   return `${kind}${String(index).padStart(25 - kind.length, '0')}` as Id;
 }
 
 function nodeAt(index: number): Node {
-  // The first numbers are the real cluster's.
+  // The low numbers are left for the real cluster's nodes.
   const change = nodeChange(index + 1_000);
   if (change.op !== 'put' || change.table !== 'nodes') throw new Error('a node is put');
   return { ...change.object, ...meta, id: idOf('node', index) };

@@ -1,4 +1,4 @@
-/** `npm run bench -- NAME...`: figures, always beside a peer in the same run. */
+/** `npm run bench -- NAME...`: runs the named benchmarks. Those that compare with a peer measure it in the same run. */
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { benchAutoscale } from './autoscale.js';

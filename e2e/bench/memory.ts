@@ -1,4 +1,4 @@
-/** What engines keep in memory beside the containers themselves. */
+/** Measures the memory that engines use in addition to the containers themselves. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { call } from './api-call.js';
 import { benchImage, idleCommand } from './bench-image.js';
@@ -6,8 +6,9 @@ import { benchImage, idleCommand } from './bench-image.js';
 const idleContainers = 10;
 
 /**
- * MB of PSS per container of the processes that stand beside it; the containers' own are not among them. Pages that
- * all keepers share are counted once in their sum, so what one of them costs is the sum's share.
+ * Returns the PSS per container, in MB, of the engine's helper processes. The containers' own processes are excluded.
+ * Pages that all shims share count once in the sum, so the cost of one shim is the sum divided by the number of
+ * containers.
  */
 export async function idleMemory(
   socket: string,
@@ -27,7 +28,10 @@ export async function idleMemory(
   return kibibytes / idleContainers / 1024;
 }
 
-/** Our keepers carry their container's id; the launcher they were forked from is one per node. */
+/**
+ * Matches Enxame's shims, whose command line has their container's ID, and the node's one launcher, from which they
+ * were forked.
+ */
 export function isOurShim([name = '', detail = '']: readonly string[], ids: ReadonlySet<string>): boolean {
   return (
     (name === 'enxame-shim' && ids.has(detail)) ||
@@ -42,7 +46,9 @@ export function isContainerdShim(
   return name.includes('containerd-shim') && words.some((word) => ids.has(word));
 }
 
-/** KiB of PSS of the processes of this machine that `counts` accepts, by their title: name and arguments. */
+/**
+ * Returns the total PSS, in KiB, of the processes on this machine whose title (name and arguments) `counts` accepts.
+ */
 export function pssOf(counts: (title: readonly string[]) => boolean): number {
   let sum = 0;
   for (const pid of readdirSync('/proc').filter((entry) => /^\d+$/.test(entry))) {
@@ -52,7 +58,7 @@ export function pssOf(counts: (title: readonly string[]) => boolean): number {
       const rollup = readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8');
       sum += Number(/^Pss:\s+(\d+)/m.exec(rollup)?.[1] ?? 0);
     } catch {
-      // The process ended while it was looked at.
+      // The process exited while it was being read.
     }
   }
   return sum;

@@ -1,7 +1,8 @@
 /**
- * `npm run bench -- place`: tasks placed and committed, without nodes and API: the real loops over the real store, its Raft log
- * on the disk. `PLACE=1000x100,1000x10x1` names the sizes: nodes, tasks on each, and replicas of each service, five of which share
- * a network. Clients wait for each of their services before the next, and tasks run as soon as they are placed.
+ * `npm run bench -- place`: measures placing and committing tasks, without nodes or an API. It runs the real leader
+ * loops on the real store, with the Raft log on disk. `PLACE=1000x100,1000x10x1` sets the sizes: nodes, tasks per node,
+ * and replicas per service. Every five services share a network. Each client waits for one service before it creates
+ * the next, and tasks run as soon as they are placed.
  */
 import { createRaftNode, systemClock } from '#libs/raft';
 import { createClusterStore, StoreMachine, type ReplicatedStore } from '#libs/store';
@@ -22,7 +23,7 @@ import { processorMs } from './scale/leader-process.js';
 const sizesDefault = '1000x10,1000x100,1000x10x1';
 const replicasDefault = 100;
 const servicesPerNetwork = 5;
-/** More would wait for addresses of their network's /22 without end. */
+/** With more replicas, the network's /22 would run out of addresses, and tasks would wait forever. */
 const replicasMax = 150;
 const creationsAtOnce = 8;
 const clock = { nowMs: Date.now };
@@ -34,7 +35,7 @@ const log = (level: string, message: string, fields: object = {}): void => {
 export async function benchPlace(): Promise<void> {
   const lacking = managerHeapFlags().filter((flag) => !process.execArgv.includes(flag));
   if (lacking.length > 0) {
-    // A heap's sizes are set when its process starts.
+    // Restart with the manager's flags, because heap sizes can be set only when a process starts.
     execFileSync(process.execPath, [...process.execArgv, ...lacking, process.argv[1]!, 'place'], {
       stdio: 'inherit',
     });
@@ -53,7 +54,7 @@ interface Size {
 
 async function benchSize(size: Size): Promise<void> {
   if (size.replicas > replicasMax) throw new Error(`PLACE: a service has ${replicasMax} replicas at most`);
-  // On a disk: the temporary folder may be in memory.
+  // Use /var/tmp, which is on disk. /tmp may be in memory.
   const dir = mkdtempSync('/var/tmp/enxame-place-');
   const machine = new StoreMachine();
   const raft = createRaftNode({

@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- plan`: what planning costs the leader, without Raft and nodes: the real loops over the real tables, with tasks
- * that run as soon as they are placed. `PLAN=1000x100` names the sizes: nodes, and tasks on each.
+ * `npm run bench -- plan`: measures what planning costs the leader, without Raft or nodes. It runs the real leader
+ * loops on the real tables, and tasks run as soon as they are placed. `PLAN=1000x100` sets the sizes: nodes, and tasks
+ * per node.
  */
 import {
   objectIdFromBytes,
@@ -83,7 +84,7 @@ class PlanningLeader {
   logBytes = 0;
   #agenda: Agenda;
   #ids = 0;
-  /** Placed since the nodes were last asked. */
+  /** Tasks that have been placed but not yet reported as running. */
   readonly #placed: Readonly<Task>[] = [];
 
   constructor(nodeCount: number) {
@@ -116,7 +117,7 @@ class PlanningLeader {
     this.#settle();
   }
 
-  /** Milliseconds until the change that replaces it is known. */
+  /** Fails one task of the service, and returns the milliseconds that it takes to plan the replacement. */
   replaceTask(service: string): number {
     const task = [...this.#view.tasksOfService(service as ServiceId)].find(
       ({ status }) => status.state === 'running',
@@ -138,7 +139,7 @@ class PlanningLeader {
     this.#settle();
   }
 
-  /** Until nothing is left to plan and every placed task runs. */
+  /** Plans and commits until nothing is left to plan and every placed task is running. */
   #settle(): void {
     for (;;) {
       const changes = this.#plan();

@@ -7,7 +7,7 @@ import { printTable, summarize } from './figures.js';
 import { freshLayers, generateLayers } from './generated-image.js';
 
 const runs = 5;
-/** Of the plain bytes; one base, a few steps on it. */
+/** Each layer's share of the uncompressed bytes: a base layer and a few build steps on top. */
 const shares = [0.3, 0.25, 0.15, 0.12, 0.1, 0.05, 0.03];
 const plainBytesDefault = 1_060_000_000;
 const pullMsMax = 180_000;
@@ -59,8 +59,8 @@ export async function benchPull(): Promise<void> {
 }
 
 /**
- * Seconds of `docker pull`, as the CLI sees it. What was written before is on the disk by then. The image stays: some
- * file systems make it slow to write files where others were just removed.
+ * Returns the duration of `docker pull` in seconds, as the CLI sees it. Earlier writes are synced to disk first. The
+ * image is not removed afterwards, because some file systems are slow to write files where others were just removed.
  */
 async function timedPull(socket: string, image: string): Promise<number> {
   await run('sync', [], { timeoutMs: pullMsMax });

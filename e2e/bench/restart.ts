@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- restart`: the real manager's return with a large cluster in its snapshot, and its long lists. `RESTART=100000,1000000`
- * names the sizes, in tasks. Meanwhile one service is asked for again and again: what others wait for an answer.
+ * `npm run bench -- restart`: measures how long the real manager takes to restart with a large cluster in its snapshot,
+ * and to serve long lists. `RESTART=100000,1000000` sets the sizes, in tasks. Meanwhile one service is polled, to
+ * measure how long other clients wait for a response.
  */
 import { readFileSync } from 'node:fs';
 import { request } from 'node:http';
@@ -15,7 +16,7 @@ const sizesDefault = '100000,1000000';
 const lists = ['/tasks', '/services?status=true', '/nodes'];
 const question = '/services/service-0';
 const askIntervalMs = 5;
-/** Leading a large cluster begins with work of its own. */
+/** Time for the initial work that a new leader of a large cluster has to do. */
 const settleMs = 10_000;
 const waitMsMax = 10 * 60_000;
 
@@ -75,7 +76,7 @@ function peakMegabytes(pid: number): string {
   return (kilobytes / 1024).toFixed(0);
 }
 
-/** Without a look at what comes: this process measures others' answers at the same time. */
+/** Counts the response's bytes without parsing them, because this process is timing other requests meanwhile. */
 function read(socketPath: string, path: string): Promise<{ bytes: number; ms: number }> {
   const startedAt = performance.now();
   return new Promise((resolve, reject) => {

@@ -44,7 +44,7 @@ export async function benchRollout(): Promise<void> {
   }
 }
 
-/** Resolves with the seconds that it took. */
+/** Updates the service, and resolves with the duration in seconds. */
 async function update(cluster: TestCluster, order: string): Promise<number> {
   const startedAt = performance.now();
   await cluster.docker(['service', 'update', '-d', '--force', '--update-order', order, 'web']);

@@ -1,4 +1,4 @@
-/** An engine that answers `docker exec` at once and runs nothing: what is measured against it is the CLI's own time. */
+/** A fake engine that answers `docker exec` immediately and runs nothing. It is used to measure the CLI's own time. */
 import { createServer, type Server } from 'node:http';
 
 const answers: readonly [pattern: RegExp, status: number, body: unknown][] = [

@@ -1,7 +1,8 @@
 /**
- * `npm run bench -- soak`: three managers on test machines take random updates, scaling, drains and kills while a client outside
- * requests a published port on each. Reports failed requests, alerts, whether all converged, and what has grown.
- * ENXAME_SOAK_SEED (1) picks the actions and ENXAME_SOAK_SECONDS (900) the duration.
+ * `npm run bench -- soak`: three managers on test machines go through random updates, scaling, drains and kills while
+ * an external client requests a published port on each. Reports failed requests, alerts, whether all services
+ * converged, and the growth in resource use. ENXAME_SOAK_SEED (default 1) picks the actions, and ENXAME_SOAK_SECONDS
+ * (default 900) sets the duration.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -138,7 +139,7 @@ async function soak(
   );
   await sleep(30_000);
   const after = await measure(cluster);
-  // Silence counts only if a message from each manager would have arrived.
+  // The absence of alerts is meaningful only if alerts from every manager can arrive, so send a test from each.
   for (const number of machines) await cluster.machine(number).sh('enxame alert test soak');
   const alerts = receiver.notices().filter(({ type }) => type !== 'test');
   console.log(

@@ -114,7 +114,10 @@ async function containerStarts(socket: string): Promise<number[]> {
   return samples;
 }
 
-/** Milliseconds until all replicas run; the first of `sockets` is asked, all of them must be empty before the next. */
+/**
+ * Returns samples of the milliseconds until all replicas run. Requests go to the first of `sockets`. Before the next
+ * sample, the service's containers must be gone from all of them.
+ */
 async function sampleServices(
   sockets: readonly string[],
   replicas: number,

@@ -1,11 +1,11 @@
-/** What a cluster takes on disk and in memory, and what it costs a manager to have it again from a snapshot. */
+/** Measures the size of a cluster's state on disk and in memory, and the cost of writing and reading its snapshot. */
 import { decodeSnapshot, encodeSnapshot, type StoreState } from '#libs/store';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 export interface Stored {
   snapshotMegabytes: number;
-  /** Processor time. */
+  /** `writingMs` and `readingMs` are CPU time. */
   writingMs: number;
   readingMs: number;
   heapMegabytes: number;

@@ -1,4 +1,4 @@
-/** How long a busy PostgreSQL takes no new client while its volume moves between two workers. */
+/** Measures how long a busy PostgreSQL accepts no new clients while its volume moves between two workers. */
 import { formatBytes } from '#libs/model';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -8,9 +8,12 @@ export interface Fault {
   /** Shell text after `docker service update`, once the service runs. */
   update?: string;
   key: string;
-  /** In the problem's message or details. */
+  /** Must match the problem's message or details. */
   shows: RegExp;
-  /** A pattern picks a command that `enxame status` or `enxame why` has suggested. A text is for `docker service update`. */
+  /**
+   * The repair steps. A pattern selects a command that `enxame status` or `enxame why` suggested. A string holds
+   * arguments for `docker service update`.
+   */
   fix: (RegExp | string)[];
 }
 

@@ -10,14 +10,14 @@ function findChromium(): string {
       accessSync(join(folder, 'chromium'), constants.X_OK);
       return join(folder, 'chromium');
     } catch {
-      // Not in this folder.
+      // Not in this directory.
     }
   }
   throw new Error('chromium is not in PATH: run "apt install chromium"');
 }
 
 export function launchBrowser(): Promise<Browser> {
-  // Without these it keeps calling its makers' servers.
+  // Without these flags, Chromium keeps contacting Google's servers.
   const offline = [
     '--disable-background-networking',
     '--disable-component-update',
@@ -39,7 +39,7 @@ export async function loginLink(cluster: TestCluster, role = 'admin', node = 1):
   return /https?:\S+/.exec(stdout)![0];
 }
 
-/** A browser profile of its own, with no session yet. */
+/** Opens a page in a new browser profile that is not logged in. */
 export async function newPage(browser: Browser, options: BrowserContextOptions = {}): Promise<Page> {
   const context = await browser.newContext({
     viewport: { width: 1440, height: 900 },

@@ -1,4 +1,7 @@
-/** The dashboard's daily jobs on a phone, for each role. Runs in the cluster of dashboard.e2e.ts, once the shop has a backup target. */
+/**
+ * Tests everyday operations in the dashboard at phone size, for each role. Runs in the cluster of dashboard.e2e.ts,
+ * once the shop has a backup target.
+ */
 import { expect } from 'chai';
 import type { Locator, Page } from 'playwright-core';
 import { HttpReceiver } from '../harness/alert-receivers.js';
@@ -34,7 +37,7 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await button(name).click();
   }
 
-  /** The actions that the next role up may use are shown, and say which role they need. */
+  /** Checks that an action for a higher role is shown disabled, and says which role it needs. */
   async function isRefused(path: string, name: string, needed: string): Promise<void> {
     await visit(page, path);
     await button(name)

@@ -21,7 +21,7 @@ import {
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 process.env.PATH = `${join(root, 'build/tools/bin')}:${process.env.PATH}:/usr/sbin:/sbin`;
 const [folder] = process.argv.slice(2);
-/** Until the charts are full. */
+/** Long enough to fill the charts. */
 const trafficMs = 130_000;
 const looks = [
   ['light', 'light', { width: 1440, height: 900 }],

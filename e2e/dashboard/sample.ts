@@ -10,7 +10,10 @@ import { enxameMain, run, type TestCluster } from '../harness/cluster.js';
 
 const second = 1e9;
 
-/** For `cluster.up`: a browser beside the nodes can starve them, and they must not count as down for that. */
+/**
+ * Options for `cluster.up`. A browser on the same machine can starve the nodes of CPU, and that must not mark them as
+ * down.
+ */
 export const patientHeartbeat = ['--heartbeat-ms', '10000'];
 
 interface SampleService {
@@ -100,7 +103,7 @@ export async function deployShop(cluster: TestCluster): Promise<void> {
     await cluster.allRunning(name, count, 120_000);
 }
 
-/** Each service's cause as the dashboard must state it. */
+/** The cause of failure that the dashboard must show for each service. */
 export const failures = {
   'wrong-image': /not found|no such image|manifest unknown/i,
   crashing: /cannot open database/,
@@ -157,7 +160,7 @@ async function enxame(cluster: TestCluster, ...args: string[]): Promise<void> {
 export async function deployQuietFailures(cluster: TestCluster): Promise<() => void> {
   const address = cluster.addressOf(1);
   const webhook = await HttpReceiver.start(address);
-  // Tests drain another node, which must not end the faults.
+  // Pin the services to node 1, because tests drain another node, and that must not end the faults.
   const template = { Placement: { Constraints: ['node.hostname==node-1'] } };
   await enxame(cluster, 'alert', 'add', 'ops', '--webhook', webhook.url, '--after', '1s');
   const host = 'checkout.localhost';

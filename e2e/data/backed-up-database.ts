@@ -23,7 +23,7 @@ export class BackedUpDatabase {
   directory = '';
   client!: RecordingClient;
 
-  /** `node` gets the database. */
+  /** The database runs on `node`. */
   constructor(
     readonly cluster: TestCluster,
     readonly node: number,
@@ -68,7 +68,7 @@ export class BackedUpDatabase {
     return stdout;
   }
 
-  /** Returns the error message. */
+  /** Runs a command that must exit with 1, and returns its error message. */
   async refused(words: string): Promise<string> {
     const { code, stdout, stderr } = await this.tryEnxame(words);
     expect(code, `enxame ${words}: ${stdout}${stderr}`).to.equal(1);

@@ -1,4 +1,7 @@
-/** The rules by which clusters use one backup target, for the model test: today's, joined as the leader and the node join them, and those of 0.6.0. */
+/**
+ * The rules by which clusters share a backup target, for the model test. There are two sets: the current rules,
+ * combined as the leader and the node combine them, and those of 0.6.0.
+ */
 import { ownBackups, restoreCandidates, type Retention, type VolumeBackup, type Writer } from '#libs/model';
 import type { BackupRecord } from '#libs/orchestrator';
 import { expiredBackups, expiredInLine, stateCandidates, type StateSnapshot } from '#libs/restic';
@@ -15,7 +18,7 @@ import {
 } from '../../apps/manager/src/volume-backups/doubts.js';
 import { faultsOf, stopsRetention } from '../../apps/manager/src/volume-backups/protection.js';
 
-/** What one cluster knows. */
+/** The state of one cluster. */
 export interface Member {
   writer: Writer;
   volume: Situation['volume'];
@@ -24,20 +27,26 @@ export interface Member {
 }
 
 export interface Rules {
-  /** `made` has no place in a line yet. Returns what the repository holds afterwards, or undefined if the backup is refused. */
+  /**
+   * Adds the backup `made`, which has not been assigned to a line of backups yet. Returns the repository's backups
+   * afterwards, or undefined if the backup is refused.
+   */
   backUp(
     member: Member,
     backups: VolumeBackup[],
     made: VolumeBackup,
     keep: Retention,
   ): VolumeBackup[] | undefined;
-  /** What `enxame volume restore` could mean. */
+  /** Returns the backups that `enxame volume restore` could choose. */
   choose(member: Member, backups: VolumeBackup[], limitMs?: number): VolumeBackup[];
   restored(member: Member, backup: VolumeBackup): void;
-  /** What `enxame restore --from` could mean, and the volume's backup that goes with a state. */
+  /**
+   * `chooseState` returns the states that `enxame restore --from` could choose. `chooseWithState` returns the volume
+   * backup that is restored with a state.
+   */
   chooseState(states: StateSnapshot[]): StateSnapshot[];
   chooseWithState(writer: Writer, backups: VolumeBackup[]): VolumeBackup | undefined;
-  /** What `enxame status` reports once the leader has looked at the target. */
+  /** Returns the problems that `enxame status` reports once the leader has listed the target. */
   problems(member: Member, backups: VolumeBackup[], nowMs: number): string[];
   hasRehearsals: boolean;
 }

@@ -1,4 +1,7 @@
-/** A cluster's state folder as one small file: nodes have the same images, which a large window finds. */
+/**
+ * Packs a cluster's state directory into one small file. The nodes hold the same images, which a large compression
+ * window deduplicates.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createReadStream, createWriteStream } from 'node:fs';
@@ -6,7 +9,7 @@ import { pipeline } from 'node:stream/promises';
 import { constants, createBrotliCompress, createBrotliDecompress } from 'node:zlib';
 
 const windowBits = 24;
-/** What the programs said; containers' own logs stay. */
+/** The logs of Enxame's own programs, which are excluded. Container logs are kept. */
 const logs = ['supervisor.log', 'node-?/daemon.log', 'node-?/manager.log', 'node-?/launcher.log'];
 
 export async function pack(folder: string, file: string): Promise<void> {
@@ -21,7 +24,7 @@ export async function pack(folder: string, file: string): Promise<void> {
 }
 
 export async function unpack(file: string, folder: string): Promise<void> {
-  // Without --ignore-zeros tar may leave at the archive's end mark, before the padding behind it has come.
+  // Without --ignore-zeros, tar may exit at the end-of-archive marker, before the padding after it has been written.
   const tar = spawn('tar', ['-C', folder, '--numeric-owner', '--ignore-zeros', '-xpf', '-'], {
     stdio: ['pipe', 'inherit', 'inherit'],
   });

@@ -5,25 +5,28 @@ import { enxameMain, eventually, run, type ApiTask, type TestCluster } from '../
 
 export const storedManagers = 3;
 export const storedCluster = 'e2e-formats';
-/** Beyond those that clusters of a test run get, so that its addresses are free. */
+/** Higher than the indexes that other test clusters get, so that the fixture's addresses are free. */
 const storedIndex = 14;
 export const webPort = 18_470;
 export const storedRow = 'a row that was backed up';
 const containerPort = 18_471;
 const managers = Array.from({ length: storedManagers }, (_, place) => place + 1);
 
-/** Local clusters take the lowest free place, unless one has their name. */
+/** Reserves the index. A local cluster takes the lowest free index, unless one is already reserved under its name. */
 export function claimIndex(): void {
   mkdirSync('/var/lib/enxame/.index', { recursive: true });
   writeFileSync(`/var/lib/enxame/.index/${storedIndex}`, storedCluster, { flag: 'wx' });
 }
 
-/** Everything users make with the docker CLI, each with options that have to come back. `folder` is for scratch files. */
+/**
+ * Creates every kind of object that users create with the docker CLI, each with options that must be preserved.
+ * `folder` is for scratch files.
+ */
 export async function fill(cluster: TestCluster, folder: string): Promise<void> {
   const docker = (...args: string[]) => cluster.docker(args);
   const note = join(folder, 'note.txt');
   writeFileSync(note, 'kept over versions\n');
-  // A snapshot, and entries behind it.
+  // A short snapshot interval, so that the fixture has both a snapshot and log entries after it.
   await docker('swarm', 'update', '--snapshot-interval', '40', '--task-history-limit', '3');
   await cluster.loadDemo();
   await docker('tag', 'enxame/demo:1', 'registry.example:5000/team/web:stable');
@@ -118,7 +121,10 @@ export async function fill(cluster: TestCluster, folder: string): Promise<void> 
   await fillFeatures(cluster);
 }
 
-/** What Swarm does not have: a token, a route with its certificate, an autoscaler's count, a paused job with one run, volumes' homes and Traefik's options. */
+/**
+ * Creates the objects that Swarm does not have: a token, a route with its certificate, an autoscaler's count, a paused
+ * job with one run, volume locations and Traefik options.
+ */
 async function fillFeatures(cluster: TestCluster): Promise<void> {
   const post = async (route: string, body?: object): Promise<void> => {
     const { status } = await cluster.api('POST', `/enxame/v1/${route}`, body);
@@ -211,7 +217,7 @@ async function updated(cluster: TestCluster, service: string): Promise<void> {
   });
 }
 
-/** All that must be the same whichever version tells it. */
+/** Reads everything that must be the same whichever version reports it. */
 export async function look(cluster: TestCluster): Promise<Record<string, unknown>> {
   const ask = async (path: string, node = 1): Promise<Thing[]> =>
     (await cluster.ask<Thing[]>(node, 'GET', path)).body;
@@ -291,7 +297,7 @@ function sorted(things: readonly Thing[]): Thing[] {
     .map(({ thing }) => thing);
 }
 
-/** The demo image has no program that prints a file: what the kernel shows of a task's root is read from outside. */
+/** Reads the tasks' secret and config through /proc, because the demo image has no program that prints a file. */
 function payloadOf(tasks: readonly ApiTask[]): string[] {
   const files = ['/run/secrets/web-key', '/web.conf'];
   const read = tasks.map((task) =>

@@ -1,4 +1,7 @@
-/** Members of an answer of then that today's answer lacks or has otherwise. New members are no loss. */
+/**
+ * Lists the members of an old response that are missing or different in the current one. New object members are
+ * allowed.
+ */
 export function lostMembers(then: unknown, now: unknown, path = ''): string[] {
   if (typeof then !== 'object' || then === null) {
     return then === now ? [] : [`${path}: ${JSON.stringify(then)} is ${JSON.stringify(now)} now`];

@@ -1,6 +1,7 @@
 /**
- * Writes down what a version stores: `node dist/e2e/formats/main.js TREE FILE`, where TREE is a worktree of that version,
- * built, and FILE the archive to make. Needs musl-gcc: the demo image is a seventh of its size with it. Run once for each format; the tests start every later version on it.
+ * Creates the fixture of a storage format: `node dist/e2e/formats/main.js TREE FILE`, where TREE is a built worktree of
+ * the version, and FILE is the archive to create. Needs musl-gcc, which makes the demo image seven times smaller. Run
+ * it once for each format. The tests start every later version on the fixture.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,7 +14,10 @@ import { pack } from './archive.js';
 import { claimIndex, fill, look, storedCluster, storedManagers } from './contents.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
-/** A machine whose clock is behind can use it, too; the certificates have expired on every one. */
+/**
+ * Old enough that the fixture also works on a machine whose clock is behind, and that the node certificates have
+ * expired on every machine.
+ */
 const rootAgeDays = 1_000;
 const identityAgeDays = 900;
 

@@ -47,7 +47,7 @@ export class HttpReceiver {
     return receiver;
   }
 
-  /** What arrived from `--webhook` destinations. */
+  /** Returns the notices received from `--webhook` destinations. */
   notices(): ReceivedNotice[] {
     return this.requests.flatMap(({ headers, body }) =>
       'webhook-id' in headers ? (JSON.parse(body) as ReceivedNotice) : [],

@@ -1,4 +1,4 @@
-/** Services with labels on a test cluster, and what the autoscaler says about them. */
+/** Creates labelled services on a test cluster, and reads their autoscaling state. */
 import type { Operations } from '#libs/api-client';
 import { busyboxImage, loadBusybox } from './busybox-image.js';
 import { eventually, type TestCluster } from './cluster.js';

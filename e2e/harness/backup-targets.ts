@@ -33,7 +33,7 @@ export async function startS3(cluster?: TestCluster): Promise<TestTarget> {
   writeFileSync(join(directory, 's3.json'), JSON.stringify({ identities: [identity] }));
   const credentialsFile = join(directory, 's3.env');
   writeFileSync(credentialsFile, `AWS_ACCESS_KEY_ID=${accessKey}\nAWS_SECRET_ACCESS_KEY=${secretKey}\n`);
-  // Below the ports that services and outgoing connections get.
+  // Below the port ranges for services and outgoing connections.
   const port = 21_000 + 8 * randomInt(800);
   const flags = [
     ...['s3', 'master', 'volume', 'filer'].flatMap((part, index) => [

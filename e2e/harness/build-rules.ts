@@ -1,19 +1,19 @@
 /**
- * What BuildKit makes of each instruction, by Docker's Dockerfile reference and moby/buildkit's own tests: one small stage a rule,
- * all of them stages of one build. A rule's stage leaves what it shows in `/out`.
+ * BuildKit's behaviour for each instruction, according to Docker's Dockerfile reference and moby/buildkit's own tests.
+ * Each rule is one small stage, and all are stages of one build. A rule's stage leaves its results in `/out`.
  */
 import { busyboxImage } from './busybox-image.js';
 
 export interface BuildRule {
-  /** Without the first FROM. */
+  /** The stage's instructions, without the initial FROM. */
   stage: readonly string[];
-  /** Absent: busybox. */
+  /** The base image or stage. Defaults to busybox. */
   from?: string;
-  /** `path mode uid:gid content`, folders with a slash at the end, links with their target. */
+  /** The expected files, as `path mode uid:gid content`. Directories end with a slash, and links show their target. */
   out: readonly string[];
 }
 
-/** Stages that rules take from, or go on from. */
+/** Stages that the rules copy from or use as their base. */
 const sources = [
   `FROM ${busyboxImage} AS source`,
   'RUN mkdir -p /linked && echo one > /linked/a && ln /linked/a /linked/b',
@@ -349,7 +349,7 @@ export function rulesDockerfile(): string {
   return [...sources, ...stages, `FROM ${busyboxImage}`, ...results, ''].join('\n');
 }
 
-/** Says what is below `/rules`, for `rulesIn`. */
+/** Lists the files below `/rules`, in the format that `rulesIn` parses. */
 export const rulesScript = `cd /rules; for rule in *; do cd /rules/$rule; find . | sort | while read -r path; do
   [ "$path" = . ] && continue
   if [ -L "$path" ]; then what=" -> $(readlink "$path")"; elif [ -d "$path" ]; then what=; path=$path/
@@ -357,7 +357,7 @@ export const rulesScript = `cd /rules; for rule in *; do cd /rules/$rule; find .
   echo "$rule \${path#./} $(stat -c '%a %u:%g' "\${path%/}")$what"
 done; done`;
 
-/** The lines of each rule. */
+/** Groups the output lines of `rulesScript` by rule name. */
 export function rulesIn(output: string): Record<string, string[]> {
   const found: Record<string, string[]> = Object.fromEntries(names.map((name) => [name, []]));
   for (const line of output.split('\n')) {

@@ -1,4 +1,4 @@
-/** For the tests of `docker build`: a node with busybox's image, and folders to build from. */
+/** A fixture for the tests of `docker build`: a node with the busybox image, and directories to build from. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -7,19 +7,19 @@ import { run, TestCluster, type CommandResult } from './cluster.js';
 
 export interface Builds {
   cluster: TestCluster;
-  /** Gone afterwards, with all that tests put there. */
+  /** A temporary directory that is removed, with its contents, after the suite. */
   folder: string;
-  /** A new folder with these files. */
+  /** Creates a directory with these files, and returns its path. */
   context(files: Record<string, string | Buffer>): string;
   build(path: string, ...args: string[]): Promise<CommandResult>;
-  /** What it said. Throws when it failed. */
+  /** Returns the build's output. Throws if the build fails. */
   built(path: string, ...args: string[]): Promise<string>;
-  /** What a script says in a container of an image. */
+  /** Runs a script in a container of the image, and returns its output. */
   sh(image: string, script: string): Promise<string>;
   configOf(image: string): Promise<Record<string, unknown>>;
 }
 
-/** There while the tests of a suite run. `name`: the cluster's. */
+/** Sets up the fixture before the suite's tests, and removes it after them. `name` is the cluster's name. */
 export function buildsOfSuite(name: string): Builds {
   const cluster = new TestCluster(name, 0);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-build-'));

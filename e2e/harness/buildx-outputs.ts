@@ -1,4 +1,7 @@
-/** What `docker buildx build` writes elsewhere than to the node: caches, images in registries and archives. Tests of a suite that has a node. */
+/**
+ * Tests what `docker buildx build` writes outside the node: caches, images in registries, and archives. The calling
+ * suite provides the node.
+ */
 import { expect } from 'chai';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +12,7 @@ import { TestRegistry } from './registry.js';
 
 export interface BuildxSuite extends Pick<Builds, 'cluster' | 'folder' | 'context' | 'sh'> {
   build(...args: string[]): Promise<CommandResult>;
-  /** What it said. Fails when the build did. */
+  /** Returns the build's output. Throws if the build fails. */
   built(...args: string[]): Promise<string>;
 }
 
@@ -93,7 +96,7 @@ export function testOutputs({ cluster, folder, context, sh, build, built }: Buil
     );
     expect(listed).to.deep.equal(['amd64', 'arm64', 'unknown', 'unknown']);
     const files = join(folder, 'platforms');
-    // Files may be for systems that run no containers here.
+    // File outputs may target platforms that this node cannot run.
     await built('--platform', 'linux/amd64,darwin/arm64', '--output', `type=local,dest=${files}`, path);
     const found = await run('sh', ['-c', `cd ${files} && ls *_*`]);
     expect(found.stdout).to.equal('darwin_arm64:\nfor-arm64\n\nlinux_amd64:\nfor-amd64\n');
@@ -106,7 +109,7 @@ export function testOutputs({ cluster, folder, context, sh, build, built }: Buil
       `dir:${join(folder, 'copied')}`,
     ]);
     expect(copied.code, copied.stderr).to.equal(0);
-    // The name stands for all of them here, too.
+    // On the node too, the image name refers to all of its platforms.
     await cluster.docker(['create', '--platform', `linux/${other}`, '--name', 'other', name, 'x']);
     await cluster.docker(['cp', `other:/for-${other}`, join(folder, 'of-other')]);
     await cluster.docker(['rm', 'other']);
@@ -118,7 +121,7 @@ export function testOutputs({ cluster, folder, context, sh, build, built }: Buil
   });
 }
 
-/** As much of a program (ELF's header and one segment) as the kernel looks at. */
+/** Returns the minimal program that the kernel inspects: an ELF header and one segment. */
 function programFor(architecture: 'amd64' | 'arm64'): Buffer {
   const bytes = Buffer.alloc(136);
   bytes.write('\x7fELF\x02\x01\x01', 'latin1');

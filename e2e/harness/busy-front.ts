@@ -1,4 +1,4 @@
-/** A load balancer in front of a CA that has a bad day. */
+/** A load balancer in front of a CA, which injects faults as if the CA were overloaded. */
 import { readText, send } from '#libs/http';
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 type Fault = 503 | 429 | 'late' | 'lost';
 
 export class BusyFront {
-  /** What happens to the next requests, by the first part of their path. */
+  /** The faults for the next requests, by the first segment of their path. */
   faults: Record<string, Fault[]> = {};
   readonly #server: Server;
   readonly #target: { host: string; port: number; ca: string };
@@ -25,7 +25,9 @@ export class BusyFront {
     );
   }
 
-  /** Returns its URL. Pebble takes its own URLs from the Host header, so they lead here too. */
+  /**
+   * Starts listening, and returns the URL. Pebble builds its own URLs from the Host header, so they also point here.
+   */
   async listen(): Promise<string> {
     await once(this.#server.listen(0, this.#target.host), 'listening');
     return `https://${this.#target.host}:${(this.#server.address() as AddressInfo).port}`;

@@ -1,4 +1,7 @@
-/** An image to look around in: Debian's static busybox with all of its commands, as `docker save` would write it. */
+/**
+ * An image for inspecting containers from inside: Debian's static busybox with all of its commands, in the format of
+ * `docker save`.
+ */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -47,7 +50,7 @@ function rootFiles(): Entry[] {
   ];
 }
 
-/** The archive for `docker load`. `tag` names it; `config` goes over what the image says of itself. */
+/** Returns the archive for `docker load`. `tag` names the image, and `config` overrides fields of its configuration. */
 export async function busyboxArchive(
   tag = busyboxImage,
   config: Record<string, unknown> = {},

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 
 const root = '/sys/fs/cgroup';
 
-/** Removes a cgroup without processes, wherever it is. Returns in how many hierarchies it was. */
+/** Removes an empty cgroup from every hierarchy. Returns the number of hierarchies that had it. */
 export function removeCgroup(name: string): number {
   let count = 0;
   for (const hierarchy of ['', ...readdirSync(root)]) {

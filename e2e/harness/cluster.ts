@@ -45,7 +45,7 @@ export function run(
   });
 }
 
-/** The product's own command. */
+/** Runs the `enxame` command. */
 export function enxame(...args: string[]): Promise<CommandResult> {
   return enxameOf(enxameMain, ...args);
 }
@@ -66,13 +66,13 @@ export class TestCluster {
     this.socket = this.socketOf(1);
   }
 
-  /** The `enxame.js` that starts and ends the cluster: a test of upgrades has an older one. */
+  /** The `enxame.js` that starts and stops the cluster. Upgrade tests set an older one. */
   program = enxameMain;
 
-  /** Folder of the demo's archives. */
+  /** The directory of the demo image archives. */
   images = demoImages;
 
-  /** What `docker run` and `create` get as their `--runtime`. Absent: nothing. */
+  /** If set, passed as `--runtime` to `docker run` and `docker create`. */
   runtime: string | undefined;
 
   socketOf(node: number): string {
@@ -98,7 +98,7 @@ export class TestCluster {
     await this.start(extra);
   }
 
-  /** Goes on from the state that the cluster has on disk, if any. */
+  /** Starts the cluster from its state on disk, if it has any. */
   async start(extra: readonly string[] = []): Promise<void> {
     const size = ['--managers', String(this.managers), '--workers', String(this.workers)];
     const result = await enxameOf(
@@ -132,7 +132,7 @@ export class TestCluster {
     rmSync(this.#dockerConfig, { recursive: true, force: true });
   }
 
-  /** What `docker login` would write, and more. */
+  /** Writes the docker CLI's config.json, which holds the credentials of `docker login` and other settings. */
   writeDockerConfig(config: object): void {
     writeFileSync(join(this.#dockerConfig, 'config.json'), JSON.stringify(config));
   }
@@ -145,7 +145,7 @@ export class TestCluster {
     };
   }
 
-  /** Runs the stock CLI against node 1. */
+  /** Runs the stock docker CLI, by default against node 1. */
   tryDocker(
     args: readonly string[],
     options: { node?: number; timeoutMs?: number; input?: string } = {},
@@ -154,7 +154,7 @@ export class TestCluster {
     return run('docker', this.#withRuntime(args), { ...rest, env: this.dockerEnvironment(node) });
   }
 
-  /** The same, and a failure is an error. Returns what it printed, trimmed. */
+  /** Like `tryDocker`, but throws if the command fails. Returns the trimmed stdout. */
   async docker(
     args: readonly string[],
     options: { node?: number; timeoutMs?: number; input?: string } = {},
@@ -183,13 +183,13 @@ export class TestCluster {
     }
   }
 
-  /** Tasks of a service as the API has them. */
+  /** Returns the service's tasks from the API. */
   async tasks(service: string, node = 1): Promise<ApiTask[]> {
     const filters = encodeURIComponent(JSON.stringify({ service: [service] }));
     return this.#read<ApiTask[]>(`/tasks?filters=${filters}`, node);
   }
 
-  /** A question without a process of its own: polling is not to slow down what it waits for. */
+  /** Sends a GET without spawning a process, so that polling does not slow down the work that it waits for. */
   #read<T>(path: string, node = 1): Promise<T> {
     return new Promise((resolve, reject) => {
       const call = get(
@@ -203,7 +203,7 @@ export class TestCluster {
     });
   }
 
-  /** One call of one node's API, without a process of its own. Rejects when no whole answer came. */
+  /** Calls a node's API without spawning a process. Rejects if no complete response arrives. */
   ask<T>(
     node: number,
     method: string,
@@ -230,13 +230,16 @@ export class TestCluster {
     });
   }
 
-  /** Asks a node's own manager, where its agent would go on to another one. */
+  /** Sends a GET directly to a node's own manager. The node's agent would fall back to another manager. */
   askManager<T>(node: number, path: string): Promise<{ status: number; body: T }> {
     const socketPath = `/run/enxame/${this.name}/node-${node}/manager.sock`;
     return this.ask(node, 'GET', path, { socketPath, waitMs: 10_000 });
   }
 
-  /** Until each of these managers answers by itself and sees all of them, and all nodes are ready. */
+  /**
+   * Waits until each of these managers answers directly and reports all of them as reachable and `nodes` nodes as
+   * ready.
+   */
   async allReachable(managers: readonly number[], nodes: number, timeoutMs = 30_000): Promise<void> {
     for (const node of managers) {
       await eventually(`${managers.length} managers reachable on node ${node}`, timeoutMs, async () => {
@@ -249,7 +252,7 @@ export class TestCluster {
     }
   }
 
-  /** Number of the node whose manager leads, as any of these nodes knows it. */
+  /** Returns the leader's node number, from the first of these nodes that knows it. */
   async leader(nodes: readonly number[]): Promise<number> {
     for (const node of nodes) {
       const answer = await this.ask<ApiNode[]>(node, 'GET', '/nodes', { waitMs: 6_000 }).catch(
@@ -261,7 +264,6 @@ export class TestCluster {
     throw new Error('no node names a leader');
   }
 
-  /** The process of a node's manager. */
   managerPid(node: number): number {
     return Number(readFileSync(`/run/enxame/${this.name}/node-${node}/manager.pid`, 'utf8'));
   }
@@ -302,8 +304,8 @@ export class TestCluster {
   }
 
   /**
-   * The demo as a service with a published port. Resolves when that answers, not five seconds later as the CLI, which
-   * watches what runs for a while.
+   * Runs the demo as a service with a published port. Resolves as soon as the port answers. The CLI would take five
+   * seconds longer, because it monitors the running tasks for a while.
    */
   async serveDemo(
     name: string,
@@ -319,7 +321,7 @@ export class TestCluster {
     });
   }
 
-  /** Changes the number of tasks, and waits for those that come and for those that go. */
+  /** Scales the service, and waits until the new tasks are running and the surplus tasks have stopped. */
   async scale(service: string, count: number): Promise<void> {
     await this.docker(['service', 'scale', '--detach', `${service}=${count}`]);
     await eventually(`${count} tasks of ${service} and no other`, 60_000, async () => {
@@ -330,7 +332,7 @@ export class TestCluster {
     });
   }
 
-  /** Waits until so many tasks of the service are observed running. */
+  /** Waits until exactly `count` tasks of the service are running. */
   allRunning(service: string, count: number, timeoutMs = 30_000): Promise<ApiTask[]> {
     return eventually(`${count} running tasks of ${service}`, timeoutMs, async () => {
       const running = (await this.tasks(service)).filter(
@@ -347,7 +349,7 @@ export function readProcessFile(pid: number, file: string): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, 'utf8');
   } catch {
-    // The process ended while the list was walked.
+    // The process has exited.
     return '';
   }
 }
@@ -359,10 +361,10 @@ function parsed(body: string): unknown {
 export interface DemoService {
   port: number;
   replicas: number;
-  /** Of `docker service create`. */
+  /** Options for `docker service create`. */
   options?: readonly string[];
   version?: '1' | '2' | 'bad';
-  /** Where its port is asked. */
+  /** The host on which the published port is polled. */
   host?: string;
 }
 

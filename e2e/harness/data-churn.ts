@@ -83,7 +83,10 @@ class DataChurn {
     return this.#deploy();
   }
 
-  /** While a node is out, tasks may rightly wait for it, so the deployment is left half done. */
+  /**
+   * While a node is unavailable, tasks may correctly wait for it, so the deployment gets a short timeout and is left
+   * unfinished.
+   */
   #deploy(): Promise<CommandResult> {
     this.project.save();
     return this.project.directory.tryDeploy(

@@ -109,7 +109,7 @@ export class DataProject {
     await Promise.all([this.rows.stop(), this.#uploading]);
   }
 
-  /** Acknowledged uploads whose copy, which the worker makes, the web server cannot read. */
+  /** Returns the acknowledged uploads for which the web server cannot read the worker's copy. */
   async lostUploads(): Promise<number[]> {
     const stored = new Set((await this.#call('list')).split('\n').map(Number));
     return this.uploads.filter((id) => !stored.has(id));

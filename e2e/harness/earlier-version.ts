@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 export const ownTree = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** What the programs find by their own place. */
+/** The files of an installation. The programs find them relative to their own path. */
 const installed = [
   'package.json',
   'dist/programs',
@@ -15,13 +15,18 @@ const installed = [
   'libs/network/native/build/enxame-ports',
 ];
 
-/** Returns the directory of its programs. The first call takes as long as a build. */
+/**
+ * Builds the commit if necessary, and returns the directory of its programs. The first call takes as long as a build.
+ */
 export function earlierVersion(commit: string): string {
   const script = join(ownTree, 'deploy/setup/earlier-version.mjs');
   return execFileSync(process.execPath, [script, commit, ...installed], { encoding: 'utf8' }).trim();
 }
 
-/** Puts the programs of a built tree into a folder, in place of those that are there. Running ones keep theirs. */
+/**
+ * Copies the programs of a built tree into a directory, replacing those that are there. Running processes keep their
+ * old files.
+ */
 export function install(tree: string, folder: string): void {
   for (const path of installed) {
     if (!existsSync(join(tree, path))) continue;

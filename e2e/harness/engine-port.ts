@@ -1,4 +1,4 @@
-/** Requests to the engine port of a test cluster's node, with the certificate of another one. */
+/** Sends requests to the engine port of a test cluster's node, using another node's certificate. */
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
@@ -15,11 +15,11 @@ export interface EngineRequest {
   as: NodeIdentity;
   node: number;
   path: string;
-  /** Makes it a POST. */
+  /** If set, the request is a POST. */
   body?: object;
 }
 
-/** Resolves with the head of the response. */
+/** Resolves as soon as the response headers arrive. */
 export async function openEnginePort(
   cluster: TestCluster,
   { as, node, path, body }: EngineRequest,

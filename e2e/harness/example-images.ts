@@ -78,7 +78,9 @@ export function exampleImages(): StandInImage[] {
   return [node(), postgres(), nginx()];
 }
 
-/** Imports them on the first manager. From there they count for the whole cluster, and no registry is asked. */
+/**
+ * Imports the images on the first manager. They are then available to the whole cluster, and no registry is contacted.
+ */
 export async function importExampleImages(cluster: TestCluster): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'enxame-images-'));
   try {

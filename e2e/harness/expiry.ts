@@ -1,4 +1,4 @@
-/** Certificates from long ago, for a cluster whose root this test holds the key of. */
+/** Creates expired certificates for a cluster whose root key the test holds. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
@@ -14,7 +14,7 @@ import type { TestCluster } from './cluster.js';
 
 const dayMs = 24 * 3_600_000;
 
-/** Gives the cluster a root that was made so long ago, and keeps its key. */
+/** Rotates the cluster to a root that was created `ageDays` ago, and returns that root with its key. */
 export async function rotateToOldRoot(cluster: TestCluster, ageDays: number): Promise<RootCa> {
   const root = await createRootCa({ nowMs: Date.now() - ageDays * dayMs });
   const certificate = join(cluster.stateDir, 'ca.pem');
@@ -25,7 +25,7 @@ export async function rotateToOldRoot(cluster: TestCluster, ageDays: number): Pr
   return root;
 }
 
-/** What the node has on disk is from so many days ago; certificates are issued for 90. */
+/** Replaces the node's certificate on disk with one issued `ageDays` ago. Certificates are valid for 90 days. */
 export async function expireIdentity(stateDir: string, root: RootCa, ageDays: number): Promise<void> {
   const { keyPem, requestPem } = await createCertificateRequest();
   const certificatePem = await issueNodeCertificate({

@@ -1,4 +1,7 @@
-/** The folder that `docker plugin create` makes a volume plugin of: `folder_plugin.c` and its config.json. */
+/**
+ * Builds the directory from which `docker plugin create` creates a volume plugin: the compiled `folder_plugin.c` and
+ * its config.json.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 
 const source = fileURLToPath(new URL('../../../e2e/harness/folder_plugin.c', import.meta.url));
 
-/** The caller removes it. */
+/** Returns the directory, which the caller must remove. */
 export function makeFolderPlugin(): string {
   const folder = mkdtempSync(join(tmpdir(), 'enxame-folder-plugin-'));
   mkdirSync(join(folder, 'rootfs'));

@@ -1,6 +1,7 @@
 /*
- * A volume plugin for tests, static and alone in its root file system: each volume is a folder of its own files, mounted below
- * /volumes, which the node sees as the plugin's PropagatedMount. A new volume has a file with the text of $GREETING.
+ * A volume plugin for tests. It is statically linked, and the only file in its root file system. Each volume is a
+ * directory in that file system, mounted below /volumes, which the node sees as the plugin's PropagatedMount. A new
+ * volume contains a file with the text of $GREETING.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -46,7 +47,10 @@ static void answer(const char *method, const char *volume, char *body, size_t si
 static void serve(int client) {
   char request[BYTES_MAX + 1], method[32] = "", volume[NAME_MAX_LENGTH + 1] = "", body[2 * BYTES_MAX];
   size_t length = 0;
-  /* All bodies are JSON objects that end with a brace, without others inside that come alone. */
+  /*
+   * Every body is a JSON object, so a closing brace marks its end. This assumes that no read ends at an inner object's
+   * brace.
+   */
   while (length < BYTES_MAX) {
     ssize_t count = read(client, request + length, BYTES_MAX - length);
     if (count <= 0) return;

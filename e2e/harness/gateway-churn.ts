@@ -1,4 +1,4 @@
-/** A service behind the gateway, and the changes that must not cost it a request. */
+/** A service behind the gateway, and changes to it that must not cause any request to fail. */
 import { eventually, type ApiTask, type TestCluster } from './cluster.js';
 
 export const churnHost = 'web.localhost';
@@ -15,7 +15,7 @@ export async function createChurnService(cluster: TestCluster): Promise<void> {
 
 export const changeKinds = ['rolling update', 'route change', 'scale-down', 'drain'] as const;
 
-/** Makes the kinds of change in turn. Resolves when the service has settled again. */
+/** Applies one change, cycling through `changeKinds` by `number`. Resolves when the service has settled again. */
 export async function churn(cluster: TestCluster, number: number): Promise<void> {
   const round = Math.floor(number / changeKinds.length);
   const update = (...options: string[]): Promise<string> =>

@@ -1,6 +1,9 @@
 import { readProcessFile } from '../../harness/cluster.js';
 
-/** Samples the resident memory of a process and of its children. The result ends the sampling, and gives MB by program name. */
+/**
+ * Samples the resident memory of a process and its children. Returns a function that stops sampling and returns a
+ * lookup of the peak, in MB, by program name.
+ */
 export function watchPeakMemory(pid: number): () => (program: string) => string {
   const peaks = new Map<string, number>();
   const timer = setInterval(() => {

@@ -69,7 +69,7 @@ async function compare(
 
   const folders = Math.round((volumeMb * 2 ** 20) / fileBytes / filesPerFolder);
   const volumeBytes = folders * filesPerFolder * fileBytes;
-  /** Writes the file with this number in every folder. */
+  /** Writes the file with this number in every directory. */
   const write = (file: number): void => {
     for (let folder = 0; folder < folders; folder++) {
       mkdirSync(join(volume, `${folder}`), { recursive: true });
@@ -115,7 +115,7 @@ async function compare(
   disk writes    ${share.toFixed(2)}% of the volume; aim: under 5%${verdict(share < 5)}`);
 }
 
-/** All that has been written to the loop device of this directory. */
+/** Returns the total number of bytes written to the loop device that holds this directory. */
 function writtenBytes(directory: string): number {
   execFileSync('sync', ['--file-system', directory]);
   const { dev } = statSync(directory);

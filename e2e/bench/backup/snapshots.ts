@@ -1,4 +1,7 @@
-/** Many snapshots of one workload, by the agent's own code and real containers. Each is checked without an upload. */
+/**
+ * Takes many snapshots of one workload, using the agent's own code and real containers. Each snapshot is checked
+ * without being uploaded.
+ */
 import { eventually } from '#libs/concurrency/testing';
 import { formatBytes } from '#libs/model';
 import { createVolumeStore, type ContainerConfig } from '#libs/runtime';
@@ -16,7 +19,7 @@ import { workloadImage, workloadUid, type Workload } from './workloads.js';
 interface Plan {
   count: number;
   medianPauseMsMax: number;
-  /** On a loop device. The default is the file system of /var/tmp. */
+  /** The file system to create on a loop device. If unset, /var/tmp is used. */
   fileSystem?: FileSystem;
 }
 

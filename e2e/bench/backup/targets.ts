@@ -15,7 +15,7 @@ async function startDirectory(): Promise<TestTarget> {
   return { address, credentialsFile: '', stop: async () => rmSync(address, { recursive: true }) };
 }
 
-/** `workloads`: by the name of their service and volume. */
+/** The keys of `workloads` are used as the names of the service and the volume. */
 export async function benchTargets(workloads: Record<string, Workload>): Promise<void> {
   const cluster = new TestCluster('bench-backup', 0);
   try {
@@ -64,7 +64,7 @@ async function enxame(cluster: TestCluster, words: string): Promise<{ lastLine: 
   };
 }
 
-/** Starts the workload. The result backs it up and restores it once, and throws if anything is wrong. */
+/** Starts the workload. Returns a function that backs it up and restores it once, and throws if anything is wrong. */
 async function serve(cluster: TestCluster, name: string, workload: Workload): Promise<() => Promise<void>> {
   const shell = (words: string, script: string): Promise<string> =>
     cluster.docker([...words.split(' '), 'sh', '-ec', script], { timeoutMs });

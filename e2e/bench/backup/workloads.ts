@@ -23,7 +23,7 @@ export function workloadImage(): { archive: Buffer; path: string } {
   };
 }
 
-/** At scale 50, tables and log have 1 GB. Frequent checkpoints keep the tables' files changing. */
+/** At scale 50, the tables and the log total 1 GB. Frequent checkpoints keep the table files changing. */
 export function postgres(scale: number): Workload {
   const start = (settings: string): string =>
     `pg_ctl start -s -t 600 -D /data/db -l /tmp/log -o '-k /tmp -h 127.0.0.1 ${settings}'`;

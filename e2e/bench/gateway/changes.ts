@@ -20,7 +20,7 @@ export async function benchGatewayChanges(isQuick: boolean): Promise<void> {
     await cluster.loadDemo();
     await createChurnService(cluster);
     const chat = 'service create --detach --no-resolve-image --name chat --label enxame.http=chat.localhost';
-    // Drains leave the first node alone, so this task is never moved.
+    // The benchmark never drains the first node, so this task is never moved.
     await cluster.docker([...chat.split(' '), '--constraint', 'node.hostname==node-1', 'enxame/demo:1']);
     for (const host of [churnHost, 'chat.localhost']) await gateway.until(`https://${host}/`);
     await runChanges(cluster, gateway, size);

@@ -30,7 +30,10 @@ export async function writeCertificate(folder: string): Promise<void> {
   writeFileSync(join(folder, 'both.pem'), readFileSync(certificate, 'utf8') + readFileSync(key, 'utf8'));
 }
 
-/** The same binary with the least that routes by name: one map lookup and X-Forwarded-For. No log, no metrics, no path checks. */
+/**
+ * Starts the gateway's HAProxy binary with a minimal configuration that routes by host name: one map lookup and
+ * X-Forwarded-For. It has no log, metrics or path checks.
+ */
 export function startHaproxy({ folder, namespace, hosts, target }: PeerOptions): Peer {
   const port = 8443;
   writeFileSync(join(folder, 'hosts.map'), hosts.map((host, index) => `${host} b${index}\n`).join(''));
@@ -56,7 +59,7 @@ ${hosts.map((_, index) => `backend b${index}\n  server task ${target}\n`).join('
   };
 }
 
-/** Undefined if Traefik is not there and cannot be fetched. */
+/** Returns the path of Traefik. Undefined if Traefik is not installed and cannot be downloaded. */
 export async function findTraefik(): Promise<string | undefined> {
   const binary = join(traefikFolder, 'bin/traefik');
   const install = ['create', '-qy', '-p', traefikFolder, '-c', 'conda-forge', 'traefik'];
@@ -66,7 +69,10 @@ export async function findTraefik(): Promise<string | undefined> {
   return undefined;
 }
 
-/** With its defaults: no access log and no metrics. Undefined if Traefik is not there and cannot be fetched. */
+/**
+ * Starts Traefik with its defaults: no access log and no metrics. Undefined if Traefik is not installed and cannot be
+ * downloaded.
+ */
 export async function startTraefik({
   folder,
   namespace,
@@ -89,7 +95,7 @@ export async function startTraefik({
     },
     tls: { stores: { default: { defaultCertificate: { certFile: 'certificate.pem', keyFile: 'key.pem' } } } },
   };
-  // JSON is YAML.
+  // JSON is valid YAML.
   writeFileSync(join(folder, 'traefik-routes.yml'), JSON.stringify(config));
   const options = [
     `--entrypoints.websecure.address=:${port}`,

@@ -1,14 +1,14 @@
-/** How long a new route takes to answer, and a gateway to come back after `kill -9`. */
+/** Measures how long a new route takes to answer, and how long a gateway takes to recover from `kill -9`. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually, type TestCluster } from '../../harness/cluster.js';
 import { GatewayClient } from '../../harness/gateway.js';
 import { spread, summarize } from '../figures.js';
 
 interface Options {
-  /** A running service, and its name in `enxame.http`. */
+  /** A running service. `host` is its host name in `enxame.http`. */
   service: string;
   host: string;
-  /** The gateways. */
+  /** The nodes that run a gateway. */
   nodes: readonly number[];
   rounds: number;
 }

@@ -14,7 +14,7 @@ import { findTraefik } from './peers.js';
 type Docker = (args: string[]) => Promise<string>;
 
 interface Engine {
-  /** Of a manager that also runs the task. */
+  /** Runs the docker CLI against a manager that also runs the task. */
   docker: Docker;
   /** Where the proxies listen. */
   addresses: string[];
@@ -51,7 +51,7 @@ export async function benchGatewayReleases(isQuick: boolean): Promise<void> {
       await dockerd.start();
       const swarm = await prepareSwarm(dockerd, cluster);
       const pid = await swarm.docker(words('inspect --format {{.State.Pid}} proxy'));
-      // It looks for tasks every second instead of every 15, which is the best that it can do.
+      // Traefik polls for tasks every second instead of every 15 seconds, which is its fastest setting.
       const options = words(`--entrypoints.websecure.address=:443 --global.checknewversion=false
         --providers.swarm.endpoint=unix://${dockerd.socket} --providers.swarm.refreshSeconds=1`);
       traefik = spawn('nsenter', ['--target', pid, '--net', binary, ...options], { stdio: 'ignore' });
@@ -65,7 +65,10 @@ export async function benchGatewayReleases(isQuick: boolean): Promise<void> {
   }
 }
 
-/** The container `proxy` only lends Traefik its place on the overlay, and its published port. */
+/**
+ * The container `proxy` exists only so that Traefik can use its network namespace, which is on the overlay and has a
+ * published port.
+ */
 async function prepareSwarm(dockerd: DockerdPeer, cluster: TestCluster): Promise<Engine> {
   const docker: Docker = async (args) => {
     const { code, stdout, stderr } = await dockerd.docker(args);
@@ -92,7 +95,7 @@ async function prepareSwarm(dockerd: DockerdPeer, cluster: TestCluster): Promise
   return { docker, addresses: [address] };
 }
 
-/** From the events, because a container's state has only its last five checks. */
+/** Reads the time from the events, because a container's state keeps only its last five health checks. */
 async function firstHealthyAtMs(docker: Docker, container: string, since: string): Promise<number> {
   const events = await docker([
     ...words(

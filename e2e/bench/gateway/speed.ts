@@ -19,7 +19,7 @@ const protocols = { 'HTTP/1.1': ['--h1', '-c', '64'], 'HTTP/2': ['-c', '8', '-m'
 const aims: Record<string, number> = { 'plain HAProxy': 0.8, Traefik: 3 };
 const warmUpRequests = 3_000;
 const runMs = 4_000;
-/** Of `/proc/PID/stat`. */
+/** The unit of the CPU times in `/proc/PID/stat`. */
 const ticksPerSecond = 100;
 
 export async function benchGatewaySpeed(isQuick: boolean): Promise<void> {
@@ -57,7 +57,7 @@ export async function benchGatewaySpeed(isQuick: boolean): Promise<void> {
   }
 }
 
-/** Returns the address and port of its task. */
+/** Creates the service, and returns the address and port of its task. */
 async function createService(cluster: TestCluster): Promise<string> {
   await cluster.docker(['node', 'update', '--label-add', 'enxame.gateway=true', `node-${node}`]);
   await cluster.ask(1, 'PATCH', '/enxame/v1/gateway', { body: { traefikLabels: true } });
@@ -89,7 +89,7 @@ async function addRoutes(cluster: TestCluster, hosts: string[], count: number): 
   }
 }
 
-/** Until the certificates of all routes have been issued and loaded. */
+/** Waits until the certificates of all routes have been issued and loaded. */
 async function untilIdle(cluster: TestCluster): Promise<void> {
   const pids = [cluster.managerPid(1), cluster.agentPid(node)];
   await eventually('an idle cluster', 300_000, async () => {
@@ -111,7 +111,7 @@ async function compare(cluster: TestCluster, peers: readonly Peer[], isQuick: bo
   for (const [protocol, options] of Object.entries(protocols)) {
     const send = (port: number, count: number): Promise<number> =>
       h2load([...options, '-n', String(count)], `${address}:${port}`);
-    // By count, because h2load sometimes hangs at the end of a timed run.
+    // Each run sends a fixed number of requests, because h2load sometimes hangs at the end of a timed run.
     const counts: number[] = [];
     for (const { port } of proxies) {
       await eventually(`port ${port}`, 120_000, () => send(port, 64));
@@ -126,7 +126,7 @@ async function compare(cluster: TestCluster, peers: readonly Peer[], isQuick: bo
       for (const [index, { port, pids }] of proxies.entries()) {
         const before = cpuSeconds(pids);
         const requests = await send(port, counts[index]!);
-        // The agent reads the last log lines.
+        // Give the agent time to read the last log lines.
         await sleep(200);
         rates[index]!.push(requests / (cpuSeconds(pids) - before));
       }
@@ -150,7 +150,7 @@ async function compare(cluster: TestCluster, peers: readonly Peer[], isQuick: bo
   return rows;
 }
 
-/** Returns the number of answers. All must have been successes. */
+/** Returns the number of responses. Throws unless all of them are 2xx. */
 async function h2load(options: readonly string[], target: string): Promise<number> {
   const { stdout, stderr } = await run('h2load', [
     ...options,

@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- raft`: three members on loopback with fsync on, beside three of Debian's etcd on the same disk in
- * the same run, loaded by the same client over gRPC from another process.
+ * `npm run bench -- raft`: three members on loopback with fsync on, compared with three members of Debian's etcd on the
+ * same disk in the same run. The same gRPC client, in a separate process, generates the load for both.
  */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -40,7 +40,7 @@ answered the same loads for a while before anything counts.`;
 
 export async function benchRaft(isQuick: boolean): Promise<void> {
   const plan = isQuick ? quickPlan : wholePlan;
-  // Not in /tmp, which may be memory: the disk is what is measured.
+  // Avoid /tmp, which may be in memory, because the benchmark measures the disk.
   mkdirSync(buildFolder, { recursive: true });
   const folder = mkdtempSync(join(buildFolder, 'bench-raft-'));
   const profile = process.env['ENXAME_BENCH_PROFILE'];
@@ -79,7 +79,10 @@ async function load(target: string, verb: Verb, clients: number, plan: Plan): Pr
   return result;
 }
 
-/** Processor time of processes, in microseconds: what a busy machine does not change. */
+/**
+ * Returns the total CPU time of the processes in microseconds. Unlike elapsed time, it is not inflated by a busy
+ * machine.
+ */
 function cpuTimeUs(pids: readonly number[]): number {
   const ticksPerSecond = 100;
   const ticks = pids.map((pid) => {
@@ -98,7 +101,7 @@ async function withCpu(
   return { result, cpuUs: (cpuTimeUs(pids) - before) / result.calls };
 }
 
-/** How our members are called: etcd has unary calls alone. */
+/** The ways to call Enxame's members. etcd has only unary calls. */
 const ways = { stream: 'each on a stream', unary: 'by unary calls' } as const;
 type Way = keyof typeof ways;
 const verbOf = {
@@ -111,11 +114,12 @@ interface Results {
   theirs: LoadResult;
 }
 
-/** One after the other, never two at once: they share the processors. */
+/** Measures the two systems one after the other, never at once, because they share the CPUs. */
 async function compare(group: MemberGroup, etcd: EtcdPeer, plan: Plan): Promise<Row[]> {
   const rows: Row[] = [];
   const peer = 'etcd 3.4';
-  // Compilers and disks of both get warm before anything counts; a lone client's calls take ways of their own.
+  // Warm up the JIT compilers and disks of both systems before measuring. A single client's calls take different code
+  // paths, so warm those up too.
   const ourFront = (await group.leader()).front;
   const theirFront = (await etcd.leader()) ?? '';
   for (const clients of [64, 1]) {
@@ -200,7 +204,7 @@ async function compare(group: MemberGroup, etcd: EtcdPeer, plan: Plan): Promise<
   return rows;
 }
 
-/** Without a peer: what unary calls cost by themselves on either side of them. */
+/** Prints the overhead of unary calls that do nothing, in client and server. There is no comparison with etcd. */
 async function printEcho(group: MemberGroup, plan: Plan): Promise<void> {
   const { front } = await group.leader();
   const pids = group.members.map((member) => member.pid);
@@ -210,7 +214,7 @@ async function printEcho(group: MemberGroup, plan: Plan): Promise<void> {
   );
 }
 
-/** From the kill of the leader to the next write that a survivor acknowledges. */
+/** Prints the time from killing the leader to the next write that a surviving member acknowledges. */
 async function printFailover(group: MemberGroup, plan: Plan): Promise<void> {
   const samplesMs: number[] = [];
   for (let kill = 0; kill < plan.kills; kill++) {
@@ -241,7 +245,10 @@ function put(client: UnaryClient, key: string): Promise<boolean> {
   );
 }
 
-/** How long a member takes to be back with so many log entries after its last snapshot, and what it needs. */
+/**
+ * Prints the time and peak memory that a member needs to restart with `plan.entries` log entries after its last
+ * snapshot.
+ */
 async function printRestart(folder: string, plan: Plan): Promise<void> {
   const [peerPort = 0, frontPort = 0] = await freePorts(2);
   const cluster = await TestCluster.create();

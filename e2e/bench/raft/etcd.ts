@@ -1,6 +1,6 @@
 /**
- * Debian's etcd as a peer: three members on loopback, fsync on, in folders of its own. Its members talk over TLS as
- * ours do, who know no other way.
+ * Runs Debian's etcd for comparison: three members on loopback, with fsync on and their own directories. The members
+ * use TLS with each other, because Enxame's members always do.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { openSync } from 'node:fs';
@@ -50,7 +50,7 @@ export class EtcdPeer {
     await eventually('etcd has a leader', 30_000, async () => (await this.leader()) !== undefined);
   }
 
-  /** The front of the member that leads. */
+  /** Returns the client address of the leader. */
   async leader(): Promise<string | undefined> {
     for (const target of this.#fronts) {
       const client = new UnaryClient(target);

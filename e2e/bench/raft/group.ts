@@ -1,4 +1,4 @@
-/** Three members of our own, each a process, on loopback. */
+/** Three Enxame Raft members on loopback, each in its own process. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -38,7 +38,7 @@ export class MemberProcess {
     return this.#child === undefined ? [] : [this.#child];
   }
 
-  /** Resolves when its front answers. */
+  /** Resolves when the member accepts client calls. */
   async start(): Promise<MemberReport> {
     const child = spawn(process.execPath, [...this.#nodeArguments, program, JSON.stringify(this.config)], {
       stdio: ['pipe', 'pipe', 'inherit'],
@@ -48,7 +48,7 @@ export class MemberProcess {
     this.#exit = once(child, 'exit').then(([code]) => {
       throw new Error(`member ${this.config.id} ended with ${String(code)}`);
     });
-    // Nobody may be waiting for an answer when it ends.
+    // Prevent an unhandled rejection if the member exits while no caller is waiting for a report.
     this.#exit.catch(() => undefined);
     return this.#nextReport();
   }
@@ -60,14 +60,14 @@ export class MemberProcess {
     return JSON.parse(line) as MemberReport;
   }
 
-  /** `reset` begins to look at the delay of the event loop, `rest` ends it. */
+  /** Requests a report. `reset` also starts measuring the event loop's delay, and `rest` stops measuring it. */
   report(question: 'report' | 'reset' | 'rest' = 'report'): Promise<MemberReport> {
     const answer = this.#nextReport();
     this.#child?.stdin?.write(`${question}\n`);
     return answer;
   }
 
-  /** Ends by itself, so that a profile is written. */
+  /** Lets the process exit normally, so that it writes its CPU profile. */
   async end(): Promise<void> {
     const child = this.#child;
     if (child === undefined) return;

@@ -1,4 +1,4 @@
-/** A replicated map, the smallest thing that is like etcd's store. */
+/** A replicated map: the simplest state machine that is comparable to etcd's store. */
 import type { StateMachine } from '#libs/raft';
 import type { Pair } from './kv.js';
 
@@ -23,7 +23,7 @@ export class KeyValueMachine implements StateMachine {
   apply({ data }: { data: Uint8Array }): undefined {
     const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
     const keyEnd = 2 + bytes.readUInt16LE(0);
-    // A copy: the entry's bytes are part of a larger message.
+    // Copy the value, because the entry's bytes are part of a larger message.
     this.#values.set(bytes.toString('latin1', 2, keyEnd), Buffer.from(bytes.subarray(keyEnd)));
   }
 

@@ -1,6 +1,6 @@
 /**
- * The part of etcd's KV service that the bench uses, spoken by our members as well, so that one client loads both.
- * Field numbers are those of etcd 3.4's rpc.proto and kv.proto.
+ * The part of etcd's KV service that the benchmark uses. Enxame's members implement it too, so that one client can load
+ * both. The field numbers are those of etcd 3.4's rpc.proto and kv.proto.
  */
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 
@@ -13,14 +13,14 @@ export const paths = {
   put: '/etcdserverpb.KV/Put',
   range: '/etcdserverpb.KV/Range',
   status: '/etcdserverpb.Maintenance/Status',
-  /** Calls on a stream that stays open; etcd has no such methods, and not the next. */
+  /** Calls on a stream that stays open. etcd has neither these two methods nor `echo`. */
   puts: '/enxame.bench.KV/Puts',
   ranges: '/enxame.bench.KV/Ranges',
-  /** Answers nothing, and does nothing for it. */
+  /** Does no work and returns an empty response. */
   echo: '/enxame.bench.KV/Echo',
 } as const;
 
-/** Every field that is length-delimited, by number; the rest is passed over. */
+/** Returns the length-delimited fields by field number. Other fields are skipped. */
 function readBytesFields(bytes: Uint8Array): Map<number, Uint8Array> {
   const fields = new Map<number, Uint8Array>();
   const reader = new BinaryReader(bytes);
@@ -63,7 +63,7 @@ export function encodeFound(found: Pair | undefined): Uint8Array {
     .finish();
 }
 
-/** Does the member that answers lead? header.member_id and leader of etcd's StatusResponse. */
+/** Whether the responding member is the leader. Compares `header.member_id` with `leader` in etcd's StatusResponse. */
 export function decodeLeads(bytes: Uint8Array): boolean {
   let header: Uint8Array = nothing;
   let leader = 0n;

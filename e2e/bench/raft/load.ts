@@ -1,7 +1,7 @@
 /**
- * A client as a process: so many callers at once, each with one call under way, for so many seconds. The same for
- * every server that speaks the KV service. Arguments: target, put | puts | range | ranges | echo (puts and ranges on a
- * stream per caller), clients, seconds. Prints a LoadResult.
+ * The load generator process. It runs concurrent callers, each with one call in flight, against any server that
+ * implements the KV service. Arguments: target, put | puts | range | ranges | echo (puts and ranges use one stream per
+ * caller), clients, seconds. Prints a LoadResult.
  */
 import { connect } from 'node:http2';
 import { summarize } from '../figures.js';
@@ -13,7 +13,7 @@ export interface LoadResult {
   perSecond: number;
   p50Ms: number;
   p99Ms: number;
-  /** The ones that warmed up included. */
+  /** Includes the warm-up calls. */
   calls: number;
   failures: number;
   failure?: string;
@@ -21,14 +21,14 @@ export interface LoadResult {
 
 const [target = '', verb = 'put', clientCount = '1', seconds = '1'] = process.argv.slice(2);
 const clients = Number(clientCount);
-/** Callers share connections as the callers of one program do. */
+/** Callers share connections, as they would within one program. */
 const callersPerConnection = 64;
 const keyCount = 10_000;
 const valueBytes = 256;
 
 type Call = (request: Uint8Array) => Promise<unknown>;
 
-/** A new connection; what comes out is called once for each caller. */
+/** Opens a connection. Returns a factory that is called once for each caller on that connection. */
 function connection(): () => Call {
   if (verb === 'puts' || verb === 'ranges') {
     const session = connect(`http://${target}`);
@@ -71,7 +71,7 @@ async function callForEver(caller: number): Promise<void> {
 
 const callers = Array.from({ length: clients }, (_, caller) => callForEver(caller));
 const measuredMs = Number(seconds) * 1000;
-// The first part warms up connections and compilers on both sides.
+// The first part of the run warms up the connections and the JIT compilers on both sides.
 setTimeout(() => {
   isMeasuring = true;
 }, measuredMs / 3);

@@ -1,6 +1,6 @@
 /**
- * One member as a process: a Raft node over mutual TLS with a small gRPC front for puts and linearizable reads.
- * Its configuration is the first argument, JSON. Each line on its input is a question, answered by a line of JSON.
+ * One member as a process: a Raft node over mutual TLS, with a small gRPC server for puts and linearizable reads. The
+ * first argument is its configuration as JSON. It answers each line on stdin with a line of JSON.
  */
 import { once } from 'node:events';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
@@ -29,7 +29,7 @@ export interface MemberConfig {
   peers: Record<string, string>;
   credentials: PeerCredentials;
   limits: Partial<RaftLimits>;
-  /** Entries to write before it is ready. */
+  /** The number of entries to write before the member reports that it is ready. */
   fillEntries?: number;
 }
 
@@ -87,7 +87,7 @@ const front = createKvServer(
   },
 );
 
-/** The histogram holds the time from one look to the next, so this much of it is no delay. */
+/** The sampling interval. The histogram records the time between samples, so this is subtracted to get the delay. */
 const lookEveryMs = 10;
 const loopDelay = monitorEventLoopDelay({ resolution: lookEveryMs });
 
@@ -124,7 +124,7 @@ await fill(config.fillEntries ?? 0);
 console.log(JSON.stringify(report()));
 for await (const line of createInterface({ input: process.stdin })) {
   console.log(JSON.stringify(report()));
-  // It wakes the process a hundred times a second: not beside what is measured of other things.
+  // The monitor wakes the process a hundred times a second, so it stays off during other measurements.
   if (line === 'rest') loopDelay.disable();
   if (line === 'reset') {
     loopDelay.reset();

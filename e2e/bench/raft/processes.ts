@@ -1,9 +1,9 @@
-/** Free ports and the end of processes. */
+/** Finds free ports and stops child processes. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 
-/** Ports that are free now; all are found before any is given back. */
+/** Returns ports that are free now. They are distinct, because all are bound before any is released. */
 export async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
   await Promise.all(servers.map((server) => once(server, 'listening')));

@@ -1,4 +1,7 @@
-/** A sole member for the restart bench. Arguments: idle, fill or restart; the folder; how many entries, of how many bytes. */
+/**
+ * A single-member group for the restart benchmark. Arguments: idle, fill or restart; the directory; the number of
+ * entries; the bytes per entry.
+ */
 import { createRaftNode, type StateMachine, systemClock } from '#libs/raft';
 
 const [task, dir, entriesText, bytesText] = process.argv.slice(2);

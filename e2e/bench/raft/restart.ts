@@ -1,4 +1,4 @@
-/** How long a member takes to come back with a long log after its last snapshot, and how much memory that needs. */
+/** Measures the time and memory that a member needs to restart with a long log after its last snapshot. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
@@ -17,7 +17,7 @@ interface Measured {
 }
 
 export async function benchRaftRestart(): Promise<void> {
-  // On a disk: the temporary folder may be in memory.
+  // Use /var/tmp, which is on disk. /tmp may be in memory.
   const dir = mkdtempSync('/var/tmp/enxame-raft-restart-');
   try {
     const idle = await member('idle', join(dir, 'idle'));
@@ -40,7 +40,7 @@ export async function benchRaftRestart(): Promise<void> {
   }
 }
 
-/** Each in a process of its own, whose memory is nobody else's. */
+/** Runs the member in its own process, so that its memory is measured alone. */
 async function member(task: 'idle' | 'fill' | 'restart', dir: string): Promise<Measured> {
   const program = fileURLToPath(new URL('./restart-member.js', import.meta.url));
   const child = spawn(process.execPath, [program, task, dir, String(entries), String(entryBytes)], {

@@ -1,6 +1,7 @@
 /**
- * Calls as messages on one bidirectional gRPC stream, as the product's own sessions carry them: an HTTP/2 stream for
- * each call costs more than the call. A message is a number and the request, the answer the same number.
+ * Sends calls as messages on one bidirectional gRPC stream, as the product's sessions do, because an HTTP/2 stream per
+ * call costs more than the call itself. Each request starts with a number, and its response starts with the same
+ * number.
  */
 import type { ClientHttp2Session, ClientHttp2Stream, ServerHttp2Stream } from 'node:http2';
 import { frame, type Handler, prefixBytes, requestHeaders, respondHeaders } from './wire.js';
@@ -23,7 +24,7 @@ class Splitter {
   }
 }
 
-/** Writes what comes in one turn of the event loop at once. */
+/** Combines the messages of one event loop turn into a single write. */
 class Gatherer {
   #waiting: Buffer[] = [];
 
@@ -46,7 +47,7 @@ class Gatherer {
   }
 }
 
-/** Answers each message of the stream; a failure ends it. */
+/** Answers each message on the stream. Destroys the stream if the handler fails. */
 export function serveStream(stream: ServerHttp2Stream, handler: Handler): void {
   const splitter = new Splitter();
   const gatherer = new Gatherer(stream);

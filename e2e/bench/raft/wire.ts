@@ -61,12 +61,12 @@ function serveCall(stream: ServerHttp2Stream, handler: Handler | undefined): voi
   };
   stream.on('error', () => undefined);
   stream.on('wantTrailers', () => stream.sendTrailers(status));
-  // While the call is at work there is time for the head of its answer.
+  // Send the response headers early, so that this overlaps with handling the call.
   stream.respond(respondHeaders, { waitForTrailers: true });
   let received: Buffer | undefined;
   stream.on('data', (chunk: Buffer) => {
     received = received === undefined ? chunk : Buffer.concat([received, chunk]);
-    // The request is whole before the client's end of the stream is told.
+    // Handle the request as soon as it is complete, without waiting for the stream's `end` event.
     if (!isWhole(received)) return;
     if (handler === undefined) return refuse(unimplemented, 'no such method');
     handler(unframe([received])).then(
@@ -84,11 +84,11 @@ export class UnaryClient {
   /** `target` is host:port. */
   constructor(target: string) {
     this.#session = connect(`http://${target}`);
-    // Each call hears of it, too.
+    // Session errors can be ignored here, because each call also receives them.
     this.#session.on('error', () => undefined);
   }
 
-  /** Rejects with the server's words. */
+  /** If the call fails, rejects with the server's error message. */
   call(path: string, request: Uint8Array, timeoutMs = 30_000): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       const stream = this.#session.request(requestHeaders(path));

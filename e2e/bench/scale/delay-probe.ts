@@ -1,4 +1,7 @@
-/** Loaded into the manager by `--import`. At each SIGUSR2 it writes how late the event loop has been since the last one. */
+/**
+ * Loaded into the manager with `--import`. On each SIGUSR2, writes the event loop's delay since the previous signal to
+ * a file.
+ */
 import { writeFileSync } from 'node:fs';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { isMainThread } from 'node:worker_threads';

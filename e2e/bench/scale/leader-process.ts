@@ -1,4 +1,4 @@
-/** What the leader's process takes, and how soon its API answers meanwhile. */
+/** Measures the CPU and memory use of the leader's process, and the latency of its API. */
 import { readFileSync, rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { eventually } from '../../harness/cluster.js';
@@ -12,7 +12,7 @@ export interface Usage {
   residentMegabytes: number;
 }
 
-/** Of this process until now. */
+/** Returns the CPU time that this process has used so far. */
 export function processorMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
@@ -28,7 +28,7 @@ export function usageOf(pid: number): Usage {
   };
 }
 
-/** Asks for one service again and again until `end` is called, which gives the milliseconds of each answer. */
+/** Polls the path until `end` is called. `end` returns the latency of each request in milliseconds. */
 export function askMeanwhile(
   socket: string,
   path: string,
@@ -53,7 +53,7 @@ export function askMeanwhile(
   };
 }
 
-/** Managers that `start` brings up tell their event loop's delay in this file. */
+/** Managers that `start` launches report their event loop's delay in `file`. */
 export async function withDelayProbe(file: string, start: () => Promise<void>): Promise<void> {
   const probe = new URL('./delay-probe.js', import.meta.url);
   probe.searchParams.set('file', file);
@@ -66,7 +66,7 @@ export async function withDelayProbe(file: string, start: () => Promise<void>): 
   }
 }
 
-/** Median, p99 and longest since the last call, in milliseconds. */
+/** Returns the median, p99 and maximum event loop delay since the last call, in milliseconds. */
 export function loopDelays(pid: number, file: string): Promise<number[]> {
   rmSync(file, { force: true });
   process.kill(pid, 'SIGUSR2');

@@ -1,10 +1,12 @@
-/** A process full of simulated nodes. Its parent says what happens to them, and hears what the leader did. */
+/**
+ * A process that hosts many simulated nodes. Its parent sends it orders, and receives notices of what the leader did.
+ */
 import type { TaskItem } from '#libs/model';
 import { SimulatedNode, type Place } from './simulated-node.js';
 
 export type Order =
   | { kind: 'join'; place: Place; from: number; count: number }
-  /** From now on each placement is told by itself. */
+  /** While on, each placement is reported individually. */
   | { kind: 'watch'; isOn: boolean }
   | { kind: 'fail-task' }
   | { kind: 'kill-node' };
@@ -58,7 +60,7 @@ async function join({ place, from, count }: Extract<Order, { kind: 'join' }>): P
   await Promise.all(Array.from({ length: joinsAtOnce }, next));
 }
 
-/** As real nodes do, whose manager may be busy. */
+/** Retries the join, as real nodes do, because the manager may be busy. */
 async function joinAtLast(node: SimulatedNode, place: Place): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {

@@ -1,7 +1,8 @@
 /**
  * `npm run bench -- scale`: the real manager (Raft on disk, gRPC, TLS) with simulated nodes in other processes.
- * `SCALE=100x10,1000x100,5000` names the sizes: nodes, and tasks on each. Without tasks it ends once the nodes have rested.
- * `6100x328:batch` names another workload than `stacks`. With `MANAGERS=3` the leader has followers, which share its cores.
+ * `SCALE=100x10,1000x100,5000` sets the sizes: nodes, and tasks per node. A size without tasks measures only joining
+ * and the idle cluster. A suffix, as in `6100x328:batch`, selects a workload other than `stacks`. With `MANAGERS=3`,
+ * the leader has followers, which share its cores.
  */
 import type { SwarmCounts } from '#libs/model';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -18,7 +19,7 @@ const replacements = 100;
 const updatedTasks = 1000;
 const quietMs = 10_000;
 const countsLateMsMax = 2_000;
-/** Beyond it a size counts as out of reach. */
+/** A size that takes longer than this counts as out of reach. */
 const waitMsMax = 22 * 60_000;
 
 export async function benchScale(): Promise<void> {
@@ -43,7 +44,8 @@ async function benchSize(
   try {
     await withDelayProbe(delaysFile, () => cluster.up(['--bare']));
     const place = await formCluster(cluster, subnetLengthFor(taskCount));
-    // Agents would build ways to nodes that are none. One that was killed would come back.
+    // Pause the real agents, which would otherwise set up routes to the simulated nodes. A killed agent would be
+    // restarted.
     for (let node = 1; node <= cluster.managers; node++) pausedAgents.push(cluster.agentPid(node));
     for (const agent of pausedAgents) process.kill(agent, 'SIGSTOP');
     const socket = `/run/enxame/${cluster.name}/node-1/manager.sock`;
@@ -96,7 +98,8 @@ async function benchSize(
     const replacing = summarize(times);
     say('one task replaced, median and p99', `${replacing.median} and ${replacing.p99} ms`);
 
-    // Counts come late: replacements that they lack would pass for the lost tasks.
+    // Counts arrive with a delay. Wait for them, or the replacements above would be mistaken for those of the lost
+    // tasks.
     await delay(countsLateMsMax);
     const placedBefore = nodes.counts.placed;
     const tasksLost = await nodes.killNode();
@@ -123,7 +126,7 @@ async function sayRest(say: (what: string, value: string) => void, pid: number, 
   say(`leader, ${when}`, `${(share * 100).toFixed(0)} % of a core, ${after.residentMegabytes.toFixed(0)} MB`);
 }
 
-/** The first manager leads, and no manager's node takes tasks. */
+/** Forms the cluster with the first manager as leader. All managers are drained, so that they get no tasks. */
 async function formCluster(cluster: TestCluster, subnetLength: number): Promise<Place> {
   const pool = ['--default-addr-pool', '10.0.0.0/8', '--default-addr-pool-mask-length', String(subnetLength)];
   await cluster.docker(['swarm', 'init', '--availability', 'drain', ...pool]);

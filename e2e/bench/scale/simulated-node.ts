@@ -1,4 +1,7 @@
-/** A node as the leader sees it: it joins by token, keeps its session and says of each task what was asked of it. It runs nothing. */
+/**
+ * Simulates a node for the leader: it joins with a token, keeps a session open and reports each task as being in its
+ * desired state. It runs no containers.
+ */
 import {
   statsPeriodMs,
   supportedFeatures,
@@ -17,12 +20,14 @@ export interface Place {
   /** host:port of the leader. */
   target: string;
   joinToken: string;
-  /** The first half of the nodes' addresses. Absent: one of the loopback's, to which real nodes build no ways. */
+  /**
+   * The first two octets of the nodes' addresses. Defaults to a loopback range, for which real nodes create no routes.
+   */
   subnet?: string;
 }
 
 export interface NodeWatcher {
-  /** A task that the node had not been told of. */
+  /** Called when a new task is assigned to the node. */
   placed(task: TaskItem): void;
   lost(reason: string): void;
 }
@@ -53,12 +58,12 @@ export class SimulatedNode {
   #tls: { certificatePem: string; rootCertificatePem: string } | undefined;
   #isDead = false;
   #generation = 0;
-  /** Tasks of a whole set whose other parts are on their way. */
+  /** The IDs of the tasks received so far, while a complete set of assignments is arriving in several parts. */
   #whole: Set<string> | undefined;
   isRegistered = false;
-  /** How many tasks run. */
+  /** The number of running tasks. */
   running = 0;
-  /** Messages about what the node needs, and their size. */
+  /** The number and total size of the assignment messages received. */
   readonly told = { messages: 0, bytes: 0 };
 
   constructor(
@@ -139,7 +144,7 @@ export class SimulatedNode {
         address,
         enginePort: 2378,
         appliedGeneration: this.#generation,
-        // Else it would be one that waits for its turn to renew.
+        // Without this, the leader would treat the node as waiting for its turn to renew its certificate.
         tls: heldTls(tls),
         dataPathAddress: '',
         dataPathMtu: 1500,
@@ -153,7 +158,7 @@ export class SimulatedNode {
     });
   }
 
-  /** As real nodes do, it comes again. */
+  /** Called when the session is lost. Reconnects after a delay, as real nodes do. */
   #lost(stream: unknown, reason: string): void {
     if (this.#isDead || this.#stream !== stream) return;
     this.#stream = undefined;
@@ -166,7 +171,7 @@ export class SimulatedNode {
     }, returnWaitMs);
   }
 
-  /** Its power is gone: nothing is said, and what comes is not read. */
+  /** Simulates a power failure: the node stops sending and reading, without closing the connection. */
   die(): void {
     this.#isDead = true;
     clearInterval(this.#heartbeat);
@@ -183,7 +188,7 @@ export class SimulatedNode {
     this.#client?.close();
   }
 
-  /** Undefined where no task runs, and where nobody would hear of it now. */
+  /** Reports one running task as failed, and returns it. Undefined if no task is running or the node has no session. */
   failOne(fraction: number): TaskItem | undefined {
     if (!this.isRegistered) return undefined;
     const running = [...this.#tasks.values()].filter(({ state }) => state === 'running');
@@ -207,7 +212,7 @@ export class SimulatedNode {
       this.#tellSoon();
     }
     if (body?.$case !== 'assignment') return;
-    // Tasks are never packed. What is stays so: a real node unpacks it with a processor of its own.
+    // Tasks are never packed. Packed items are not unpacked here, because a real node would do that on its own CPU.
     const { generation, complete, put, remove, more, silent } = body.assignment;
     this.told.messages++;
     this.told.bytes += bytesOf(body.assignment);
@@ -232,7 +237,9 @@ export class SimulatedNode {
     );
   }
 
-  /** A whole set is without the tasks that went while the node was away. */
+  /**
+   * Forgets the tasks that are missing from a complete set, because they were removed while the node was disconnected.
+   */
   #keepOnly(tasks: readonly { id: string }[], more: boolean): void {
     const whole = (this.#whole ??= new Set());
     for (const { id } of tasks) whole.add(id);
@@ -281,7 +288,7 @@ export class SimulatedNode {
   }
 }
 
-/** Without the names and numbers around them. */
+/** Returns the size of the payloads, without the IDs and other fields around them. */
 function bytesOf({ put, changes, packed }: session.Assignment): number {
   const bodies = [...put.map(({ body }) => body), ...changes, ...packed];
   return bodies.reduce((sum, { length }) => sum + length, 0);

@@ -1,4 +1,4 @@
-/** The processes that hold the simulated nodes, and what they have told. */
+/** Runs the processes that host the simulated nodes, and collects their reports. */
 import { fork, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { eventually, type TestCluster } from '../../harness/cluster.js';
@@ -21,7 +21,7 @@ export interface Counts {
 
 type Placement = Extract<Notice, { kind: 'placed' | 'failed' }>;
 
-/** Where nodes join a local cluster. */
+/** Returns the address and token with which nodes join a local cluster. */
 export async function placeOf(cluster: TestCluster): Promise<Place> {
   const { JoinTokens } = await call<{ JoinTokens: { Worker: string } }>(cluster.socket, 'GET', '/swarm');
   const target = await cluster.docker(['node', 'inspect', '--format', '{{.ManagerStatus.Addr}}', 'self']);
@@ -32,10 +32,10 @@ export class SimulatedNodes {
   readonly #children: ChildProcess[] = [];
   readonly #counts = new Map<ChildProcess, Counts>();
   readonly #waiting = new Set<(notice: Notice) => void>();
-  /** Sums of all processes, each time that one tells its own. */
+  /** The totals over all processes, recorded each time a process reports its counts. */
   readonly history: (Counts & { atMs: number })[] = [];
   lost = 0;
-  /** Rejects when a process has ended by itself. */
+  /** Rejects when a process exits unexpectedly. */
   readonly #broken: Promise<never>;
 
   constructor() {
@@ -83,7 +83,7 @@ export class SimulatedNodes {
     for (const child of this.#children) child.send({ kind: 'watch', isOn } satisfies Order);
   }
 
-  /** Milliseconds from a task's failure until a node is told of the one in its place. */
+  /** Fails one task, and returns the milliseconds until a node is assigned its replacement. */
   async replacement(waitMs: number): Promise<number> {
     const notices: Placement[] = [];
     return this.#order({ kind: 'fail-task' }, waitMs, (notice) => {
@@ -97,7 +97,7 @@ export class SimulatedNodes {
     });
   }
 
-  /** A node falls silent. Resolves with the number of tasks that it had. */
+  /** Makes one node stop responding. Resolves with the number of tasks that it had. */
   killNode(): Promise<number> {
     return this.#order({ kind: 'kill-node' }, 10_000, (notice) =>
       notice.kind === 'killed' ? notice.tasks : undefined,

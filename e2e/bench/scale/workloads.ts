@@ -1,9 +1,9 @@
-/** What clients ask a large cluster to run. */
+/** The workloads that the scale benchmark creates. */
 import { call } from '../api-call.js';
 
 const creationsAtOnce = 8;
 const stack = { services: 5, replicas: 20 };
-/** Every node hears of each task behind a published port. */
+/** Limited because every node is sent each task that is behind a published port. */
 const publishedStacksMax = 100;
 const batchReplicas = 500;
 
@@ -12,13 +12,15 @@ export const firstService = 'stack-0-0';
 
 export const workloads = { stacks: createStacks, batch: createBatch };
 
-/** The largest subnets of 10.0.0.0/8 that there are enough of. */
+/** Returns the prefix length of the largest subnets of which 10.0.0.0/8 holds enough for all networks. */
 export function subnetLengthFor(taskCount: number): number {
   const networks = 2 + taskCount / (stack.services * stack.replicas);
   return Math.max(16, 8 + Math.ceil(Math.log2(networks)));
 }
 
-/** Each stack has an overlay of its own; the first ones have a service with a published port. */
+/**
+ * Each stack has its own overlay network. The first `publishedStacksMax` stacks have a service with a published port.
+ */
 async function createStacks(socket: string, taskCount: number): Promise<void> {
   await forEachOf(Math.ceil(taskCount / (stack.services * stack.replicas)), async (number) => {
     const network = `stack-${number}`;
@@ -35,7 +37,10 @@ async function createStacks(socket: string, taskCount: number): Promise<void> {
   });
 }
 
-/** Containers on their nodes' bridges, which no other node has to hear of: what benchmarks of schedulers place. */
+/**
+ * Creates tasks on their nodes' bridge networks, so that no other node needs to know about them. Scheduler benchmarks
+ * usually place this kind of workload.
+ */
 async function createBatch(socket: string, taskCount: number): Promise<void> {
   await forEachOf(Math.ceil(taskCount / batchReplicas), (number) => {
     const replicas = Math.min(batchReplicas, taskCount - number * batchReplicas);
@@ -43,7 +48,7 @@ async function createBatch(socket: string, taskCount: number): Promise<void> {
   });
 }
 
-/** As several clients do at once. */
+/** Calls `create` for each number below `count`, concurrently, as several clients would. */
 export async function forEachOf(count: number, create: (number: number) => Promise<unknown>): Promise<void> {
   const numbers = Array.from({ length: count }).keys();
   const client = async (): Promise<void> => {
