@@ -12,7 +12,7 @@ import { isExpectedSkip, suites, type Suite } from './suites.js';
 const timesFile = join(root, 'build', 'test-times.json');
 const results: Results = {};
 
-/** Only the first lane is shown as it goes; the output of the others follows when they end. */
+/** Only the first lane's output is shown live. The output of the other lanes is printed when they finish. */
 async function runStage(lanes: Suite['stages'][number]): Promise<void> {
   console.log(`\n== ${lanes.flat().join(', ')}`);
   const running: Promise<void>[] = [];
@@ -43,7 +43,10 @@ function list(heading: string, lines: readonly string[]): void {
   if (lines.length > 0) console.log(`\n${heading}:\n${lines.map((line) => `  ${line}`).join('\n')}`);
 }
 
-/** Failures are listed again at the end, because a log is often read from there, or cut. Returns whether all is well. */
+/**
+ * Prints the summary, and returns whether the run passed. Failures are listed again at the end, because logs are often
+ * read from the end or truncated.
+ */
 function summarize(): boolean {
   const files = Object.entries(results);
   const skipped = files.flatMap(([file, result]) => result.skipped.map((title) => ({ file, title })));

@@ -41,10 +41,13 @@ export const suites: Readonly<Record<string, Suite>> = {
   },
 };
 
-/** The paths that every user takes. */
+/** These files test the paths that every user takes. */
 export const mainFiles = ['first-use', 'managers'];
 
-/** Few changes affect them, or a quicker file tests the same promise, so only `npm run test:release` runs them. */
+/**
+ * Only `npm run test:release` runs these files, because few changes affect them or a quicker file tests the same
+ * behaviour.
+ */
 export const releaseFiles = [
   'api-versions',
   'build-sources',
@@ -82,7 +85,7 @@ export const releaseFiles = [
   'user-namespaces',
 ];
 
-/** Each boots an emulated machine and is a part of its own. */
+/** Each of these files boots an emulated machine, and runs as a separate part. */
 export const separateFiles = {
   'stock-server': 'stock-server',
   v2: 'cgroup-v2',
@@ -90,16 +93,16 @@ export const separateFiles = {
   'v2-cluster': 'cluster-v2',
 };
 
-/** They measure time or look at the whole machine, so nothing runs beside them. */
+/** These files measure time or inspect the whole machine, so nothing else runs at the same time. */
 export const aloneFiles = ['failover', 'leftovers', 'survival', 'traffic'];
 
 /**
- * They run one at a time. The first nodes of all local clusters share the machine's network, and the one that turns on IPv6
- * forwarding drops forwarded packets that are not its own.
+ * These files run one at a time. The first nodes of all local clusters share the machine's network, and a node that
+ * turns on IPv6 forwarding drops forwarded packets that are not its own.
  */
 export const ipv6Files = ['fuzz', 'local-networks', 'network-drivers', 'overlay-networks'];
 
-/** They take minutes and start first, so that none of them is the last one running. */
+/** These files take minutes. They start first, so that none of them is the last one running. */
 export const longFiles = [
   'readme',
   'up',
@@ -124,8 +127,8 @@ export const longFiles = [
 ];
 
 /**
- * They may be run again after any failure. A file that looks for lost requests, lost data or a gap in access control never
- * belongs here, because such a fault may show only once.
+ * These files may be run again after any failure. A file that looks for lost requests, lost data or a gap in access
+ * control never belongs here, because such a fault may show only once.
  */
 export const repeatableFiles = [
   'api-versions',
@@ -156,10 +159,13 @@ export const repeatableFiles = [
   'telemetry',
 ];
 
-/** They boot machines, which can time out on a busy host. They may be run again, but not after a failed assertion. */
+/**
+ * These files boot machines, which can time out on a busy host. They may be run again, but not after a failed
+ * assertion.
+ */
 export const repeatableUnlessAsserted = ['machines', 'migrate', 'stock-server', 'up', 'upgrade'];
 
-/** More failing files than this are no accident of a slow machine. */
+/** If more files than this fail, a slow machine is not the cause, and none is repeated. */
 const repeatedFilesMax = 3;
 
 export interface FailedFile {

@@ -37,7 +37,7 @@ export async function churn(cluster: TestCluster, number: number): Promise<void>
       return cluster.scale('web', replicas);
     case 'drain': {
       const tasks = (await cluster.tasks('web')).filter(({ Status }) => Status.State === 'running');
-      // Never the first node, nor one that has every task: the service would be left without any.
+      // Never drain the first node, or a node that has every task, which would leave the service with none.
       const first = await cluster.docker(['node', 'inspect', '--format', '{{.ID}}', 'node-1']);
       const node = tasks.find(
         ({ NodeID }) => NodeID !== first && tasks.some((other) => other.NodeID !== NodeID),

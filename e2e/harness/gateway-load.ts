@@ -1,6 +1,7 @@
 /**
- * TLS requests through gateways without pause: HTTP/1.1 and HTTP/2, GET and POST, on kept-alive and new connections, some of them
- * slow. It repeats no request, except HTTP/2 streams that the server refused unprocessed, which it counts separately.
+ * Sends continuous TLS requests through gateways: HTTP/1.1 and HTTP/2, GET and POST, on kept-alive and new connections,
+ * some of them slow. No request is retried, except HTTP/2 streams that the server refused without processing them.
+ * Those are counted separately.
  */
 import type { IncomingMessage } from 'node:http';
 import { connect, constants, type ClientHttp2Session } from 'node:http2';
@@ -11,23 +12,23 @@ import { createSecureContext } from 'node:tls';
 export interface GatewayLoadResult {
   sent: number;
   failed: number;
-  /** They crossed a GOAWAY during a reload. Browsers repeat them. */
+  /** HTTP/2 streams that raced with a GOAWAY during a reload. Browsers retry these. */
   refusedStreams: number;
-  /** The first few, in words. */
+  /** Descriptions of the first few failures. */
   failures: string[];
   byKind: Record<Kind, number>;
 }
 
 export interface GatewayLoadOptions {
-  /** Of the nodes. */
+  /** The nodes' addresses. */
   addresses: readonly string[];
-  /** A name that leads to the demo image. */
+  /** A host name that is routed to the demo image. */
   host: string;
   /** Clients of each fast kind, per node. */
   clients: number;
-  /** Between two requests of a fast client. */
+  /** The pause between two requests of a fast client. */
   pauseMs: number;
-  /** Called for each good answer to a fast client. */
+  /** Called for each successful response to a fast client. */
   answered?(): void;
 }
 
@@ -149,7 +150,7 @@ export class GatewayLoad {
   #sessionTo(address: string): ClientHttp2Session {
     const known = this.#sessions.get(address);
     if (known !== undefined && !known.closed && !known.destroyed) return known;
-    // Its streams get the same error.
+    // Session errors can be ignored here, because the session's streams also receive them.
     const session = connect(`https://${address}`, this.#tls).on('error', () => undefined);
     this.#sessions.set(address, session);
     return session;

@@ -19,7 +19,7 @@ export interface GatewayRequest {
   method?: string;
   headers?: Record<string, string>;
   body?: string;
-  /** In PEM. Absent: any certificate is accepted. */
+  /** The CA certificate in PEM. If unset, any certificate is accepted. */
   ca?: string;
   waitMs?: number;
 }
@@ -35,7 +35,7 @@ export class GatewayClient {
     return Array.from({ length: this.#cluster.managers + this.#cluster.workers }, (_, index) => index + 1);
   }
 
-  /** One request on a connection of its own, such as `https://app.localhost/json`. Follows no redirect. */
+  /** Sends one request, such as `https://app.localhost/json`, on a new connection. Does not follow redirects. */
   async send(url: string, options: GatewayRequest = {}): Promise<GatewayAnswer> {
     const { node = 1, method = 'GET', headers, body, ca, waitMs = 30_000 } = options;
     const { protocol, host, hostname, pathname, search } = new URL(url);
@@ -56,7 +56,10 @@ export class GatewayClient {
     return { status: response.statusCode ?? 0, headers: response.headers, body: await text(response) };
   }
 
-  /** An upgraded connection to the demo's `/ws`, which echoes every byte. `port`: a published port, instead of the gateway. */
+  /**
+   * Opens an upgraded connection to the demo's `/ws`, which echoes every byte. If `port` is set, connects to that
+   * published port instead of the gateway.
+   */
   async upgrade(host: string, node = 1, port?: number): Promise<Socket> {
     const handshake = { 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==', 'sec-websocket-version': '13' };
     const headers = { host, connection: 'upgrade', upgrade: 'websocket', ...handshake };

@@ -1,4 +1,4 @@
-/** A repository on the web: by git's own protocol below `/smart/`, as plain files below `/plain/`. */
+/** Serves git repositories over HTTP: with git's smart protocol below `/smart/`, and as plain files below `/plain/`. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -15,7 +15,7 @@ export class GitServer {
     this.#answer(request, response).catch(() => response.writeHead(404).end());
   });
 
-  /** Makes `name`.git of a folder's files, as one commit of the branch `main`; returns the commit. */
+  /** Creates `name`.git with the files of a directory as a single commit on `main`. Returns the commit's hash. */
   async add(name: string, files: string): Promise<string> {
     const git = async (...args: string[]): Promise<string> => {
       const identity = ['-c', 'user.name=test', '-c', 'user.email=test@localhost'];
@@ -32,7 +32,7 @@ export class GitServer {
     return git('rev-parse', 'HEAD');
   }
 
-  /** Returns its address. */
+  /** Starts the server, and returns its URL. */
   async start(): Promise<string> {
     this.#server.listen(0, '127.0.0.1');
     await once(this.#server, 'listening');

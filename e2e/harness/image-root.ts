@@ -52,7 +52,7 @@ export class ImageRoot {
     return this;
   }
 
-  /** An empty directory that belongs to the user. */
+  /** Creates an empty directory that the user owns. */
   home(path: string): this {
     mkdirSync(join(this.#root, path), { recursive: true });
     this.#owned.push(`.${path}`);

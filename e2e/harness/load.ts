@@ -7,18 +7,18 @@ import { Agent, request } from 'node:http';
 export interface LoadResult {
   sent: number;
   failed: number;
-  /** The first few failures, in words. */
+  /** Descriptions of the first few failures. */
   failures: string[];
   /** When each failed request had begun, by `performance.now()`. */
   failedAtMs: number[];
   /** How long the slowest failure kept its client waiting. */
   slowestFailureMs: number;
   slowestMs: number;
-  /** Answers by the `version` field of the demo. */
+  /** The number of responses for each value of the demo's `version` field. */
   versions: Map<string, number>;
 }
 
-/** For an answer that is there already, after the time for it is over. */
+/** A grace period after the timeout, for reading a response that has already arrived. */
 const lateReadMs = 100;
 
 export class LoadClient {
@@ -43,7 +43,7 @@ export class LoadClient {
   constructor(
     targets: { host: string; port: number }[],
     connections = 8,
-    /** A pause between two requests of one connection, so that the client leaves the machine some time. */
+    /** The pause between two requests on one connection, so that the client does not use all of the CPU. */
     pauseMs = 1,
     kinds: 'half kept alive' | 'all new' = 'half kept alive',
   ) {
@@ -123,7 +123,8 @@ export class LoadClient {
           });
         },
       );
-      // On a busy machine it may be this process that had no turn for so long: what has come meanwhile is read first.
+      // On a busy machine, the timeout may mean only that this process was not scheduled. Read any response that has
+      // arrived before failing.
       call.on('timeout', () => {
         late = setTimeout(() => call.destroy(new Error('no answer within 5 s')), lateReadMs);
       });

@@ -1,4 +1,4 @@
-/** Generates text as people get it wrong: a valid example with a few characters added, dropped or repeated. */
+/** Generates mistyped text: a valid example with a few characters added, dropped or repeated. */
 import fc from 'fast-check';
 
 const slips = [

@@ -1,4 +1,4 @@
-/** A machine beside the nodes of a local cluster: a network namespace of its own on the cluster's bridge. */
+/** A client machine outside a local cluster: a network namespace on the cluster's bridge. */
 import { execFileSync } from 'node:child_process';
 import { run } from './cluster.js';
 
@@ -13,7 +13,7 @@ export class OutsideClient {
   readonly #namespace: string;
   readonly #link: string;
 
-  /** `nodeAddress`: of any node of the cluster, `10.98.<index>.<node>`. */
+  /** `nodeAddress` is the address of any node of the cluster, `10.98.<index>.<node>`. */
   constructor(nodeAddress: string) {
     const index = nodeAddress.split('.')[2]!;
     this.address = `10.98.${index}.200`;
@@ -27,7 +27,7 @@ export class OutsideClient {
     ip('-n', this.#namespace, 'link', 'set', 'eth0', 'up');
   }
 
-  /** Asks so many times, each on a connection of its own. */
+  /** Requests the URL `count` times, each time on a new connection. */
   async answers(url: string, count: number): Promise<DemoAnswer[]> {
     const args = ['-sS', '--noproxy', '*', '--max-time', '10', '-H', 'Connection: close'];
     const urls = Array.from({ length: count }, () => url);
@@ -44,7 +44,8 @@ export class OutsideClient {
   }
 
   close(): void {
-    // The veth goes with the namespace, a moment later; a name that is taken would stop the next one.
+    // Delete the veth explicitly. The kernel would delete it only a moment after the namespace, and the next client
+    // needs the same name.
     for (const args of [
       ['link', 'del', this.#link],
       ['netns', 'del', this.#namespace],
@@ -52,7 +53,7 @@ export class OutsideClient {
       try {
         ip(...args);
       } catch {
-        // It was not there.
+        // It did not exist.
       }
     }
   }

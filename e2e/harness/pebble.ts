@@ -1,4 +1,4 @@
-/** Pebble, Let's Encrypt's CA for tests, with the way that its validations take to the cluster. */
+/** Pebble, Let's Encrypt's test CA, with relays that forward its validation requests to the cluster. */
 import { createRootCa, issueApiCertificate } from '#libs/pki';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,13 +10,15 @@ import { BusyFront } from './busy-front.js';
 import { eventually, run } from './cluster.js';
 
 export class Pebble {
-  /** The address that a validation on port 80 or 443 arrives at. Undefined: the port is closed. */
+  /**
+   * Returns the address to which a validation on port 80 or 443 is forwarded, or undefined to simulate a closed port.
+   */
   route: (port: number) => Promise<string | undefined> = async () => undefined;
   log = '';
   directory = '';
   /** HMAC keys by key ID. If set before the start, every account must be bound to one of them. */
   externalAccounts: Record<string, string> | undefined;
-  /** All requests pass through it. */
+  /** The proxy through which all requests to Pebble pass. */
   front: BusyFront | undefined;
   readonly #folder = mkdtempSync(join(tmpdir(), 'enxame-pebble-'));
   /** The root of Pebble's own HTTPS, for `--ca`. */

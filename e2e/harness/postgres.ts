@@ -25,7 +25,9 @@ exec ${bin}/postgres -D /data/db -h '*' -k /tmp -c shared_buffers=8MB
 /** The options of `docker import` for `postgresRoot()`. */
 export const postgresChanges = `-c 'CMD ["/start"]' -c 'USER postgres' -c 'ENV PATH=/bin' -c 'STOPSIGNAL SIGINT'`;
 
-/** The server, `pg_isready` and `more`, with the directory of their programs. */
+/**
+ * Returns an image root with the server, `pg_isready` and the programs in `more`, and the directory of those programs.
+ */
 export function postgresFiles(more: readonly string[] = []): { root: ImageRoot; bin: string } {
   const [version = ''] = readdirSync(join(unpacked, 'usr/lib/postgresql'));
   const [home, share] = [`/usr/lib/postgresql/${version}`, `/usr/share/postgresql/${version}`];
@@ -59,7 +61,7 @@ export class RecordingClient {
   #writing: Promise<void> | undefined;
   #isStopped = false;
 
-  /** `run` executes a command where the client is. */
+  /** `run` executes a command on the client's machine. */
   constructor(
     readonly host: string,
     run: (program: string, ...args: string[]) => Promise<CommandResult>,

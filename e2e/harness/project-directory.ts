@@ -12,7 +12,7 @@ export class ProjectDirectory {
   /** The `enxame.js` to run. */
   program = enxameMain;
 
-  /** `environment` names the cluster. */
+  /** `environment` selects the cluster. */
   constructor(public environment: Record<string, string>) {}
 
   write(files: Record<string, string>): void {
@@ -47,7 +47,7 @@ export class ProjectDirectory {
     return { code: code as number, stdout, stderr };
   }
 
-  /** Returns what it printed. A failure is an error. */
+  /** Returns the command's stdout. Throws if the command fails. */
   async deploy(...options: string[]): Promise<string> {
     const { code, stdout, stderr } = await this.tryDeploy(...options);
     if (code !== 0) throw new Error(`enxame deploy exited with ${code}:\n${stdout}${stderr}`);

@@ -1,6 +1,6 @@
 /**
- * Clients that write and read registers of a real cluster through all its managers, and note what they saw: each
- * register is a label of a service without replicas, changed only from the version that was read.
+ * Clients that write and read registers through all managers of a real cluster, and record the history. Each register
+ * is a label on a service without replicas. A write succeeds only if the service still has the version that was read.
  */
 import { HistoryRecorder, judge, keyValueModel, toOperations, type Verdict } from '#libs/sim';
 import type { TestCluster } from './cluster.js';
@@ -41,7 +41,7 @@ export class RegisterClients {
     return this.#counts.acknowledged;
   }
 
-  /** Makes the registers and sets off one client per node. */
+  /** Creates the registers and starts one client per node. */
   async start(): Promise<this> {
     for (const Name of this.#names) {
       const made = await this.#cluster.ask(this.#nodes[0]!, 'POST', '/services/create', {
@@ -58,7 +58,7 @@ export class RegisterClients {
     return this;
   }
 
-  /** Ends the clients, reads every register once more, and judges all that was seen. */
+  /** Stops the clients, reads every register once more, and checks the history for linearizability. */
   async stop(): Promise<RegisterResult> {
     this.#ending.abort();
     await Promise.all(this.#loops);
@@ -110,7 +110,7 @@ export class RegisterClients {
       this.#counts.acknowledged += 1;
       this.#recorder.answer(id, true);
     } else if (answer?.body?.message?.includes('out of sequence')) {
-      // The version was another one: for certain nothing was written.
+      // The version did not match, so it is certain that nothing was written.
       this.#counts.refused += 1;
       this.#recorder.refused(id);
     } else this.#counts.unknown += 1;

@@ -1,4 +1,4 @@
-/** Debian's docker-registry on an address of the test's own, and a plain push to it. */
+/** Runs Debian's docker-registry on an address that the test chooses, and pushes images to it over plain HTTP. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
@@ -115,7 +115,7 @@ export class TestRegistry {
   }
 }
 
-/** Lets nobody through to a registry but who knows the password. */
+/** A proxy that requires a password for a registry. */
 export class RegistryGuard {
   readonly username = 'anna';
   readonly password = 'opensesame';
@@ -151,7 +151,7 @@ export class RegistryGuard {
     return `${this.#registry.host}:${this.#port}`;
   }
 
-  /** As it stands in a docker CLI's `config.json`. */
+  /** The credentials as they are encoded in the docker CLI's `config.json`. */
   get encoded(): string {
     return Buffer.from(`${this.username}:${this.password}`).toString('base64');
   }
@@ -171,7 +171,7 @@ export function digestOf(bytes: Uint8Array): string {
   return `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
 }
 
-/** A layer with a Debian program, the libraries its loader wants, and the few files any program expects. */
+/** Returns a layer with a Debian program, its shared libraries, and the few files that any program expects. */
 export async function layerOfProgram(program: string, installedAs: string): Promise<Buffer> {
   const folder = mkdtempSync(join(tmpdir(), 'enxame-layer-'));
   try {

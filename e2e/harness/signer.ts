@@ -25,7 +25,7 @@ export class CfsslSigner {
     return `https://${this.#host}:${this.#port}/api/v1/cfssl/sign`;
   }
 
-  /** `clientRoots`: PEM of the roots whose certificates it answers to. */
+  /** `clientRoots` is the PEM of the roots whose client certificates the signer accepts. */
   async start(certificateFile: string, keyFile: string, clientRoots: string): Promise<void> {
     await this.#stop();
     const write = (name: string, content: object | string): string => {

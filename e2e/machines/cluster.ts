@@ -1,6 +1,6 @@
 /**
- * A cluster of machines as people have them: installed as users install, with udevd, a firewall that denies what comes in
- * and what is routed, addresses in 10.0.1.0/24, and a client outside.
+ * A cluster of realistic machines: Enxame is installed as users install it, udevd runs, and a firewall denies incoming
+ * and routed traffic. The machines have addresses in 10.0.1.0/24, and there is a client outside the cluster.
  */
 import { copyFileSync, existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,15 +10,15 @@ import { Machine } from './machine.js';
 import { NetworkSegment } from './network-segment.js';
 import { layOutSharedKernel } from './shared-kernel.js';
 
-/** Containers' layers lie below it: a file system that an overlay can be on. */
+/** Container layers are stored below this directory, so its file system must support overlayfs. */
 const root = '/var/lib/enxame/machines';
 
 const apiTimeoutMs = 120_000;
 
-/** What the cluster needs of the network, as the documentation asks for it. */
+/** The ports that the documentation tells users to open for the cluster. */
 const clusterPorts = ['2377/tcp', '2378/tcp', '4789/udp'];
 
-/** Scripts that run on machines before Enxame is installed there, by machines' numbers. */
+/** Scripts to run before Enxame is installed, by machine number. */
 export type Preparations = Readonly<Record<number, string>>;
 
 export class MachineCluster {
@@ -31,12 +31,14 @@ export class MachineCluster {
     this.segment = new NetworkSegment(name);
   }
 
-  /** One that no other run touches. What ended runs have left goes with the next. */
+  /**
+   * Returns a cluster whose name is unique to this test run. The next run removes anything that this one leaves behind.
+   */
   static ofThisRun(name: string): MachineCluster {
     return new MachineCluster(`${name}-${process.pid}`);
   }
 
-  /** Clusters of the same name whose runs have ended without taking them away. */
+  /** Removes clusters with the same base name whose test runs exited without cleaning up. */
   async #endAbandoned(): Promise<void> {
     const [, name, run] = /^(.*)-(\d+)$/.exec(this.name) ?? [];
     if (run === undefined || !existsSync(root)) return;
@@ -46,7 +48,7 @@ export class MachineCluster {
     }
   }
 
-  /** From 1. */
+  /** Machines are numbered from 1. */
   machine(number: number): Machine {
     const known = this.#machines.get(number);
     if (known) return known;
@@ -61,7 +63,7 @@ export class MachineCluster {
     return machine;
   }
 
-  /** New machines with Enxame running and the firewall on, each a node by itself. */
+  /** Boots new machines with Enxame running and the firewall on. They do not form a cluster yet. */
   async boot(count = 3, preparations: Preparations = {}): Promise<void> {
     await this.#endAbandoned();
     await this.end();
@@ -72,7 +74,7 @@ export class MachineCluster {
     await Promise.all(Array.from({ length: count }, (_, place) => this.add(place + 1, preparations)));
   }
 
-  /** Machines as Debian has them, without Enxame. Resolves with the first. */
+  /** Boots plain Debian machines, without Enxame. Resolves with the first machine. */
   async bootWithout(count = 1): Promise<Machine> {
     await this.#endAbandoned();
     await this.end();
@@ -97,13 +99,16 @@ export class MachineCluster {
     const preparation = preparations[number];
     if (preparation !== undefined) await machine.sh(`set -e; ${preparation}`);
     await machine.sh('systemctl enable -q --now enxame');
-    // The last words of an installation, which make a context where a dockerd has the usual socket.
+    // The last step of an installation. It creates a Docker context if dockerd owns the default socket.
     const installed = await machine.until('enxame installed', apiTimeoutMs);
     if (installed.includes('--context enxame')) await machine.sh('docker context use enxame');
     return machine;
   }
 
-  /** `docker swarm init` on the first, `join` on the others, as managers. The cluster's networks have addresses of the site's. */
+  /**
+   * Runs `docker swarm init` on the first machine, and joins the others as managers. The address pool for cluster
+   * networks overlaps the machines' own subnet.
+   */
   async form(): Promise<void> {
     const [first, ...others] = [...this.#machines.values()] as [Machine, ...Machine[]];
     await patiently(
@@ -119,7 +124,7 @@ export class MachineCluster {
     await first.until(`test "$(${managers})" = ${this.#machines.size}`, apiTimeoutMs);
   }
 
-  /** `archive`: as `docker save` writes it. */
+  /** Loads an archive in the format of `docker save` on every machine. */
   async load(archive: Buffer): Promise<void> {
     const load = async (machine: Machine): Promise<void> => {
       machine.write('/tmp/image.tar', archive);
@@ -138,7 +143,7 @@ export class MachineCluster {
   }
 }
 
-/** Docker's own patience ends after 20 s; a busy machine may need longer. */
+/** Runs the command, and tolerates Docker's timeout of 20 s, because a busy machine may need longer. */
 async function patiently(machine: Machine, command: string): Promise<void> {
   const { code, stderr } = await machine.trySh(command);
   if (code !== 0 && !stderr.includes('continue in the background')) throw new Error(stderr);

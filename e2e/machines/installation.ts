@@ -7,7 +7,7 @@ import { run } from '../harness/cluster.js';
 
 const repository = fileURLToPath(new URL('../../..', import.meta.url));
 const target = '/usr/lib/enxame';
-/** The Node.js that set-up has fetched, with its shared libraries. */
+/** The Node.js that setup downloaded, with its shared libraries. */
 export const nodeDirectory = join(repository, 'build/tools/node');
 const programs = [
   'package.json',
@@ -19,7 +19,10 @@ const programs = [
   'libs/network/native/build/enxame-probe',
 ];
 
-/** Makes a layer for machines' roots with the programs of a built tree. `source`: this one, unless another version is asked for. */
+/**
+ * Creates a root file system layer with the programs of a built tree. `source` defaults to this tree, and can select
+ * another version.
+ */
 export function layOutPrograms(layer: string, source = repository): string {
   rmSync(layer, { recursive: true, force: true });
   for (const path of programs) {
@@ -43,7 +46,7 @@ export function layOutPrograms(layer: string, source = repository): string {
   return layer;
 }
 
-/** The same programs under another version. Resolves with the package's file. */
+/** Repackages the same programs under another version number. Resolves with the new package's path. */
 export async function relabelPackage(file: string, version: string, folder: string): Promise<string> {
   const tree = join(folder, 'package');
   const target = join(folder, `enxame_${version}_amd64.deb`);
@@ -62,7 +65,7 @@ rm -r "$2"`;
 export const clientPackageBeside = (packageFile: string): string =>
   packageFile.replace(/enxame_([^_]+)_amd64\.deb$/, 'enxame-client-$1.tgz');
 
-/** Makes the package of this tree for this architecture. Resolves with its file. */
+/** Builds the amd64 package of this tree. Resolves with its path. */
 export async function makePackage(): Promise<string> {
   const command = [join(repository, 'deploy/package/main.mjs'), 'deb', 'client', 'amd64'];
   // Test files run side by side, and all build in the same directory.

@@ -1,6 +1,6 @@
 /**
- * A machine as people have it, at native speed and on any kernel that runs the tests: systemd as process 1, udevd,
- * journald, ufw; its own root file system, disk, network, cgroups and process numbers. Its plug can be pulled.
+ * A realistic machine that runs at native speed on the host's kernel, with systemd as PID 1, udevd, journald and ufw.
+ * It has its own root file system, disk, network, cgroups and PID namespace. Tests can simulate a power cut.
  */
 import { spawn } from 'node:child_process';
 import {
@@ -20,7 +20,7 @@ import type { NetworkSegment } from './network-segment.js';
 
 const repository = fileURLToPath(new URL('../../..', import.meta.url));
 const bootScript = join(repository, 'e2e/machines/boot.sh');
-/** Debian with what machines need, unpacked by set-up. */
+/** A Debian root file system with the packages that machines need, unpacked by setup. */
 const debianRoot = join(repository, 'build/tools/machine');
 const bootTimeoutMs = 120_000;
 const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
@@ -30,9 +30,9 @@ export interface MachineOptions {
   name: string;
   address: string;
   segment: NetworkSegment;
-  /** Where root file system and disk lie. */
+  /** The directory that holds the root file system and the disk. */
   folder: string;
-  /** Folders laid over Debian's files, the topmost first: what is installed. */
+  /** Directories with installed software, which are overlaid on Debian's files. The topmost comes first. */
   layers?: readonly string[];
 }
 
@@ -60,7 +60,7 @@ export class Machine {
     return this.#segment.namespaceOf(this.name);
   }
 
-  /** Puts a file into the root file system, whether the machine runs or not. */
+  /** Writes a file into the root file system, whether or not the machine is running. */
   write(file: string, content: string | Buffer, mode = 0o644): void {
     const target = join(existsSync(this.rootPath) ? this.rootPath : join(this.#folder, 'upper'), file);
     mkdirSync(join(target, '..'), { recursive: true });
@@ -68,12 +68,14 @@ export class Machine {
     writeFileSync(target, content, { mode });
   }
 
-  /** The root file system as other processes see it; not there while the machine is off. */
+  /** The path of the root file system as seen from the host. It does not exist while the machine is off. */
   get rootPath(): string {
     return `/proc/${this.#init ?? 'none'}/root`;
   }
 
-  /** Resolves when systemd has started what belongs to its target. `hasAddress`: whether the network gives one at once. */
+  /**
+   * Resolves when systemd has finished starting up. If `hasAddress` is false, the machine boots without an IP address.
+   */
   async boot({ hasAddress = true } = {}): Promise<void> {
     if (!existsSync(debianRoot)) {
       throw new Error(`no ${debianRoot}: run node deploy/setup/setup.mjs --for-tests`);
@@ -120,7 +122,7 @@ export class Machine {
       },
     );
     writeFileSync(join(this.#folder, 'init'), pid);
-    // Before it has its socket systemctl cannot wait.
+    // Retry, because `systemctl --wait` fails until systemd has created its socket.
     await this.until('systemctl is-system-running --wait | grep -E "running|degraded"', bootTimeoutMs);
   }
 
@@ -130,16 +132,16 @@ export class Machine {
     this.write('/etc/resolv.conf', '');
   }
 
-  /** As people start a machine anew: its services end first. */
+  /** Reboots cleanly, so that the machine's services are stopped first. */
   async reboot(options?: { hasAddress?: boolean }): Promise<void> {
     await this.trySh('systemctl reboot');
-    // Its last process may stay for as long as nobody outside has asked how a command in the machine ended.
+    // The machine's last process may linger until the host has collected the exit status of commands that ran inside.
     await eventually(`shutdown of ${this.name}`, bootTimeoutMs, async () => this.#init === undefined);
     await this.pullPlug();
     await this.boot(options);
   }
 
-  /** The power is cut: all of its processes die at once, and what the kernel had in memory is gone. */
+  /** Simulates a power cut: all of the machine's processes die at once, and its kernel state is lost. */
   async pullPlug(): Promise<void> {
     const init = this.#init;
     if (init !== undefined) process.kill(init, 'SIGKILL');
@@ -151,7 +153,7 @@ export class Machine {
     this.#segment.removeMachine(this.name);
   }
 
-  /** Takes it away with all that is on its disk. */
+  /** Removes the machine and its disk. */
   async scrap(): Promise<void> {
     await this.pullPlug();
     rmSync(this.#folder, { recursive: true, force: true });
@@ -161,7 +163,7 @@ export class Machine {
     return run('nsenter', this.shellArguments('sh', '-c', script), { timeoutMs });
   }
 
-  /** What a script says that root runs there, trimmed. */
+  /** Runs a script as root on the machine, and returns its trimmed stdout. Throws if the script fails. */
   async sh(script: string, timeoutMs?: number): Promise<string> {
     const result = await this.trySh(script, timeoutMs);
     if (result.code !== 0)
@@ -169,7 +171,10 @@ export class Machine {
     return result.stdout.trim();
   }
 
-  /** What it says once it succeeds. The machine itself tries again, with pauses: tests have few processors. */
+  /**
+   * Retries the script until it succeeds, and returns its output. The loop runs inside the machine, with pauses,
+   * because test hosts have few CPUs.
+   */
   async until(script: string, timeoutMs: number): Promise<string> {
     const now = '$(cut -d. -f1 /proc/uptime)';
     const loop = `end=$((${now} + ${Math.ceil(timeoutMs / 1000)}))
@@ -181,7 +186,7 @@ export class Machine {
     return this.sh(loop, timeoutMs + 30_000);
   }
 
-  /** For nsenter: a command in the machine's namespaces and cgroups. */
+  /** Returns the nsenter arguments that run a command in the machine's namespaces and cgroups. */
   shellArguments(...command: string[]): string[] {
     const init = this.#init;
     if (init === undefined) throw new Error(`${this.name} is off`);
@@ -192,12 +197,12 @@ export class Machine {
     return [...namespaces, 'env', '-i', ...environment, 'sh', '-c', enter, 'sh', ...command];
   }
 
-  /** Process 1, by the host's number. Undefined while the machine is off. */
+  /** The host PID of the machine's init process. Undefined while the machine is off. */
   get #init(): number | undefined {
     const file = join(this.#folder, 'init');
     if (!existsSync(file)) return undefined;
     const pid = Number(readFileSync(file, 'utf8'));
-    // A number of a machine that has ended may be somebody else's by now.
+    // The PID of a stopped machine may have been reused by another process.
     const cgroups = `/proc/${pid}/cgroup`;
     const names = existsSync(cgroups) ? readFileSync(cgroups, 'utf8').split(/[/\n]/) : [];
     return names.includes(this.#cgroup) ? pid : undefined;

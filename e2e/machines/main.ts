@@ -1,10 +1,10 @@
 /**
- * Machines by hand, for who looks into a failure or tries something out:
+ * Runs test machines by hand, to investigate a failure or to experiment:
  *   node dist/e2e/machines/main.js up [COUNT]      boots machine-1 ... with Enxame installed and a firewall, and joins them
- *   node dist/e2e/machines/main.js sh N [COMMAND]  a shell there
+ *   node dist/e2e/machines/main.js sh N [COMMAND]  opens a shell or runs a command on machine N
  *   node dist/e2e/machines/main.js client COMMAND  runs a command on the client outside the cluster
  *   node dist/e2e/machines/main.js cut N           pulls the plug; `boot N` starts it again
- *   node dist/e2e/machines/main.js down            takes everything away
+ *   node dist/e2e/machines/main.js down            removes everything
  */
 import { spawnSync } from 'node:child_process';
 import { MachineCluster } from './cluster.js';

@@ -1,19 +1,24 @@
-/** The cable between machines: a switch in a network namespace of its own, a client, and a host of a neighbouring subnet. */
+/**
+ * The network between machines: a switch in its own network namespace, a client, and a host in a neighbouring subnet.
+ */
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { run, type CommandResult } from '../harness/cluster.js';
 
-/** Of the machines' subnet 10.0.1.0/24. The gateway is the switch's own namespace. */
+/** Addresses in the machines' subnet, 10.0.1.0/24. The gateway is the switch's own namespace. */
 export const gatewayAddress = '10.0.1.1';
 export const clientAddress = '10.0.1.9';
-/** In the neighbouring subnet 10.0.0.0/24 behind the gateway, where Docker's overlay networks begin. */
+/**
+ * In the neighbouring subnet 10.0.0.0/24 behind the gateway, which is also the first subnet of Docker's overlay address
+ * pool.
+ */
 export const neighbourAddress = '10.0.0.2';
 
 export class NetworkSegment {
   readonly gateway: string;
   readonly client: string;
 
-  /** `name`: at most 8 letters, for it names links too. */
+  /** `name` has at most 8 letters, because it is also used in link names. */
   constructor(readonly name: string) {
     this.gateway = `${name}-gateway`;
     this.client = `${name}-client`;
@@ -41,18 +46,18 @@ export class NetworkSegment {
     for (const namespace of [this.gateway, this.client]) removeNamespace(namespace);
   }
 
-  /** A namespace with `eth0` on the switch, without an address. */
+  /** Creates a namespace whose `eth0` is connected to the switch and has no address. */
   addMachine(machine: string): void {
     addNamespace(this.namespaceOf(machine));
     this.#plugIn(this.namespaceOf(machine), machine);
   }
 
-  /** Its end on the switch goes with it. */
+  /** Removing the namespace also removes its link on the switch. */
   removeMachine(machine: string): void {
     removeNamespace(this.namespaceOf(machine));
   }
 
-  /** What DHCP would do. */
+  /** Assigns an address and a default route, as DHCP would. */
   giveAddress(namespace: string, address: string): void {
     ip('-n', namespace, 'addr', 'add', `${address}/24`, 'dev', 'eth0');
     ip('-n', namespace, 'route', 'replace', 'default', 'via', gatewayAddress);
@@ -62,7 +67,7 @@ export class NetworkSegment {
     ip('-n', namespace, 'addr', 'del', `${address}/24`, 'dev', 'eth0');
   }
 
-  /** From the client's machine, which knows nothing of the cluster. */
+  /** Runs a command on the client machine, which is not part of the cluster. */
   fromClient(command: string, ...args: string[]): Promise<CommandResult> {
     return run('ip', ['netns', 'exec', this.client, command, ...args]);
   }
@@ -103,8 +108,8 @@ export class NetworkSegment {
   }
 
   #plugIn(namespace: string, name: string): void {
-    // The kernel takes the namespace of a machine that was switched off apart in its own time, and the cable with it: it may
-    // go between a look and its removal.
+    // The kernel destroys a stopped machine's namespace and its veth asynchronously, so the link may disappear between
+    // the check and the deletion.
     try {
       if (hasLink(this.gateway, name)) ip('-n', this.gateway, 'link', 'del', name);
     } catch (error) {
@@ -112,7 +117,7 @@ export class NetworkSegment {
     }
     ip('-n', this.gateway, 'link', 'add', name, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace);
     ip('-n', this.gateway, 'link', 'set', name, 'master', 'switch', 'up');
-    // A network card has an address of its own, which udevd leaves alone.
+    // Set the MAC address explicitly, so that udevd leaves it alone, as it does for a real network card.
     const { address } = JSON.parse(ip('-n', namespace, '-j', 'link', 'show', 'eth0'))[0] as {
       address: string;
     };

@@ -1,9 +1,9 @@
-/** What people run beside Enxame: scripts for root, by which a machine has each of them from then on, also after its next start. */
+/** Scripts that set up other software beside Enxame. They run as root, and the software also starts after a reboot. */
 
 /** Installs Debian's docker.io from packages that set-up downloaded. */
 export const installDockerIo = 'dpkg -i /opt/docker.io/*.deb > /dev/null';
 
-/** With a container of its own, as `docker run --restart always` leaves one. Needs /root/demo.tar. */
+/** Starts dockerd with one container that has `--restart always`. Needs /root/demo.tar. */
 export const dockerd = `
   command -v dockerd > /dev/null || ${installDockerIo}
   systemctl enable -q --now docker.socket docker.service
@@ -11,7 +11,7 @@ export const dockerd = `
   docker run -d --name old --restart always -p 9000:8080 enxame/demo:1
 `;
 
-/** Asked by the machine itself alone, and the only one that knows `nas.lan`. */
+/** A DNS resolver that listens only on the machine's loopback. It is the only resolver that knows `nas.lan`. */
 export const resolver = `
   cat >/etc/systemd/system/dnsmasq.service <<'END'
 [Unit]
@@ -25,7 +25,7 @@ END
   systemctl enable -q --now dnsmasq
 `;
 
-/** With one file for every Ethernet card, as images of clouds have it. */
+/** Configures systemd-networkd with a single file that matches every Ethernet card, as cloud images do. */
 export function networkd(address: string, gateway: string): string {
   return `
   cat >/etc/systemd/network/20-lan.network <<'END'

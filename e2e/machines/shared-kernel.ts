@@ -1,10 +1,10 @@
-/** What systemd may not do on a machine that shares its kernel with others, as a layer of its root file system. */
+/** A root file system layer that disables what systemd must not do on a machine that shares its kernel with others. */
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const units = '/etc/systemd/system';
 
-/** They set the whole kernel, wait for hardware, or need the internet. */
+/** These units change kernel-wide settings, wait for hardware, or need the internet. */
 const masked = [
   'systemd-modules-load.service',
   'systemd-random-seed.service',
@@ -27,7 +27,7 @@ const masked = [
   'fstrim.timer',
 ];
 
-/** Installed, and started by the tests that want them. */
+/** These units are installed but disabled. Tests that need them start them. */
 const off = [
   'docker.service',
   'docker.socket',
@@ -52,7 +52,7 @@ export function layOutSharedKernel(layer: string): string {
     return join(layer, path);
   };
   for (const unit of masked) symlinkSync('/dev/null', file(`${units}/${unit}`));
-  // The network's settings are the machine's own, and udevd's rules use them for every new device.
+  // Apply only the network sysctls. They are private to the machine, and udevd's rules use them for every new device.
   writeFileSync(
     file(`${units}/systemd-sysctl.service.d/network-alone.conf`),
     '[Service]\nExecStart=\nExecStart=/lib/systemd/systemd-sysctl --prefix=/net\n',

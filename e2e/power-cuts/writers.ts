@@ -1,4 +1,7 @@
-/** Every writer of a node's files that matter, by its source, with what the node's next start does to read them. */
+/**
+ * Lists every writer of a node's important files, with its source file and the way that the node reads those files at
+ * startup.
+ */
 import { makeFolderSync } from '#libs/files';
 import {
   isEnxameError,
@@ -43,18 +46,21 @@ import { SavedProgram } from '../../libs/network/src/kernel/saved-program.js';
 import { ContainerDisk } from '../../libs/runtime/src/container/container-record.js';
 import { noHealth } from '../../libs/runtime/src/health/health-state.js';
 
-/** Over the files of one node, as one process of it has them. */
+/** One process's access to the files of one node. */
 export interface Writer {
-  /** Writes the next state, numbered from 1; when it resolves, the node has promised it to somebody. */
+  /** Writes the next state, numbered from 1. Once this resolves, the node has promised that the state is stored. */
   write(version: number): Promise<unknown> | unknown;
-  /** Reads as a start does, and gives the number of the newest state that is there. What it throws keeps the node from starting. */
+  /**
+   * Reads the files as the node does at startup, and returns the number of the newest state. An error here would keep
+   * the node from starting.
+   */
   find(): Promise<number> | number;
 }
 
 export interface WriterKind {
-  /** Of the code that writes. */
+  /** The source file of the code that writes. */
   source: string;
-  /** Why a power cut may take the last state, or all of them. */
+  /** If set, the reason why a power cut is allowed to lose the last state, or all states. */
   mayBeLost?: string;
   open(stateDir: string): Writer;
 }
@@ -90,7 +96,7 @@ export const writers: Record<string, WriterKind> = {
       const random = (byte: number) => ({ bytes: () => Buffer.alloc(8, byte), fraction: () => 0 });
       return {
         write: () => readOrMakeRaftId(stateDir, random(7)),
-        // Another name would be another manager.
+        // With a different ID, the node would be a different manager.
         find: () => (readOrMakeRaftId(stateDir, random(8)) === '07'.repeat(8) ? Infinity : 0),
       };
     },
@@ -231,14 +237,17 @@ export const writers: Record<string, WriterKind> = {
   },
 };
 
-/** The newest of those that are all there. */
+/** Returns the highest version up to which all versions are present. */
 function inARow(isThere: (version: number) => boolean): number {
   let version = 0;
   while (isThere(version + 1)) version++;
   return version;
 }
 
-/** One plugin, whose settings change. Its program unpacks its files and syncs the whole file system, which is not recorded. */
+/**
+ * One plugin whose settings change. The program that unpacks its files syncs the whole file system, which the test does
+ * not record.
+ */
 function pluginsOf(stateDir: string): Writer {
   const disk = new PluginDisk(stateDir);
   const [found] = disk.load((error) => expect.fail(String(error)));
@@ -252,7 +261,7 @@ function pluginsOf(stateDir: string): Writer {
   };
 }
 
-/** Each state has one container more, whose program has written something. */
+/** Each state adds one container, whose program has written data. */
 function containersOf(stateDir: string): Writer {
   const log = (error: unknown): void => expect.fail(String(error));
   const disk = new ContainerDisk({ stateDir, runDir: join(stateDir, 'run'), log }, () =>
@@ -272,7 +281,7 @@ function containersOf(stateDir: string): Writer {
       disk.make(record);
       writeFileSync(join(disk.pathsOf(config.id).upperDir, 'data'), 'precious');
       await disk.save({ ...record, phase: 'running' });
-      // The node itself does so within a second.
+      // A real node does this by itself within a second.
       await disk.settled();
       await disk.save({ ...record, phase: 'exited' });
     },
@@ -285,8 +294,9 @@ function containersOf(stateDir: string): Writer {
 }
 
 /**
- * Or is as it was less than a second after it was made. The start removes its folder where there is nothing in it, and keeps it
- * for its user where the record tells nothing.
+ * Whether the container survived. A container may also be found as it was within a second of its creation. At startup,
+ * the node removes the container's directory if it holds no data, and keeps it for the user if the record is
+ * unreadable.
  */
 function isKept(disk: ContainerDisk, id: ContainerId): boolean {
   const hasData = existsSync(join(disk.pathsOf(id).upperDir, 'data'));
@@ -313,8 +323,8 @@ async function certified(keyPemBefore?: string): Promise<Parameters<typeof write
 }
 
 /**
- * A manager comes to its cluster, and then gets a new unlock key again and again. Two processes write, each its own file: the
- * one with the storage keys first.
+ * A manager joins its cluster, and then repeatedly gets a new unlock key. Two processes each write their own file, and
+ * the storage keys are written first.
  */
 function keysOf(stateDir: string): Writer {
   const ringAt = (version: number): KeyRing => ({
@@ -348,7 +358,7 @@ function keysOf(stateDir: string): Writer {
   };
 }
 
-/** By one of the keys that the cluster's owner has been given. */
+/** Opens the storage keys with one of the unlock keys that the cluster's owner has been given. */
 function openedBy(keys: NonNullable<ReturnType<typeof readStorageKeys>>): {
   ring: KeyRing;
   unlockKey?: string;
@@ -358,7 +368,7 @@ function openedBy(keys: NonNullable<ReturnType<typeof readStorageKeys>>): {
     try {
       return { ring: keys.open(unlockKey), unlockKey };
     } catch {
-      // Sealed with another one.
+      // Sealed with a different unlock key.
     }
   }
   return expect.fail('no unlock key opens the storage keys');

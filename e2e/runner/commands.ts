@@ -27,7 +27,7 @@ export interface FileResult {
   ms: number;
 }
 
-/** By the path of a test file, or the name of a static check. */
+/** Keyed by the path of a test file, or the name of a static check. */
 export type Results = Record<string, FileResult>;
 
 export interface MochaRun {

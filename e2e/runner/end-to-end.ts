@@ -4,7 +4,7 @@ import { busyShareDuring } from '../bench/idle-machine.js';
 import { aloneFiles, filesToRepeat, findEndToEndFiles, ipv6Files, longFiles } from '../suites.js';
 import { extraCertificates, mocha, type Output, type Results } from './commands.js';
 
-/** A cluster waits as well as works: three keep two processors busy. */
+/** A test cluster spends part of its time waiting, so it takes three to keep two processors busy. */
 const filesInParallel = 3;
 /** Some files mostly wait for timers. One more file starts whenever the processors are less busy than this. */
 const busyShareMax = 0.75;

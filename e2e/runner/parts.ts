@@ -50,8 +50,8 @@ function specs(files: string, except: readonly string[], options: readonly strin
 const withoutProcesses = ['--require', 'e2e/harness/no-processes.cjs'];
 
 /**
- * Worlds that are new for every state of the Raft library, and the same for everybody who tests that state, so that a failure
- * elsewhere can be repeated here.
+ * Seeds the simulation from the git tree hash of the Raft library. Each change to the library gets new worlds, and
+ * everybody who tests the same code gets the same ones, so failures can be reproduced.
  */
 function freshWorlds(): Record<string, string> {
   const tree = spawnSync('git', ['rev-parse', 'HEAD:libs/raft/src'], { cwd: root, encoding: 'utf8' });

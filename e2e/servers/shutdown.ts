@@ -4,7 +4,7 @@ import { busyboxImage } from '../harness/busybox-image.js';
 import { eventually } from '../harness/cluster.js';
 import type { MachineCluster } from '../machines/cluster.js';
 
-/** A first process that notes the signals it gets, and needs longer than Docker's default of 10 s to exit. */
+/** A container entrypoint that logs the signals it receives, and takes longer than Docker's default of 10 s to exit. */
 const slowToStop = `trap "echo TERM >> /log/signals" TERM; trap "echo INT >> /log/signals; sleep 11; echo done >> /log/signals; exit 0" INT; while :; do sleep 0.2; done`;
 
 /** Needs three managers with the demo and busybox images. Only two are managers afterwards. */
@@ -23,7 +23,7 @@ export function testShutdown(cluster: MachineCluster): void {
       return (await cluster.segment.fromClient('curl', '-sS', '--fail-early', '-m', '2', url)).code === 0;
     });
 
-  /** The requests that failed through these machines during `action`. */
+  /** Returns the requests through these machines that failed during `action`. */
   async function failuresDuring(
     through: number[],
     ports: number[],

@@ -56,7 +56,7 @@ export async function followTutorialOnServers(
   }
 }
 
-/** Images on a manager count for the whole cluster, so no registry is asked. */
+/** Images on a manager are available to the whole cluster, so no registry is contacted. */
 async function importImages(run: Terminal['run'], docker: string): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'enxame-tutorial-'));
   try {

@@ -1,6 +1,6 @@
 /**
- * For tests: managers and agents of one cluster over real gRPC and mutual TLS on loopback, as far as certificates go.
- * The store is one for all, the clock is the test's.
+ * A test cluster of managers and agents that use real gRPC and mutual TLS on loopback. It implements only what concerns
+ * certificates. All managers share one store, and the test controls the clock.
  */
 import { eventually } from '#libs/concurrency/testing';
 import type { ClusterEvent, NodeConfig, NodeId } from '#libs/model';
@@ -40,7 +40,7 @@ const random = { bytes: (length: number) => randomBytes(length), fraction: () =>
 export class LiveAgent {
   readonly renewer: CertificateRenewer;
   readonly #client: SessionClient;
-  /** How often a session has begun, and ended. */
+  /** The numbers of sessions that have begun and ended. */
   begun = 0;
   ended = 0;
   renewals = 0;
@@ -102,10 +102,10 @@ export class LiveCluster {
   readonly agents: LiveAgent[] = [];
   readonly managers: Membership[] = [];
   readonly events: ClusterEvent[] = [];
-  /** Moves on with the real one, from where it is set. */
+  /** How far the cluster's clock is ahead of the real clock. */
   aheadMs = 0;
   port = 0;
-  /** Sessions that `holdSessions` lets wait. */
+  /** The number of connection attempts so far, including those that `holdSessions` is blocking. */
   waiting = 0;
   #held: Promise<void> | undefined;
   #rpc: RpcServer | undefined;
@@ -119,7 +119,7 @@ export class LiveCluster {
 
   readonly nowMs = (): number => Date.now() + this.aheadMs;
 
-  /** With its first manager, which leads and serves. */
+  /** Starts the first manager, which becomes the leader and serves RPCs. */
   async start(): Promise<void> {
     this.port = await freePort();
     const first = this.#membership('r1', undefined);
@@ -132,7 +132,7 @@ export class LiveCluster {
     await this.lead();
   }
 
-  /** Another leader takes over, with nothing but the store. */
+  /** Simulates a new leader, which takes over with no state except the store. */
   async lead(): Promise<void> {
     void this.#renewer?.stop();
     this.#sessions?.stop();
@@ -153,7 +153,7 @@ export class LiveCluster {
     this.#renewer.start();
   }
 
-  /** From now on nobody is registered before the returned function is called. */
+  /** Blocks new sessions from registering until the returned function is called. */
   holdSessions(): () => void {
     let release = (): void => undefined;
     this.#held = new Promise((resolve) => {
@@ -162,7 +162,7 @@ export class LiveCluster {
     return release;
   }
 
-  /** The server stays when its leader changes. */
+  /** Forwards each call to the current leader's session server, because the RPC server outlives leader changes. */
   #service() {
     const current = (): SessionServer => {
       if (this.#sessions === undefined) throw new Error('nobody leads');
@@ -215,7 +215,7 @@ export class LiveCluster {
     return agent;
   }
 
-  /** The agent of the first manager's node. */
+  /** Adds the agent on the first manager's node. */
   async addFirstAgent(): Promise<LiveAgent> {
     const [membership] = this.managers;
     const options = this.#identityOptions('first', 'manager');
@@ -232,7 +232,7 @@ export class LiveCluster {
     return agent;
   }
 
-  /** The manager process of a node whose agent is there. */
+  /** Adds a manager process to a node whose agent is already running. */
   async addManager(agent: LiveAgent, raftId: string): Promise<Membership> {
     await this.store.propose([
       {
@@ -247,7 +247,9 @@ export class LiveCluster {
     return membership;
   }
 
-  /** What an agent has on disk after it was off for longer than its certificate lasted. */
+  /**
+   * Writes an expired identity to `stateDir`, as if the agent had been off for longer than its certificate's lifetime.
+   */
   async expire({ renewer }: LiveAgent, ca: RootCa, stateDir: string): Promise<NodeIdentity> {
     const { identity } = renewer.identity;
     const { keyPem, requestPem } = await createCertificateRequest();
@@ -258,12 +260,12 @@ export class LiveCluster {
     return writeNodeIdentity(stateDir, pems);
   }
 
-  /** The manager process of this agent's node, after it was off for as long. */
+  /** Restarts the manager process of this agent's node with an expired certificate. */
   async restartExpired(agent: LiveAgent, raftId: string, ca: RootCa): Promise<Membership> {
     return this.#membership(raftId, await this.expire(agent, ca, join(this.folder, 'expired')));
   }
 
-  /** The leader's cluster port shows a certificate that was issued just now. */
+  /** Gives the leader's cluster port a newly issued certificate. */
   async reissue(): Promise<void> {
     const { keyPem, requestPem } = await createCertificateRequest();
     this.#rpc?.replaceCredentials({ keyPem, ...(await this.managers[0]!.issueLocal(requestPem)) });
@@ -273,7 +275,7 @@ export class LiveCluster {
     return this.managers[manager]!.tls();
   }
 
-  /** What an agent that starts again finds. */
+  /** Reads the identity that an agent would find after a restart. */
   identityOnDisk(name: string): NodeIdentity | undefined {
     return readNodeIdentity(join(this.folder, name));
   }

@@ -8,7 +8,7 @@ import { SessionClient } from '../../apps/agent/src/session/session-client.js';
 import type { SessionClientOptions } from '../../apps/agent/src/session/session-options.js';
 import { KnownManagers } from '../../apps/agent/src/session/known-managers.js';
 
-/** The set that it was told, and what it does when told. */
+/** Records the assignments that it receives, and responds to them. */
 export class TestAgent {
   readonly set = new AssignmentSet();
   readonly told: AssignmentDelta[] = [];
@@ -22,10 +22,10 @@ export class TestAgent {
   claims: AttachmentClaim[] = [];
   startFault: string | undefined;
   readonly kept: number[] = [];
-  /** Managers that it did not believe. */
+  /** The number of times that it refused a manager. */
   refused = 0;
   readonly followed = new FollowedCluster({ restoredAtMs: 0, keep: (atMs) => this.kept.push(atMs) });
-  /** False: the node's kernel never takes a program. */
+  /** If false, the node never succeeds in applying a network program. */
   applies = true;
 
   constructor(

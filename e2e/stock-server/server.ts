@@ -12,7 +12,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { eventually, run, type CommandResult } from '../harness/cluster.js';
 
-/** As deploy/setup/stock-server-disk.mjs configures them. */
+/** These match the configuration in deploy/setup/stock-server-disk.mjs. */
 export const serverAddress = '10.77.1.11';
 export const clientAddress = '10.77.1.1';
 
@@ -43,7 +43,7 @@ export class StockServer {
       display: 'none',
       kernel: join(this.#disk, 'kernel'),
       initrd: join(this.#disk, 'initrd'),
-      // The emulator translates code anew for every address it is loaded at, hence `norandmaps`.
+      // The emulator translates code again for every address that it is loaded at, hence `norandmaps`.
       append:
         'root=/dev/vda console=ttyS0 quiet net.ifnames=0 mitigations=off norandmaps init_on_alloc=0 nowatchdog no_timer_check',
       drive: `file=${join(this.#disk, 'disk')},format=raw,if=virtio,snapshot=on`,
@@ -118,7 +118,7 @@ export class StockServer {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /** One connection serves all commands: a login costs seconds under emulation. */
+  /** All commands share one connection, because a login takes seconds under emulation. */
   get #sshOptions(): string[] {
     return [
       '-F',

@@ -1,6 +1,6 @@
 /**
- * Boots a Linux kernel under QEMU's software emulation and hands over what the guest writes to its second serial
- * port, line by line. The kernel's own words go to a log file.
+ * Boots a Linux kernel under QEMU's software emulation, and passes each line that the guest writes to its second serial
+ * port to `onLine`. Kernel messages go to a log file.
  */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -15,7 +15,7 @@ export interface MachineOptions {
   onLine: (line: string) => void;
 }
 
-/** Resolves when the guest has powered off. Rejects when QEMU fails or the time is over. */
+/** Resolves when the guest has powered off. Rejects if QEMU fails or times out. */
 export function bootMachine(options: MachineOptions): Promise<void> {
   const flags: readonly (readonly [string, string?])[] = [
     ['machine', 'q35'],

@@ -1,7 +1,7 @@
 /**
- * A root file system in memory for a virtual machine: busybox, Node with the libraries it is linked to, a few modules
- * of the kernel, and whatever else a test wants to run in there. Packed by busybox's own cpio, uncompressed: an
- * emulated processor would take longer to inflate it than to read it.
+ * An in-memory root file system for a virtual machine: busybox, Node.js with its shared libraries, a few kernel
+ * modules, and anything else that a test needs. It is packed with busybox's cpio and not compressed, because an
+ * emulated processor would take longer to decompress it than to read it.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -19,21 +19,21 @@ import {
 import { basename, dirname, join } from 'node:path';
 
 export interface InitramfsContent {
-  /** Folder to put the tree together in; made by the caller, who also removes it. */
+  /** The directory in which the tree is assembled. The caller creates and removes it. */
   folder: string;
-  /** Programs of this machine; each comes with its shared libraries, under its own path. */
+  /** Programs on the host. Each is copied to the same path, with its shared libraries. */
   programs: readonly string[];
   /** Kernel modules, in the order they are loaded. */
   modules: readonly string[];
-  /** Files and folders of this machine, with the path they get inside. */
+  /** Files and directories on the host, with their paths in the guest. */
   files: readonly { from: string; to: string }[];
-  /** What process 1 does, as a shell script; it ends the machine when it returns. */
+  /** The shell script that init runs. The machine powers off when the script exits. */
   script: string;
 }
 
 const busybox = '/bin/busybox';
 
-/** Returns the packed file. */
+/** Returns the path of the archive. */
 export function packInitramfs(content: InitramfsContent): string {
   const tree = join(content.folder, 'tree');
   for (const name of ['bin', 'dev', 'proc', 'sys', 'tmp', 'run', 'modules', 'usr/bin', 'usr/sbin', 'etc']) {
@@ -72,8 +72,8 @@ function sharedLibraries(program: string): string[] {
 }
 
 /**
- * The root of an initramfs cannot be pivoted away from, which every container does: so the same files are bound to
- * a mount of their own first, and that is entered.
+ * Every container calls pivot_root, which fails on the root of an initramfs. So init first bind-mounts the same files,
+ * and makes that mount the root.
  */
 function initScript(modules: readonly string[]): string {
   return `#!/bin/busybox sh
@@ -114,7 +114,7 @@ function pack(tree: string, file: string): string {
 /** An npm package and all it depends on, as files of `node_modules`. */
 export function npmPackageFiles(root: string, names: readonly string[]): { from: string; to: string }[] {
   const found = new Set<string>();
-  // As in Node.js, the nearest `node_modules` that has the package counts.
+  // As in Node.js, the nearest `node_modules` that has the package wins.
   const visit = (name: string, parent: string): void => {
     const path = join(parent, 'node_modules', name);
     if (parent !== '.' && !existsSync(join(root, path))) return visit(name, dirname(parent));
