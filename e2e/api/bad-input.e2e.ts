@@ -101,7 +101,7 @@ describe('bad input', function () {
     expect(answer.body.message).to.include('update out of sequence');
   });
 
-  it('explains why no node suits', async () => {
+  it('explains why no node is suitable', async () => {
     await cluster.tryDocker([
       'service',
       'create',
@@ -138,7 +138,7 @@ describe('bad input', function () {
     expect(task.Status.Err).to.match(/no such file|not found/i);
   });
 
-  it('tells that memory ran out', async () => {
+  it('reports that a container ran out of memory', async () => {
     await cluster.docker([
       'service',
       'create',

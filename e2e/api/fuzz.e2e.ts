@@ -1,7 +1,7 @@
 /**
- * Mistyped input for the project's own parsers, sent through the API of a running cluster. Every request must be answered, none
- * with an internal error, and neither agent nor manager may end or log a fault. `FUZZ_SEED` and `FUZZ_RUNS` explore further.
- * No input names an image that is not local.
+ * Sends mistyped input to the project's own parsers, through the API of a running cluster. Every request must be
+ * answered without an internal error, and neither the agent nor the manager may exit or log a fault. Set `FUZZ_SEED`
+ * and `FUZZ_RUNS` to explore further. Inputs name only local images.
  */
 import { tarEnd, tarHeader, tarPadding } from '#libs/images';
 import { describeError } from '#libs/model';
@@ -20,7 +20,7 @@ import { mistyped } from '../harness/mistyped.js';
 
 const seed = Number(process.env['FUZZ_SEED'] ?? 1);
 const runs = Number(process.env['FUZZ_RUNS'] ?? 25);
-/** What JavaScript says when our code trips over its input. */
+/** Matches the JavaScript error messages that indicate a bug in input handling. */
 const bug =
   /TypeError|RangeError|URIError|SyntaxError|is not a function|is not iterable|Cannot read prop|Cannot convert|Invalid (array|string|time|typed)|URI malformed|call stack|ERR_[A-Z_]+|The (value of|argument) /;
 
@@ -29,7 +29,7 @@ interface Call {
   path: string;
   body?: object;
   headers?: Record<string, string>;
-  /** The manager; by default the worker, whose networks are in a namespace of its own. */
+  /** Set to 1 for the manager. The default is the worker, whose networks are in their own namespace. */
   node?: 1;
 }
 
@@ -276,7 +276,7 @@ describe(`mistyped input (seed ${seed})`, function () {
     return { status: answer.statusCode ?? 0, said: await text(answer) };
   }
 
-  /** Runs all inputs, so that one run names every kind of failure. */
+  /** Runs all inputs before failing, so that one run reports every kind of failure. */
   async function survives<Input>(inputs: fc.Arbitrary<Input>, call: (input: Input) => Call): Promise<void> {
     const failures: string[] = [];
     for (const input of fc.sample(inputs, { seed, numRuns: runs })) {

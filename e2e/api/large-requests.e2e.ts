@@ -1,11 +1,14 @@
-/** One request never stops the others: what users may ask for in thousands takes time as it grows, not as its square. */
+/**
+ * One large request must not block the others: the time for a request with thousands of items must grow linearly, not
+ * quadratically.
+ */
 import { expect } from 'chai';
 import { readFileSync } from 'node:fs';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { TestCluster } from '../harness/cluster.js';
 
 interface Large {
-  /** Body of `POST /containers/create`, beside image and command. */
+  /** The body of `POST /containers/create`, without the image and command. */
   body: object;
   starts: boolean;
 }
@@ -15,7 +18,7 @@ const many = <Value>(count: number, item: (index: number) => [string, Value]): R
 const ports = (protocol: string, first: number, count: number): object =>
   many(count, (i) => [`${first + i}/${protocol}`, [{ HostPort: String(first + i) }]]);
 
-/** Each took minutes of a processor, or would by its square, and is to take seconds. */
+/** Each request must take seconds of CPU time. With quadratic code, each took or would take minutes. */
 const requests: Record<string, Large> = {
   'every TCP port': {
     body: {
@@ -59,7 +62,7 @@ describe('requests for thousands of things', function () {
   });
   after(() => cluster.end());
 
-  /** Of the agent, user and system: columns 14 and 15 of its stat file, whose second may hold spaces. */
+  /** The agent's user and system CPU time: columns 14 and 15 of its stat file. Column 2 may contain spaces. */
   const cpuSeconds = (node: number): number => {
     const columns = readFileSync(`/proc/${cluster.agentPid(node)}/stat`, 'utf8')
       .replace(/^.*\) /, '')
@@ -91,7 +94,7 @@ describe('requests for thousands of things', function () {
     });
   }
 
-  it('take seconds of a processor: a service with labels and ports', async () => {
+  it('take seconds of CPU time: a service with labels and ports', async () => {
     const service = {
       Name: 'large',
       Labels: many(20_000, (i) => [`label-${i}`, 'x']),

@@ -1,4 +1,4 @@
-/** Builds whose context or files come from elsewhere: repositories of git, and the web. */
+/** Builds whose context or files come from git repositories or the web. */
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -44,7 +44,7 @@ describe('docker build', function () {
       return { status: Number(result.stdout.slice(-3)), said: result.stdout.slice(0, -3) };
     };
 
-    it('takes its context from a folder of a repository, by branch or commit', async () => {
+    it('takes its context from a directory of a repository, by branch or commit', async () => {
       for (const place of [
         `${url}/smart/project.git#main:sub`,
         `${url}/smart/project.git#${commit}:sub`,
@@ -100,7 +100,7 @@ describe('docker build', function () {
       web.closeAllConnections();
     });
 
-    it("adds files by their URL, as root's own and as old as they are there", async () => {
+    it("adds files by URL, owned by root and with the server's modification time", async () => {
       const path = context({
         Dockerfile: [
           `FROM ${busyboxImage}`,

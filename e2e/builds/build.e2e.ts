@@ -1,4 +1,4 @@
-/** `docker build` with the stock CLI and the classic builder: every instruction, the cache, and what goes wrong. */
+/** `docker build` with the stock CLI and the classic builder: every instruction, the cache, and errors. */
 import { chmodSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -13,7 +13,7 @@ describe('docker build', function () {
   this.timeout(120_000);
   const { cluster, folder, context, build, built, sh, configOf } = buildsOfSuite('e2e-build');
 
-  it('runs commands, sets the configuration, and says so as Docker does', async () => {
+  it('runs commands, sets the configuration, and prints the same output as Docker', async () => {
     const path = context({
       Dockerfile: [
         `FROM ${busyboxImage}`,
@@ -84,7 +84,7 @@ describe('docker build', function () {
     expect(await cluster.docker(['ps', '-aq'])).to.equal('');
   });
 
-  it('runs the command of the image for a RUN without one', async () => {
+  it("runs the image's CMD for an empty RUN", async () => {
     const path = context({
       Dockerfile: `FROM ${busyboxImage}\nCMD ["/bin/sh", "-c", "echo its own > /said"]\nRUN []\n`,
     });
@@ -153,7 +153,7 @@ describe('docker build', function () {
     expect(seen).not.to.include('secret');
   });
 
-  it('keeps its own rules where BuildKit has others', async () => {
+  it("follows the classic builder's rules where BuildKit's differ", async () => {
     const path = context({
       Dockerfile: [
         `FROM ${busyboxImage}`,
