@@ -1,4 +1,4 @@
-/** The stacks that we ship are copied as they are, so they must be safe on a server with a public address. */
+/** Users copy the shipped stacks unchanged, so the stacks must be safe on a server with a public address. */
 import { expect } from 'chai';
 import { readdirSync, readFileSync } from 'node:fs';
 import { parse } from 'yaml';

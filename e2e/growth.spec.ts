@@ -1,6 +1,7 @@
 /**
- * Everything that a node keeps on its disk or a cluster in its state, and what keeps it from growing for ever. The lists are
- * compared with the code, so whoever adds a directory or a table must say what bounds it.
+ * Lists everything that a node stores on disk or a cluster stores in its state, with the bound that keeps it from
+ * growing forever. The lists are compared with the code, so anyone who adds a directory or a table must state its
+ * bound.
  */
 import { coreTableNames } from '#libs/model';
 import { expect } from 'chai';
@@ -12,7 +13,7 @@ type Bound =
   | { limit: string }
   /** It does not grow with time or traffic, only with what users create. */
   | { onePer: string }
-  /** Users' data never expires unasked. This command shows its size. */
+  /** User data is never deleted automatically. This command shows its size. */
   | { usersData: string };
 
 const onePerNode: Bound = { onePer: 'node' };
@@ -25,13 +26,13 @@ const files: Readonly<Record<string, Bound>> = {
   'build-cache': { limit: 'defaultBuildCacheLimits' },
   certificates: onePerNode,
   'config.json': onePerNode,
-  // Their logs. What they write to their own file systems is users' data.
+  // The limit applies to container logs. Files that containers write to their own file systems are user data.
   containers: { limit: 'fileBytesDefault' },
   'containers-leaving': { onePer: 'container that is being removed' },
   'engine-id': onePerNode,
   events: { limit: 'historyLimits' },
   'gateway-access.log': { limit: 'fileBytesMax' },
-  // Those that were fetched for tasks go at `defaultThreshold`, and build steps with the build cache.
+  // Images pulled for tasks are removed at `defaultThreshold`, and build steps are removed with the build cache.
   images: { usersData: 'docker system df' },
   'launcher.log': ownLog,
   'log-history': { limit: 'serviceBytesMax' },
@@ -115,7 +116,7 @@ const sources = ['apps', 'libs']
   .map((path) => ({ path, text: readFileSync(new URL(path, root), 'utf8') }));
 const code = sources.map(({ text }) => text).join('\n');
 
-/** The first part of each path that the code builds from the data directory, with a string or a constant. */
+/** Returns the first component of each path that the code builds from the data directory and a string or a constant. */
 function namesInDataDirectory(): string[] {
   // That library's `stateDir` is the subdirectory `network`.
   const users = sources.filter(({ path }) => !path.startsWith('libs/network/'));

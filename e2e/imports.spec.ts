@@ -1,4 +1,4 @@
-/** Who may import whom. Imports go one way: `model <- every other library <- apps <- e2e`. */
+/** The import rules. Imports go one way: `model <- every other library <- apps <- e2e`. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
@@ -8,13 +8,13 @@ import { expect } from 'chai';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
 interface Rule {
-  /** Libraries that the folder may import besides `#libs/model`. */
+  /** Libraries that the directory may import besides `#libs/model`. */
   libraries?: readonly string[];
-  /** Reaches no file, socket, process or timer. */
+  /** The code must not use files, sockets, processes or timers. */
   isPure?: boolean;
 }
 
-/** The longest path that a file is in counts. Folders that are not named here may import `#libs/model` alone. */
+/** The longest matching path applies. Directories that are not listed may import only `#libs/model`. */
 const rules: Readonly<Record<string, Rule>> = {
   'libs/acme': { libraries: ['http', 'pki'] },
   // Also runs in a browser.
@@ -35,7 +35,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'libs/runtime': { libraries: ['concurrency', 'files', 'http'] },
   'libs/scheduler': { isPure: true },
   'libs/sim': { libraries: ['raft'], isPure: true },
-  // Takes arguments and prints.
+  // The command-line entry point, which reads arguments and prints, so it is not pure.
   'libs/sim/src/main.ts': { libraries: ['raft'] },
   'libs/status': { libraries: ['api-client'], isPure: true },
   'libs/telemetry': { libraries: ['http'] },
@@ -43,8 +43,8 @@ const rules: Readonly<Record<string, Rule>> = {
 };
 
 /**
- * Folders of the agent: each imports only those before it. The last two stand for the files beside the others, and for any
- * folder that is missing here.
+ * The agent's directories. Each may import only those listed before it. The last two entries cover the files beside
+ * these directories, and any directory that is not listed.
  */
 const agentFolders = [
   'node/',
@@ -72,7 +72,7 @@ const agentFolders = [
 ];
 
 const outside = /^(node:)?(fs|net|http|https|dgram|os|child_process|timers)(\/promises)?$/;
-/** Tests and what is there for them alone. */
+/** Matches tests and test support code. */
 const forTests = /\.spec\.ts$|\/testing\/|\/src\/testing\.ts$/;
 
 function importsOf(file: string): string[] {
@@ -91,7 +91,7 @@ function agentLayerOf(path: string): number {
   return agentFolders.findIndex((folder) => path.startsWith(`apps/agent/src/${folder}`));
 }
 
-/** Why a file may not import this, or nothing. */
+/** Returns the reason why the file may not import this module. Undefined if the import is allowed. */
 function refusal(file: string, imported: string): string | undefined {
   const [top, name] = file.split('/');
   const target = imported.startsWith('.') ? normalize(join(dirname(file), imported)) : imported;
@@ -112,7 +112,9 @@ function refusal(file: string, imported: string): string | undefined {
   return isAllowed ? undefined : 'libraries import #libs/model, and what the table says';
 }
 
-/** Each cycle as the files on it. Imports of types count: they tie files together for the reader just as much. */
+/**
+ * Returns each cycle as the list of its files. Type imports count, because they couple files just as much for a reader.
+ */
 function cyclesIn(imports: ReadonlyMap<string, readonly string[]>): string[] {
   const cycles: string[] = [];
   const visited = new Set<string>();
@@ -172,7 +174,7 @@ describe('imports', () => {
     ]);
   });
 
-  it('are refused where they go another way', () => {
+  it('are refused when they break a rule', () => {
     const refused: [string, string][] = [
       ['libs/model/src/x.ts', '#libs/store'],
       ['libs/store/src/x.ts', '#libs/raft'],

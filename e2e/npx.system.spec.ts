@@ -7,10 +7,10 @@ import { fileURLToPath } from 'node:url';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
 describe('a clone', () => {
-  it('has no file for the command of its package: npx would install the project into its cache for it', () => {
+  it("has no file at its package's bin path, which would make npx install the project into its cache", () => {
     const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { bin: unknown };
     expect(bin).to.deep.equal({ enxame: 'dist/package/enxame.js' });
-    // What npm calls for `npx enxame` in a clone.
+    // npm runs this script for `npx enxame` in a clone.
     const env = { ...process.env, npm_package_resolved: 'null' };
     execFileSync(process.execPath, ['deploy/package/for-npm.mjs'], { cwd: root, env });
     expect(existsSync(join(root, 'dist/package'))).to.equal(false);

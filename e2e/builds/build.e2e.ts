@@ -207,7 +207,7 @@ describe('docker build', function () {
     );
   });
 
-  it('makes images without a file, whose containers are as empty', async () => {
+  it('builds an image without files, whose containers are empty too', async () => {
     const path = context({ Dockerfile: 'FROM scratch\nCMD ["/hello"]\n', word: 'put there' });
     await built(path, '-t', 'empty:1');
     const result = await cluster.tryDocker(['run', '--rm', '--network', 'none', 'empty:1']);
@@ -220,7 +220,7 @@ describe('docker build', function () {
     await cluster.docker(['rm', 'hollow']);
   });
 
-  it('takes from the cache what has not changed, and nothing after what has', async () => {
+  it('uses the cache for unchanged steps, but not for steps after a change', async () => {
     const path = context({
       Dockerfile: `FROM ${busyboxImage}\nRUN cat /proc/sys/kernel/random/uuid > /first\nCOPY data /data\nRUN cat /proc/sys/kernel/random/uuid > /second\n`,
       data: 'one',
@@ -257,12 +257,12 @@ describe('docker build', function () {
     expect(await configOf('trigger:2')).not.to.have.property('OnBuild');
   });
 
-  it('finds a Dockerfile that is written in small letters', async () => {
+  it('finds a Dockerfile with a lowercase name', async () => {
     await built(context({ dockerfile: `FROM ${busyboxImage}\nLABEL a=b` }), '-t', 'small:1');
     expect(await configOf('small:1')).to.deep.include({ Labels: { a: 'b' } });
   });
 
-  it('is quiet when asked, labels, warns of arguments nobody took, and limits memory where it is told to', async () => {
+  it('supports --quiet, --label and memory limits, and warns about unused build arguments', async () => {
     const path = context({
       Dockerfile: `FROM ${busyboxImage}\nRUN cat /sys/fs/cgroup/memory/memory.limit_in_bytes /sys/fs/cgroup/memory.max 2>/dev/null > /limit; true`,
     });
@@ -331,7 +331,7 @@ describe('docker build', function () {
     });
   }
 
-  it("mounts caches, the context's and other images' files, and memory for a command alone", async () => {
+  it('mounts caches, files of the context and other images, and tmpfs for a single command', async () => {
     const path = context({
       'data/word': 'of the context',
       Dockerfile: [
@@ -373,14 +373,14 @@ describe('docker build', function () {
     expect(mounts.map(({ Description, Size }) => [Description, Size])).to.deep.equal([
       ['cache mount e2e', 4],
     ]);
-    // The cache has no labels: who prunes by them means none of it.
+    // Cache entries have no labels, so a prune with a label filter removes none of them.
     const kept = await cluster.docker(['system', 'prune', '--force', '--filter', 'label=none=such']);
     expect(kept).to.contain('Total reclaimed space: 0B');
     const pruned = await cluster.api<{ CachesDeleted: string[]; SpaceReclaimed: number }>(
       'POST',
       '/build/prune',
     );
-    // The list shows exactly what a prune frees, and that is more than the mount.
+    // The list shows exactly what a prune frees, which is more than the cache mount.
     expect(pruned.body.CachesDeleted).to.have.members(BuildCache.map(({ ID }) => ID));
     expect(pruned.body.SpaceReclaimed)
       .to.equal(BuildCache.reduce((sum, { Size }) => sum + Size, 0))
@@ -417,7 +417,7 @@ describe('docker build', function () {
     const first = await sh('source:1', 'cat /first');
     const archive = join(folder, 'source.tar');
     await cluster.docker(['save', '-o', archive, 'source:1']);
-    // Removed with the steps it was made of: what comes back is an image like one from elsewhere.
+    // This also removes its intermediate images, so the loaded image is like one that was built elsewhere.
     await cluster.docker(['rmi', 'source:1']);
     await cluster.docker(['load', '-q', '-i', archive]);
     const cached = await built(path, '--cache-from', 'source:1', '-t', 'taken:1');
@@ -427,7 +427,7 @@ describe('docker build', function () {
     expect(await sh('fresh:1', 'cat /first')).not.to.equal(first);
   });
 
-  it('prunes the steps of builds that lead nowhere', async () => {
+  it('prunes the intermediate images of untagged builds', async () => {
     await built(context({ Dockerfile: `FROM ${busyboxImage}\nENV LEADS=nowhere` }));
     const filters = ['--filter', 'type=image', '--filter', 'event=create'];
     const told = ['events', '--since', '10m', '--until', '0s', ...filters, '--format', '{{.Action}}'];

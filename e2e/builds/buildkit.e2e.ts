@@ -1,4 +1,7 @@
-/** `docker build` as most people have it: with the buildx plugin, which speaks BuildKit's protocol. And compose's builds. */
+/**
+ * `docker build` as most people use it: with the buildx plugin, which speaks BuildKit's protocol. Also covers Compose
+ * builds.
+ */
 import { expect } from 'chai';
 import { spawn } from 'node:child_process';
 import { chmodSync, readFileSync, readdirSync, truncateSync, writeFileSync } from 'node:fs';
@@ -57,7 +60,7 @@ describe('docker buildx', function () {
     expect(cluster.agentPid(1)).to.equal(agent);
   });
 
-  it('builds an image, shows its steps, and finds them again', async () => {
+  it('builds an image, shows its steps, and caches them', async () => {
     const path = context({
       Dockerfile: [
         '# syntax=docker/dockerfile:1',
@@ -81,7 +84,7 @@ describe('docker buildx', function () {
     expect(first).to.match(
       /#\d+ writing image sha256:[0-9a-f]{64} done\n#\d+ naming to docker.io\/library\/kit:1 done/,
     );
-    // Only what a step names is sent.
+    // Only the files that a step uses are sent.
     expect(first).to.match(/transferring context: \d+B/);
     expect(await built(...args)).to.match(/\[3\/3\] RUN .*\n#\d+ CACHED/);
     expect(await sh('kit:2', 'cat /greeting; ls /srv; stat -c %a /srv/a.txt')).to.equal(
@@ -99,7 +102,7 @@ describe('docker buildx', function () {
     expect(readFileSync(idFile, 'utf8')).to.equal(id);
   });
 
-  it("does every instruction by BuildKit's rules", async () => {
+  it("follows BuildKit's rules for every instruction", async () => {
     const path = context({ ...contextFiles, Dockerfile: rulesDockerfile(), packed: 'packed' });
     chmodSync(join(path, 'packed'), 0o640);
     const owners = ['--owner=7', '--group=8'];
@@ -111,14 +114,14 @@ describe('docker buildx', function () {
     expect(rulesIn(await sh('rules', rulesScript))).to.deep.equal(expected);
   });
 
-  it('tells a build that is over to a client that asks late', async () => {
+  it('reports a finished build to a client that asks for its status late', async () => {
     const path = context({ Dockerfile: `FROM ${busyboxImage}\nRUN echo once > /once\n` });
     await built(path);
     const results = await Promise.all(Array.from({ length: 8 }, () => build(path)));
     expect(results.filter(({ code }) => code !== 0).map(({ stderr }) => stderr)).to.deep.equal([]);
   });
 
-  it('reads files as people save them', async () => {
+  it('reads files in different encodings and line endings', async () => {
     const text = `FROM ${busyboxImage}\nCOPY . /all\nENV WHO="José"\n`;
     const utf16 = (content: string): Buffer => Buffer.from(`\uFEFF${content}`, 'utf16le');
     const path = context({
@@ -161,7 +164,7 @@ describe('docker buildx', function () {
 
   it('checks a Dockerfile without building it', async () => {
     const path = context({ Dockerfile: 'FROM scratch\nCMD one two\n' });
-    // The older plugin's words for --check.
+    // The older plugin's equivalent of --check.
     const args = ['--config', config, 'buildx', 'build', '--print=lint', path];
     const env = { ...cluster.dockerEnvironment(), BUILDX_EXPERIMENTAL: '1' };
     const checked = await run('docker', args, { env });
@@ -173,7 +176,7 @@ describe('docker buildx', function () {
     expect((await run('docker', outline, { env })).stdout).to.match(/TARGET: +last\n[^]*WORD +hi +to say\n/);
   });
 
-  it('is sent what has changed of a folder, not all of it again', async () => {
+  it('receives only the changed files of a context', async () => {
     const big = Buffer.alloc(40_000_000, 'x');
     const path = context({ Dockerfile: `FROM ${busyboxImage}\nCOPY . /all/\n`, big, word: 'one' });
     const sentFor = async (): Promise<string | undefined> =>
@@ -186,7 +189,7 @@ describe('docker buildx', function () {
     expect(await sh('sent', 'cat /all/word; echo; wc -c < /all/big; tr -d x < /all/big | wc -c')).to.equal(
       'second\n40000000\n0',
     );
-    // Half of it lost to a power cut: all comes again.
+    // If a power cut has truncated the stored context, everything is sent again.
     const [index = ''] = (await run('find', [cluster.stateDir, '-name', 'content-*'])).stdout.split('\n');
     truncateSync(index, 1000);
     writeFileSync(join(path, 'word'), 'third');
@@ -194,7 +197,7 @@ describe('docker buildx', function () {
     expect(await sh('sent', 'cat /all/word; echo; wc -c < /all/big')).to.equal('third\n40000000');
   });
 
-  it('builds the stages that are needed, from contexts by name, too', async () => {
+  it('builds only the stages that are needed, and supports named contexts', async () => {
     const path = context({
       Dockerfile: [
         `FROM ${busyboxImage} AS extra`,
@@ -207,7 +210,7 @@ describe('docker buildx', function () {
         'COPY --from=0 /deep/* /more/',
       ].join('\n'),
     });
-    // It takes the place of the stage; no more of it is sent than is copied.
+    // The named context replaces the stage. Only the files that are copied are sent.
     const extra = context({
       'deep/file': 'from elsewhere',
       'deep/left': 'out',
@@ -300,7 +303,7 @@ describe('docker buildx', function () {
     expect(await sh('archive', 'cat /word')).to.equal('from an archive');
   });
 
-  it('says what went wrong, and leaves nothing behind', async () => {
+  it('reports errors, and leaves nothing behind', async () => {
     const cases: readonly [string, RegExp][] = [
       [
         'RUN echo before; exit 3',
@@ -318,7 +321,7 @@ describe('docker buildx', function () {
     expect(await cluster.docker(['ps', '-aq'])).to.equal('');
   });
 
-  it('is over when its client is killed, and leaves no container; no record of it has the secrets', async () => {
+  it('ends a build when its client is killed, leaves no container, and stores no secrets', async () => {
     const mount = '--mount=type=secret,id=word,env=WORD';
     const path = context({
       Dockerfile: `FROM ${busyboxImage}\nRUN ${mount} test "$WORD" && exec sleep 1000\n`,
@@ -336,11 +339,11 @@ describe('docker buildx', function () {
     const found = await run('grep', ['-rl', '--exclude-dir=layers', 'never-on-disk', cluster.stateDir]);
     expect([found.code, found.stdout]).to.deep.equal([1, '']);
     client.kill('SIGKILL');
-    // The plugin is a process of its own, which goes with the docker command.
+    // The plugin is a separate process, which exits with the docker command.
     await eventually('its end', 20_000, async () => (await cluster.docker(['ps', '-aq'])) === '');
   });
 
-  it('tells of the builder, and cleans up after it', async () => {
+  it('lists the builder, and prunes its cache', async () => {
     const listed = await docker(['buildx', 'ls']);
     expect(listed.stdout).to.match(/default.*\n.*default.*running.*linux\/amd64/);
     const pruned = await docker(['buildx', 'prune', '--force']);
@@ -387,7 +390,7 @@ describe('docker buildx', function () {
     }
   });
 
-  it("builds for Debian's docker CLI, which has no buildx: from a folder, an archive, and an archive in the request", async () => {
+  it("builds for Debian's docker CLI, which has no buildx: from a directory, an archive, and an archive in the request", async () => {
     const path = context({
       Dockerfile: [
         `FROM ${busyboxImage}`,

@@ -1,4 +1,4 @@
-/** Other people's clients of Docker's API, each in its ordinary use of one node. */
+/** Tests third-party Docker API clients, each in ordinary use against one node. */
 import { expect } from 'chai';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ import { run, TestCluster, type CommandResult } from '../harness/cluster.js';
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const scripts = join(root, 'e2e/clients');
 const image = 'busybox:latest';
-/** Words of an answer that names a part of the API this version does not have. */
+/** Matches the error for a part of the API that this version does not implement. */
 const notThere = /not implemented yet|is not available in this version/;
 
 const compose = `
@@ -58,7 +58,7 @@ describe('other clients of Docker’s API', function () {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  /** Prints how many of a client's cases pass; what this version does not have is told apart from what is wrong. */
+  /** Runs a client's cases and prints how many pass. Unimplemented features are counted separately from failures. */
   async function cases(client: string, command: string, args: string[]): Promise<void> {
     const result = await run(command, args, {
       timeoutMs: 110_000,
@@ -93,7 +93,7 @@ describe('other clients of Docker’s API', function () {
   const sdk = 'docker-sdk-python';
   client('Docker SDK for Python', 'python3', 'docker_sdk.py', [sdk]);
   client('Docker SDK for Python, for a cluster', 'python3', 'docker_sdk_swarm.py', [sdk]);
-  // Debian's own Python: the modules go with the libraries of their release.
+  // Use Debian's own Python, because the modules need the libraries of the same release.
   client('Ansible’s modules for Docker', '/usr/bin/python3', 'ansible_modules.py', [sdk, 'ansible']);
   client('dockerode', process.execPath, 'dockerode.mjs', ['npm']);
   client('@docker/node-sdk', process.execPath, 'node-sdk.mjs', ['npm']);

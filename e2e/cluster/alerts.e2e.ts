@@ -1,4 +1,4 @@
-/** Alerts at real local servers, and the history. */
+/** Alerts sent to real local servers, and the event history. */
 import type { EventList } from '#libs/api-client';
 import { expect } from 'chai';
 import { createHmac } from 'node:crypto';

@@ -1,4 +1,4 @@
-/** Three managers: whatever a minority of them suffers, no acknowledged write is lost and nobody's service stops. */
+/** With three managers, no failure of a minority loses an acknowledged write or stops a service. */
 import { spawnSync } from 'node:child_process';
 import { closeSync, cpSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { describeVerdict, keyValueModel } from '#libs/sim';
@@ -63,7 +63,7 @@ describe('three managers', function () {
     }
   }
 
-  /** Time until a survivor acknowledges a write, from the kill on. */
+  /** Returns the time from the kill until a surviving manager acknowledges a write. */
   async function untilWritten(survivor: number, kill: () => void): Promise<number> {
     kill();
     const startedAt = performance.now();
@@ -73,13 +73,13 @@ describe('three managers', function () {
         waitMs: 6_000,
         body: emptyService(Name),
       });
-      // 409: an earlier try was not answered and was written all the same.
+      // 409 means that an earlier attempt succeeded, but got no response.
       return status === 201 || status === 409;
     });
     return performance.now() - startedAt;
   }
 
-  it('one after the other is killed, leaders and followers, among writes', () =>
+  it('leaders and followers are killed in turn during writes', () =>
     judged('kill -9', async (clients) => {
       const times: number[] = [];
       for (let round = 0; round < 4; round++) {
@@ -98,7 +98,7 @@ describe('three managers', function () {
       );
     }));
 
-  it('the leader is stopped and goes on once another one leads: it has been replaced, and nothing old is read or written', () =>
+  it('the leader is paused and resumes after another is elected, and serves no stale read or write', () =>
     judged('SIGSTOP', async () => {
       const leader = await cluster.leader(managers);
       const survivor = managers.find((node) => node !== leader)!;
@@ -110,7 +110,10 @@ describe('three managers', function () {
       expect(await cluster.leader([leader])).not.to.equal(leader);
     }));
 
-  /** Only nodes in namespaces of their own can be cut off without the machine. */
+  /**
+   * Returns the leader, after moving leadership off node 1 if necessary. Node 1 shares the host's network, so it cannot
+   * be cut off on its own.
+   */
   async function leaderInNamespace(): Promise<number> {
     let leader = await cluster.leader(managers);
     if (leader === 1) {
@@ -121,7 +124,7 @@ describe('three managers', function () {
     return leader;
   }
 
-  /** In a node's namespace, nothing passes that comes from these nodes, or that goes to them, while it lasts. */
+  /** While `meanwhile` runs, drops the node's packets from the `deafTo` nodes and to the `muteTo` nodes. */
   async function oneWay(
     node: number,
     cut: { deafTo?: readonly number[]; muteTo?: readonly number[] },
@@ -146,7 +149,7 @@ describe('three managers', function () {
     judged('one-way cuts', async (clients) => {
       const leader = await leaderInNamespace();
       const [one, other] = managers.filter((node) => node !== leader) as [number, number];
-      /** Long enough for elections to be wanted, and writes must go on. */
+      /** Checks that writes continue, and waits long enough for election timeouts to expire. */
       const writesGoOn = async (): Promise<void> => {
         const endAt = performance.now() + oneWayMs;
         const sofar = clients.acknowledged;
@@ -156,7 +159,8 @@ describe('three managers', function () {
       await oneWay(leader, { muteTo: [one] }, writesGoOn);
       await oneWay(leader, { deafTo: [one] }, writesGoOn);
       await allReachable();
-      // Deaf, its heartbeats arrive: only its own doubt of having a majority makes room for another one.
+      // A leader that cannot receive still sends heartbeats. Another leader is elected only because it notices that it
+      // has no majority and steps down.
       const cutFromAll = async (side: 'deafTo' | 'muteTo'): Promise<number> => {
         const cut = await leaderInNamespace();
         const others = managers.filter((node) => node !== cut);
@@ -193,7 +197,7 @@ describe('three managers', function () {
       inside(['nft', 'delete', 'table', 'inet', 'cut']);
     }));
 
-  it('the disk of one is full, and it comes back when there is room again', () =>
+  it("one manager's disk fills up, and the manager recovers when there is space again", () =>
     judged('full disk', async (clients) => {
       const folder = `${cluster.stateDir}/node-3/raft`;
       moveToSmallDisk(folder);
@@ -201,7 +205,7 @@ describe('three managers', function () {
       fill(`${folder}/filler`);
       const failures = (): number => managerLog(3).split('ENOSPC').length;
       const before = failures();
-      // The room that the log has set aside is used up first.
+      // The log's preallocated space must be used up first.
       const big = { value: 'x'.repeat(900_000) };
       const made: string[] = [];
       for (let number = 0; failures() === before && number < 40; number++) {
@@ -221,7 +225,10 @@ describe('three managers', function () {
   const managerLog = (node: number): string =>
     readFileSync(`${cluster.stateDir}/node-${node}/manager.log`, 'utf8');
 
-  /** While its manager is away, and its agent cannot start it again. */
+  /**
+   * Moves the directory onto a small tmpfs. The manager is killed first, and its agent is paused so that it cannot
+   * restart the manager.
+   */
   function moveToSmallDisk(folder: string): void {
     const agent = cluster.agentPid(3);
     process.kill(agent, 'SIGSTOP');
@@ -232,7 +239,10 @@ describe('three managers', function () {
     process.kill(agent, 'SIGCONT');
   }
 
-  /** Never more than the small disk can hold: should it not be one, the machine's own stays free. */
+  /**
+   * Writes only about as much as the small disk holds, so that the host's disk does not fill up if the mount is
+   * missing.
+   */
   function fill(file: string): void {
     const fd = openSync(file, 'w');
     const block = Buffer.alloc(1024 * 1024);
@@ -247,7 +257,7 @@ describe('three managers', function () {
     expect(full, 'the small disk is full').to.equal(true);
   }
 
-  it('one comes back at another address', async () => {
+  it('one manager comes back at another address', async () => {
     const [node, namespace] = [2, `enxame-${cluster.name}-node-2`];
     const before = cluster.addressOf(node);
     const now = before.replace(/\.\d+$/, '.42');
@@ -273,7 +283,7 @@ describe('three managers', function () {
     await allReachable();
   });
 
-  it('a rolling update goes on over the death of the leader, without a failed request', async () => {
+  it('a rolling update continues after the leader is killed, without a failed request', async () => {
     const update = ['--update-parallelism', '1', '--update-delay', '1s', '--update-monitor', '1s'];
     const options = [...update, '--update-order', 'start-first', '--restart-delay', '0s'];
     await cluster.serveDemo('web', { port, replicas: 4, options });
@@ -314,12 +324,12 @@ describe('three managers', function () {
     expect(result.failures).to.deep.equal([]);
   });
 
-  it('the last one of three goes on alone, at an address of its own', async () => {
+  it('the last of three managers continues alone, at a new address', async () => {
     const version = async (): Promise<number> =>
       (await cluster.ask<{ Version: { Index: number } }>(3, 'GET', '/swarm')).body.Version.Index;
     const versionBefore = await version();
     for (const node of [1, 2]) {
-      // Its agent would start it again.
+      // Pause the agent, or it would restart the manager.
       process.kill(cluster.agentPid(node), 'SIGSTOP');
       process.kill(cluster.managerPid(node), 'SIGKILL');
     }
@@ -338,12 +348,12 @@ describe('three managers', function () {
     expect(nodes).to.have.length(4);
     const left = nodes.flatMap(({ ManagerStatus }) => (ManagerStatus ? [ManagerStatus] : []));
     expect(left).to.deep.equal([{ Leader: true, Reachability: 'reachable', Addr: `${now}:2377` }]);
-    // Its own agent, too, has to find it where it is now.
+    // The node's own agent must also find the manager at the new address.
     await eventually('the session of node-3', 20_000, async () => {
       const { body } = await cluster.ask<Shown>(3, 'GET', '/nodes/node-3');
       return body.Status.State === 'ready' && body.Status.Addr === now;
     });
-    // It leads as an ordinary manager from now on: others may join it.
+    // It is an ordinary leader from now on, so other managers can join.
     const join = await cluster.docker(['swarm', 'join-token', '-q', 'manager'], { node: 3 });
     for (const node of [1, 2]) process.kill(cluster.agentPid(node), 'SIGCONT');
     await cluster.docker(['swarm', 'leave', '--force'], { node: 2, timeoutMs: 60_000 });

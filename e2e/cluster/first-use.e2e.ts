@@ -16,7 +16,7 @@ describe('first use with the docker CLI', () => {
     await cluster.end();
   });
 
-  it('ends the start on a short screen', () => {
+  it('prints a short summary after starting', () => {
     expect(cluster.screen).to.include('node-1');
     expect(cluster.screen).to.include('node-3');
     expect(cluster.screen).to.include(`export DOCKER_HOST=unix://${cluster.socket}`);
@@ -24,7 +24,7 @@ describe('first use with the docker CLI', () => {
   });
 
   it('answers version, info and node ls', async () => {
-    // Clients compare the version with those of Docker; Enxame's own stands beside it.
+    // Clients compare the version with Docker's versions, so Enxame's own version is reported separately.
     const version = ['version', '--format', '{{.Server.Version}} {{.Server.Os}} {{.Server.Platform.Name}}'];
     expect(await cluster.docker(version)).to.match(/^29\.\d+\.\d+ linux Enxame \d+\.\d+\.\d+/);
     expect(await cluster.docker(['node', 'ls', '--format', '{{.EngineVersion}}'])).to.match(
@@ -105,7 +105,7 @@ describe('first use with the docker CLI', () => {
       '0s',
       '--update-parallelism',
       '2',
-      // For so long the CLI watches what has converged.
+      // How long the CLI monitors the service after it has converged.
       '--update-monitor',
       '500ms',
       '--constraint',
@@ -282,7 +282,7 @@ describe('first use with the docker CLI', () => {
     expect(lines).to.include('service remove seen');
   });
 
-  it('says 501 and the name of what is not there yet', async () => {
+  it('answers 501 and names the feature that is not implemented', async () => {
     const answer = await cluster.api<{ message: string }>('PUT', '/volumes/any?version=1', {});
     expect(answer.status).to.equal(501);
     expect(answer.body.message).to.include('docker volume update');

@@ -1,4 +1,6 @@
-/** Nodes that belong to no cluster are brought together, promoted, demoted and taken apart by the stock docker CLI. */
+/**
+ * Uses the stock docker CLI to join standalone nodes into a cluster, promote and demote them, and remove them again.
+ */
 import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createRootCa, type RootCa } from '#libs/pki';
@@ -27,7 +29,7 @@ describe('docker swarm and docker node', function () {
     return result.stderr;
   };
 
-  /** `node-1 Leader, node-2 Reachable, ...` as one manager shows them. */
+  /** Returns `node-1 Leader, node-2 Reachable, ...` as this manager lists them. */
   async function shown(node: number): Promise<string[]> {
     const format = '{{.Hostname}} {{.ManagerStatus}}';
     const text = await cluster.docker(['node', 'ls', '--format', format], { node });
@@ -41,7 +43,7 @@ describe('docker swarm and docker node', function () {
     return cluster.docker(['swarm', 'join-token', '-q', role], { node });
   }
 
-  /** Until every manager shows this. */
+  /** Waits until each manager in `on` lists the expected nodes. */
   async function allShow(expected: readonly string[], on: readonly number[]): Promise<void> {
     for (const node of on) {
       await eventually(`${expected.join(', ')} on node ${node}`, 20_000, async () => {
@@ -52,7 +54,7 @@ describe('docker swarm and docker node', function () {
     }
   }
 
-  /** Every node and every manager holds a root that is not this one. */
+  /** Waits until every node and every manager has a root other than `old`. */
   async function allShowRoot(old: string): Promise<void> {
     for (const node of [first, second, third]) {
       await eventually(`another root on node ${node}`, 30_000, async () => {
@@ -67,10 +69,10 @@ describe('docker swarm and docker node', function () {
     }
   }
 
-  it('serves containers, and names the way to a cluster, where there is none', async () => {
+  it('runs containers outside a cluster, and explains how to create or join one', async () => {
     expect(await words(first, 'node', 'ls')).to.contain('Use "docker swarm init" or "docker swarm join"');
     expect(await words(first, 'swarm', 'leave')).to.contain('This node is not part of a swarm');
-    // docker-compose 1 removes networks that it never made, and goes on at a 404 alone.
+    // docker-compose 1 removes networks that it never created, and continues only if it gets a 404.
     expect(await words(first, 'network', 'rm', 'nosuch')).to.contain('network nosuch not found');
     const copied = `${cluster.stateDir}/node-${first}/raft`;
     mkdirSync(copied);
@@ -82,11 +84,11 @@ describe('docker swarm and docker node', function () {
     expect(await cluster.docker(['ps', '--format', '{{.Names}}'], { node: worker })).to.equal('alone');
   });
 
-  it('makes a cluster as it was asked for, once', async () => {
+  it('creates a cluster with the given options, and only once', async () => {
     expect(await words(first, 'swarm', 'init', '--advertise-addr', '192.0.2.1')).to.contain(
       'advertise address 192.0.2.1 is not an address of this node',
     );
-    // A cluster of another test may have the usual port in this namespace.
+    // Another test's cluster may be using the default port in this namespace.
     const own = ['--data-path-port', '4980', '--task-history-limit', '2'];
     const init = ['swarm', 'init', '--advertise-addr', addressOf(first), ...own];
     expect(await cluster.docker(init)).to.contain('is now a manager');
@@ -108,7 +110,7 @@ describe('docker swarm and docker node', function () {
     const old = await token('worker');
     await cluster.docker(['swarm', 'join-token', '--rotate', 'worker']);
     const to = `${addressOf(first)}:2377`;
-    // It takes its time: meanwhile the others try.
+    // This join is slow to fail, so the other attempts run meanwhile.
     const nowhere = words(third, 'swarm', 'join', '--token', await token('worker'), '192.0.2.1:2377');
     expect(await words(worker, 'swarm', 'join', '--token', old, to)).to.contain('valid join token');
     expect(await words(worker, 'swarm', 'join', '--token', 'SWMTKN-1-x', to)).to.contain(
@@ -169,7 +171,7 @@ describe('docker swarm and docker node', function () {
     expect(forwarding)
       .to.contain(`dst ${dataPath()} `)
       .and.not.contain(`dst ${addressOf(worker)} `);
-    // From outside, and from a node as the client, through a node that has no task of it.
+    // Request from outside and from a node, through a node that runs no task of the service.
     for (const client of ['outside', 'node'] as const) {
       const url = `http://${addressOf(second)}:${port}/`;
       const curl = ['curl', '-sS', '--max-time', '5', url];
@@ -181,7 +183,7 @@ describe('docker swarm and docker node', function () {
     await cluster.docker(['service', 'rm', 'far']);
   });
 
-  /** As files for the CLI. */
+  /** Creates a root CA, and writes it to files for the CLI. */
   async function ownRoot(): Promise<RootCa & { certificateFile: string; keyFile: string }> {
     const own = await createRootCa({ nowMs: Date.now() });
     const [certificateFile, keyFile] = [join(cluster.stateDir, 'ca.pem'), join(cluster.stateDir, 'ca.key')];
@@ -190,7 +192,7 @@ describe('docker swarm and docker node', function () {
     return { ...own, certificateFile, keyFile };
   }
 
-  it("replaces the root of the cluster by the user's own, under everything that runs", async () => {
+  it("replaces the cluster's root with the user's own while services keep running", async () => {
     const { certificateFile, keyFile, ...own } = await ownRoot();
     const before = await cluster.docker(['swarm', 'ca']);
     expect(before).to.match(/^-----BEGIN CERTIFICATE-----/);
@@ -237,7 +239,10 @@ describe('docker swarm and docker node', function () {
     ).to.deep.equal(containers);
   });
 
-  /** A backup has nothing that signs for the manager which it makes, but what the external CA knows the present one by. */
+  /**
+   * With an external CA, the backup holds no key that could sign the restored manager's certificate. It holds only the
+   * credentials by which the external CA recognizes the current manager.
+   */
   async function restoreElsewhere(): Promise<void> {
     const [file, folder] = ['cluster.backup', 'restored'].map((name) => join(cluster.stateDir, name));
     const socket = `/run/enxame/${cluster.name}/node-${first}/manager.sock`;
@@ -276,7 +281,7 @@ describe('docker swarm and docker node', function () {
     await cluster.docker([...rotate, '--quiet', '--ca-key', keyFile]);
   });
 
-  it('replaces the root over the death of its leader, and waits for a node that hangs', async () => {
+  it('finishes a root rotation after the leader is killed, and waits for a node that hangs', async () => {
     const before = await cluster.docker(['swarm', 'ca']);
     const oldToken = await token('worker');
     const agent = cluster.agentPid(worker);
@@ -306,7 +311,7 @@ describe('docker swarm and docker node', function () {
     await cluster.allReachable([first, second, third], 4);
   });
 
-  it('tells the events of the cluster on every manager', async () => {
+  it("streams the cluster's events on every manager", async () => {
     const seen = [first, second, third].map(async (node) => {
       const child = cluster.spawnDocker(
         ['events', '--filter', 'type=network', '--format', '{{.Action}}'],
@@ -322,7 +327,7 @@ describe('docker swarm and docker node', function () {
     });
     let over = false;
     void Promise.all(seen).then(() => (over = true));
-    // Whoever listens late misses the first: there are more until all have seen one.
+    // A listener that connects late misses the first event, so keep causing events until all have seen one.
     for (let number = 0; !over && number < 40; number++) {
       await cluster.docker(['network', 'create', '-d', 'overlay', `n${number}`]);
       await cluster.docker(['network', 'rm', `n${number}`]);
@@ -330,7 +335,7 @@ describe('docker swarm and docker node', function () {
     for (const action of await Promise.all(seen)) expect(action).to.match(/create|remove/);
   });
 
-  it('demotes the leader, which hands over first, and a manager that follows', async () => {
+  it('demotes the leader, which transfers leadership first, and a follower', async () => {
     expect(await words(first, 'node', 'rm', '--force', 'node-2')).to.contain('must be demoted to worker');
     await cluster.docker(['node', 'demote', 'node-1']);
     await eventually('a leader without node-1', 20_000, async () => {
@@ -348,7 +353,7 @@ describe('docker swarm and docker node', function () {
     await eventually('node-1 is a worker', 20_000, async () => (await shown(second)).includes('node-1'));
   });
 
-  it('lets a worker leave, warns a manager, and removes who has left', async () => {
+  it('lets a worker leave, warns a manager, and removes nodes that have left', async () => {
     expect(await words(second, 'swarm', 'leave')).to.match(
       /participating as a manager\. Removing this node leaves 1 managers out of 2/,
     );
@@ -373,7 +378,7 @@ describe('docker swarm and docker node', function () {
     ).to.equal('inactive');
   });
 
-  it('reach each other by IPv6 as well, by addresses and interfaces as people type them', async () => {
+  it('connects nodes over IPv6 too, with addresses and interfaces as users type them', async () => {
     const six = [second, third, worker];
     const namespace = (node: number): string => `enxame-${cluster.name}-node-${node}`;
     for (const node of six)
@@ -400,7 +405,7 @@ describe('docker swarm and docker node', function () {
       /^2001:db8::4 (\[2001:db8::[23]\]:2377 ?){2}$/,
     );
     await cluster.docker(['load', '-q', '-i', cluster.demoImage('1')], { node: worker });
-    // Clients come by every node, and the last of them from the one that has the tasks.
+    // The client runs on the worker that has the tasks, and connects through the other nodes.
     const service = ['service', 'create', '-q', '--name', 'six', '--publish', `${port}:8080`];
     await cluster.docker(
       [...service, '--replicas', '2', '--constraint', 'node.role==worker', 'enxame/demo:1'],

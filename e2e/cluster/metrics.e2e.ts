@@ -1,4 +1,7 @@
-/** Debian's Prometheus finds the nodes and tasks of a cluster by its own guide to Docker Swarm, and reads them. */
+/**
+ * Debian's Prometheus discovers and scrapes a cluster's nodes and tasks, configured as in its own guide to Docker
+ * Swarm.
+ */
 import { expect } from 'chai';
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,7 +15,10 @@ const port = 19_090;
 
 const shipped = join(fileURLToPath(new URL('../../..', import.meta.url)), 'deploy/monitoring');
 
-/** As https://prometheus.io/docs/guides/dockerswarm has it, but for the socket and the shorter interval; and the one that is shipped. */
+/**
+ * The configuration that Enxame ships, plus the one from https://prometheus.io/docs/guides/dockerswarm. Only the
+ * socket, the paths and the intervals are changed.
+ */
 const configuration = (socket: string): string => `${readFileSync(join(shipped, 'prometheus.yml'), 'utf8')
   .replaceAll('unix:///var/run/docker.sock', `unix://${socket}`)
   .replaceAll(/_interval: 15s/g, '_interval: 1s')
@@ -98,7 +104,7 @@ describe('Prometheus', function () {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  /** Values by the label `by`, once there are as many. */
+  /** Waits until the query has `count` results, and returns their values keyed by the label `by`. */
   function valuesOf(words: string, by: string, count: number): Promise<Record<string, number>> {
     return eventually(words, 60_000, async () => {
       const result = await query(words);
@@ -107,7 +113,7 @@ describe('Prometheus', function () {
     });
   }
 
-  it('reads every node of the cluster', async () => {
+  it('scrapes every node of the cluster', async () => {
     expect(await valuesOf('up{job="docker"} == 1', 'instance', 2)).to.deep.equal({
       'node-1': 1,
       'node-2': 1,
@@ -118,11 +124,11 @@ describe('Prometheus', function () {
 
   it('finds tasks by the label of their service', async () => {
     const found = await valuesOf('up{job="shop"}', 'instance', 2);
-    // Prometheus takes the published port also where it asks the container itself.
+    // Prometheus uses the published port even when it scrapes the container's own address.
     for (const instance of Object.keys(found)) expect(instance).to.match(/^10\.\d+\.\d+\.\d+:8093$/);
   });
 
-  it('has health checks and how long the cluster takes, as boards ask for them', async () => {
+  it('has the health check and latency metrics that dashboards query', async () => {
     const checks = await valuesOf('engine_daemon_health_checks_total{job="docker"} > 0', 'instance', 2);
     expect(Object.keys(checks).sort()).to.deep.equal(['node-1', 'node-2']);
     const slowest =
@@ -131,7 +137,7 @@ describe('Prometheus', function () {
     await valuesOf('swarm_dispatcher_scheduling_delay_seconds_count{job="docker"} >= 2', 'instance', 1);
   });
 
-  it('finds something for every panel of the shipped board, and for all that its alerts look at', async () => {
+  it('has data for every panel of the shipped dashboard, and for every metric in its alerts', async () => {
     const { panels } = JSON.parse(readFileSync(join(shipped, 'grafana/cluster.json'), 'utf8')) as {
       panels: Panel[];
     };
@@ -146,7 +152,7 @@ describe('Prometheus', function () {
     expect(rules.length).to.be.greaterThan(0);
     const asked = [
       ...panels.flatMap(({ targets }) => targets.map(({ expr }) => expr)),
-      // An alert finds nothing while all is well: what it compares has to be there.
+      // An alert's query is empty while all is well, so check that the metrics in it exist.
       ...rules.flatMap(
         (rule) =>
           rule.query.match(/\b(up|enxame_problems|(swarm|node|container|enxame_service)_\w+)(\{[^}]*\})?/g) ??

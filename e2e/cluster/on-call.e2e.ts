@@ -24,7 +24,7 @@ describe('a cluster with many faults', function () {
   const gateway = new GatewayClient(cluster);
   const portHolder = createServer();
   const nft = `ip netns exec enxame-${cluster.name}-node-4 nft`;
-  /** By service. */
+  /** The suggested commands, by service. */
   const suggested = new Map<string, string[]>();
   const brokenAtMs = new Map<string, number>();
   let faults: Fault[];
@@ -52,7 +52,7 @@ describe('a cluster with many faults', function () {
   const metrics = async (): Promise<string> =>
     (await fetch(`http://${cluster.addressOf(await cluster.leader(managers))}:9323/metrics`)).text();
 
-  /** Repeats slowly, because the status asks every node. */
+  /** Retries slowly, because the status queries every node. */
   async function until(what: string, timeoutMs: number, check: () => unknown): Promise<void> {
     await eventually(what, timeoutMs, async () => {
       await sleep(1_000);

@@ -45,7 +45,7 @@ describe('alerts without a quorum', function () {
     expect(notice.message).to.contain('1 of 3 managers');
   });
 
-  it('end when that manager goes on alone, with the history and the open alerts', async () => {
+  it('end when that manager continues alone, with the history and the open alerts', async () => {
     await cluster.docker(
       ['swarm', 'init', '--force-new-cluster', '--advertise-addr', cluster.addressOf(node)],
       { node },

@@ -1,4 +1,4 @@
-/** Agents and managers die; containers, state and logs do not. */
+/** Containers, state and logs survive when agents and managers are killed. */
 import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -23,7 +23,7 @@ describe('survival of kill -9', function () {
   });
   after(() => cluster.end());
 
-  /** Processes of this cluster by the program they run. */
+  /** Returns the PIDs of this cluster's processes that run `program`. */
   function processes(program: string, node?: number): number[] {
     const mark = `/enxame/e2e-survival/${node ? `node-${node}/` : ''}`;
     return readdirSync('/proc')
@@ -64,7 +64,7 @@ describe('survival of kill -9', function () {
         nodes.body.every((node) => node.Status.State === 'ready')
       );
     });
-    // The cluster must still be able to act: a change of the spec is carried out.
+    // The cluster must still be able to apply a change to the spec.
     await cluster.scale('web', 7);
     await cluster.scale('web', 6);
     const result = await load.stop();
@@ -92,7 +92,7 @@ describe('survival of kill -9', function () {
     survives('agent and manager', () => [...agents(1), ...managers()]));
   it('of every agent', () => survives('every agent', () => agents()));
 
-  it('of a launcher: containers go on, the next one starts through a new launcher', async () => {
+  it('of a launcher: containers keep running, and the next one starts through a new launcher', async () => {
     const before = await containerIds();
     const old = processes('enxame-launcher', 2);
     expect(old.length).to.equal(1);
@@ -142,7 +142,8 @@ describe('survival of kill -9', function () {
     await eventually('the follower behind the kills', 60_000, () =>
       Promise.resolve(followed.includes(`number ${all.length}\n`)),
     );
-    // Who follows the service has seen the same, and sees the next container from its first line on.
+    // A client that follows the service's logs has seen the same lines, and sees the next container from its first
+    // line.
     await cluster.docker(['service', 'update', '--force', '--detach', 'counter']);
     const lives = await eventually('lines of the next container', 60_000, async () => {
       const [first, next] = followed.split(/^(?=number 1\n)/m).map((life) => numbersIn(life.trimEnd()));
@@ -197,7 +198,7 @@ describe('survival of kill -9', function () {
           });
           if (answer.status === 201) acknowledged.push(name);
         } catch {
-          // Not acknowledged: it may be there or not.
+          // The write was not acknowledged, so it may or may not be stored.
         }
       }
     })();

@@ -1,4 +1,7 @@
-/** Stats through the API, and events and stats in a real Redis, which dies and comes back while the cluster works on. */
+/**
+ * Tests stats through the API, and events and stats in a real Redis. Redis is killed and restarted while the cluster
+ * keeps working.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -17,7 +20,7 @@ describe('telemetry in Redis', function () {
   this.timeout(120_000);
   const cluster = new TestCluster('e2e-telemetry', 0, 3);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-redis-'));
-  /** A socket, because each node has a loopback of its own. */
+  /** A Unix socket, because each node has its own loopback interface. */
   const socket = join(folder, 'redis.sock');
   let redis: ChildProcess | undefined;
 
@@ -134,7 +137,7 @@ describe('telemetry in Redis', function () {
     await cluster.docker(['service', 'rm', 'second']);
   });
 
-  it('goes on recording when Redis is back, beside what it had before', async () => {
+  it('resumes recording when Redis is back, and keeps the earlier records', async () => {
     await startRedis();
     const had = Number(await ask('xlen', 'enxame:e2e-telemetry:events'));
     expect(had).to.be.greaterThan(0);

@@ -1,6 +1,6 @@
 /**
- * `docker run` and services have one way to a container: what is asked for in the words of either looks the same from
- * inside. One container each way has every option at once, and prints what it sees.
+ * `docker run` and services create containers through the same code, so equivalent options must look the same from
+ * inside. The test starts one container each way with every option at once, and each prints what it sees.
  */
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -12,18 +12,18 @@ import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { eventually, TestCluster } from '../harness/cluster.js';
 
 interface Option {
-  /** Of both commands. */
+  /** Options that are the same for both commands. */
   both?: string[];
   run?: string[];
   service?: string[];
-  /** A command of the shell inside, and what it must print. */
+  /** A shell command to run in the container. `shows` is its expected output. */
   fact: string;
   shows: string | RegExp;
 }
 
 const mount = (...words: string[]): string[] => ['--mount', words.join(',')];
 const tmpfsVolume = ['volume-driver=local', 'volume-opt=type=tmpfs', 'volume-opt=device=tmpfs'];
-/** What a service has no words for. */
+/** Settings for which services have no option, so they are passed in a label. */
 const byLabel = {
   Devices: [{ PathOnHost: '/dev/null', PathInContainer: '/dev/nothing', CgroupPermissions: 'rwm' }],
   SecurityOpt: ['no-new-privileges'],
@@ -82,7 +82,8 @@ const options: Record<string, Option> = {
     fact: 'cat /sys/fs/cgroup/memory/memory.limit_in_bytes /sys/fs/cgroup/memory.max 2>/dev/null',
     shows: String(256 << 20),
   },
-  // Programs look for it there. With cgroup v2 the container has a namespace of its own, as with Docker.
+  // Programs look for the container's ID there. With cgroup v2, the container has its own cgroup namespace, as with
+  // Docker.
   'its id among its cgroups': {
     fact: 'grep -E ":memory:|^0::" /proc/self/cgroup | head -n 1 | sed -E "s/[0-9a-f]{64}/ID/"',
     shows: /:memory:\/.*\/ID$|^0::\/$/,
@@ -148,7 +149,7 @@ const options: Record<string, Option> = {
   },
 };
 
-/** What stack files ask for, with the words that they have for it. `web` stays while it is healthy. */
+/** The same options in stack file syntax. `web` keeps running as long as it is healthy. */
 const stackFile = `
 version: "3.9"
 x-idle: &idle
@@ -197,7 +198,7 @@ networks:
   bridge: { external: true }
 `;
 
-/** Of `web`, from inside. */
+/** Commands to run inside `web`, with their expected output. */
 const stackFacts: [fact: string, shows: string][] = [
   ['hostname; echo $NODE $COUNT "$EMPTY."', 'shop_web-1\nnode-1 3 .'],
   ['cat /etc/shop.conf; stat -c "%a %u %g" /etc/shop.conf', 'shop_web on node-1: secret\n440 1000 29'],
@@ -205,7 +206,8 @@ const stackFacts: [fact: string, shows: string][] = [
   ['grep -c -E " /(data|quick) " /proc/mounts', '2'],
   ['grep -w old /etc/hosts | tr "\\t" " "', '10.9.8.7 old'],
   ['ulimit -Sn; ulimit -Hn', '100\n200'],
-  // Its own names lead to the open network, those of another to all tasks there, each once.
+  // The service's own names resolve to its address on the non-internal network. `tasks.db` resolves to all of db's
+  // tasks, each once.
   [
     'for name in www web shop_web web.shop_front; do nslookup $name | grep -c "^Address: 10.0.9."; done',
     '1\n1\n1\n1',
@@ -257,7 +259,7 @@ describe('the options of docker run, and the same of a service', function () {
     });
   }
 
-  it('deploys a stack file as it is, changes nothing when it comes again, and leaves nothing of it', async () => {
+  it('deploys a stack file unmodified, changes nothing on a second deploy, and removes it completely', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'enxame-stack-'));
     const files = {
       'stack.yml': stackFile,
@@ -326,10 +328,10 @@ describe('the options of docker run, and the same of a service', function () {
     expect(await cluster.docker(source)).to.equal('/var/run/docker.sock');
   });
 
-  it('sends logs to the server that is named, also when it answers late, and shows them here', async () => {
+  it('sends logs to the configured server, even if it starts late, and also shows them locally', async () => {
     let received = '';
     const server = createServer((socket) => socket.on('data', (data) => (received += data.toString())));
-    // A port that nobody has for now.
+    // Find a port that is currently free.
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
@@ -351,7 +353,7 @@ describe('the options of docker run, and the same of a service', function () {
     server.close();
   });
 
-  it('mounts shares of NFS and CIFS for both, or says the same of them', async () => {
+  it('mounts NFS and CIFS shares for both, or reports the same error for both', async () => {
     const shares = [
       ['nfs', ':/data', 'addr=127.0.0.1,soft,timeo=1,retrans=0'],
       ['cifs', '//127.0.0.1/data', 'username=anna,password=secret'],
@@ -370,7 +372,7 @@ describe('the options of docker run, and the same of a service', function () {
     }
   });
 
-  it('rejects a task in the words of docker run for what its node cannot do', async () => {
+  it('rejects a task that its node cannot run, with the same message as docker run', async () => {
     const table: [string[], string][] = [
       [mount('type=bind', 'src=/no/such', 'dst=/x'), 'bind source path does not exist: /no/such'],
       [mount('type=volume', 'src=v', 'dst=x'), "invalid mount path: 'x' mount path must be absolute"],

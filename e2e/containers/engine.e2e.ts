@@ -1,6 +1,6 @@
 /**
- * A node's containers and volumes through the stock docker CLI: every command in its ordinary use and its failures, once
- * with each OCI runtime that makes containers there.
+ * Tests a node's containers and volumes through the stock docker CLI: every command in ordinary use and in failure,
+ * once with each OCI runtime.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -23,7 +23,7 @@ import { eventually, run, TestCluster } from '../harness/cluster.js';
 
 const image = 'busybox:latest';
 const ownRuntime = 'enxame';
-/** Input of an exec that makes a write in the agent throw, inside a callback of the client's connection. */
+/** An exec with this input makes a write in the agent throw, inside a callback of the client's connection. */
 const faultyInput = 'input with a fault';
 const faultyWrites = `data:text/javascript,${encodeURIComponent(`
   const { Writable } = process.getBuiltinModule('stream');
@@ -58,7 +58,7 @@ describe('a node through the docker CLI', function () {
     rmSync(everything, { recursive: true, force: true });
   });
 
-  it('ends one connection where a callback for it throws, and keeps the others', async () => {
+  it('closes only the connection whose callback throws', async () => {
     await cluster.docker([
       'run',
       '-d',
@@ -69,7 +69,7 @@ describe('a node through the docker CLI', function () {
       '-c',
       'until test -e /go; do sleep 0.05; done; echo on',
     ]);
-    // Both are connected before the fault: one hears of the container's end, the other of its output.
+    // Both connect before the fault: one follows the container's output, and the other waits for its exit.
     const followers = [
       ['logs', '-f', 'talks'],
       ['wait', 'talks'],
@@ -95,7 +95,7 @@ function casesOf(runtime: string): void {
       Runtimes: Record<string, { path: string }>;
     };
     const program = Runtimes[runtime]?.path ?? '';
-    // One whose libraries are elsewhere is as good as none.
+    // Skip a runtime that cannot run, for example because its libraries are missing.
     if (runtime !== ownRuntime && (await run(program, ['--version'])).code !== 0) this.skip();
     cluster.runtime = runtime;
   });
@@ -110,7 +110,7 @@ function casesOf(runtime: string): void {
   const background = (name: string, ...options: string[]): Promise<string> =>
     docker('run', '-d', '--name', name, ...options, image, 'sleep', '300');
   const dockerRun = `docker run --runtime ${runtime}`;
-  /** On a terminal of its own: what the user of one would see. */
+  /** Runs the command on its own terminal, and returns what a user would see there. */
   const onTerminal = (command: string, input?: string): ReturnType<typeof run> =>
     run('script', ['-qec', command, '/dev/null'], {
       env: cluster.dockerEnvironment(),
@@ -118,7 +118,7 @@ function casesOf(runtime: string): void {
       ...(input === undefined ? {} : { input }),
     });
 
-  it('gives the exit codes of programs that end, cannot be run, are not there, or are killed', async () => {
+  it('returns the exit codes of programs that exit, cannot be run, are missing, or are killed', async () => {
     const codes: [string[], number, RegExp][] = [
       [['run', '--rm', image, 'sh', '-c', 'exit 7'], 7, /^$/],
       [['run', '--rm', image, '/etc/passwd'], 126, /permission denied/],
@@ -175,7 +175,7 @@ function casesOf(runtime: string): void {
     expect(removeCgroup('e2e-engine-given')).to.be.greaterThan(0);
   });
 
-  it('runs again what its policy says, and keeps down what was stopped', async () => {
+  it('restarts containers by their policy, but not ones that were stopped', async () => {
     await docker('run', '-d', '--name', 'fails', '--restart', 'on-failure:2', image, 'sh', '-c', 'exit 5');
     await eventually('its last end', 20_000, async () => {
       const { State, RestartCount } = await inspect('fails');
@@ -192,7 +192,7 @@ function casesOf(runtime: string): void {
     expect((await inspect('stays')).State).to.deep.include({ Status: 'exited', ExitCode: 137 });
   });
 
-  it('copies files and folders both ways, from running and stopped containers, and through no link', async () => {
+  it('copies files and directories both ways, from running and stopped containers, without following links', async () => {
     await background('files', '-v', 'kept:/vol');
     const local = join(folder, 'local');
     mkdirSync(join(local, 'inner'), { recursive: true });
@@ -235,7 +235,7 @@ function casesOf(runtime: string): void {
     expect(await docker('start', '-a', 'early')).to.equal('there');
   });
 
-  it('tells changes, and exports them', async () => {
+  it("lists a container's changes, and exports them", async () => {
     await docker(
       'run',
       '--name',
@@ -258,7 +258,7 @@ function casesOf(runtime: string): void {
     expect(listing).to.contain('new').and.not.contain('of-the-image');
   });
 
-  it('shares and hides what is asked for', async () => {
+  it('applies the options for sharing and isolation', async () => {
     const out = async (...args: string[]): Promise<string> => docker('run', '--rm', ...args);
     expect(await out('--privileged', image, 'sh', '-c', 'ls /dev | wc -l')).to.satisfy(
       (n: string) => Number(n) > 20,
@@ -317,7 +317,7 @@ function casesOf(runtime: string): void {
     expect(late.stderr).to.contain('cannot join network of a non running container');
   });
 
-  it('keeps volumes, and what they were made of', async () => {
+  it('keeps volumes and their options', async () => {
     await docker('volume', 'prune', '-a', '-f');
     expect(await docker('volume', 'create', '--label', 'a=b', 'plain')).to.equal('plain');
     await docker(
@@ -348,7 +348,7 @@ function casesOf(runtime: string): void {
     expect((await cluster.tryDocker(['volume', 'inspect', 'plain'])).stderr).to.contain('no such volume');
   });
 
-  it('tells disk use, events and itself', async () => {
+  it('reports disk use, events and system information', async () => {
     await background('told', '-v', '/anonymous');
     expect(await docker('system', 'df'))
       .to.match(/Images\s+1\s/)
@@ -384,7 +384,7 @@ function casesOf(runtime: string): void {
     expect(await docker('version', '--format', '{{.Server.APIVersion}}')).to.match(/^1\.\d+$/);
   });
 
-  it('is left by the detach keys of the CLI, and goes on', async () => {
+  it("detaches on the CLI's detach keys, and keeps running", async () => {
     const cases: [name: string, keys: string, options: string][] = [
       ['usual', '\x10\x11', ''],
       ['own', '\x01x', '--detach-keys ctrl-a,x '],
@@ -405,7 +405,10 @@ function casesOf(runtime: string): void {
     }
   });
 
-  /** A connection that the node has taken over: what came on it, and whether the node has ended it. */
+  /**
+   * Opens a connection that the node hijacks. Returns the socket, the data received so far, and a promise that resolves
+   * when the node ends it.
+   */
   async function takenOver(
     head: string[],
   ): Promise<{ socket: Socket; seen: () => Buffer; ended: Promise<unknown> }> {
@@ -419,14 +422,14 @@ function casesOf(runtime: string): void {
     return { socket, seen: () => all.subarray(all.indexOf('\r\n\r\n') + 4), ended };
   }
 
-  it('is left by the detach keys that its API is told, and goes on', async () => {
+  it('detaches on the keys given to the API, and keeps running', async () => {
     await docker('run', '-dit', '--name', 'typed', image, 'cat');
     const { socket, seen, ended } = await takenOver([
       'POST /containers/typed/attach?stream=1&stdin=1&stdout=1&detachKeys=ctrl-a,x HTTP/1.1',
       'Upgrade: tcp',
       'Connection: Upgrade',
     ]);
-    // The first of the keys alone is the program's, which the terminal shows in its own way.
+    // The first detach key alone is passed to the program, and the terminal echoes it as ^A.
     socket.write('one\x01two\r');
     await eventually('the echo', 20_000, async () => seen().includes('one^Atwo'));
     socket.write('\x01x');
@@ -435,7 +438,7 @@ function casesOf(runtime: string): void {
     expect((await inspect('typed')).State.Running).to.equal(true);
   });
 
-  it('is attached to over a web socket', async () => {
+  it('supports attaching over a WebSocket', async () => {
     await docker(
       'run',
       '-di',
@@ -453,7 +456,7 @@ function casesOf(runtime: string): void {
       'Sec-WebSocket-Version: 13',
       'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==',
     ]);
-    // Masked by zeros, a frame shows what is in it.
+    // With a mask of zeros, the payload needs no encoding.
     const frame = (opcode: number, data: string): Buffer =>
       Buffer.concat([Buffer.from([0x80 | opcode, 0x80 | data.length, 0, 0, 0, 0]), Buffer.from(data)]);
     socket.write(frame(1, 'one\n'));

@@ -9,7 +9,7 @@ describe('generic resources', function () {
   const cluster = new TestCluster('e2e-generic', 1);
   const docker = (...args: string[]): Promise<string> => cluster.docker(args);
 
-  /** As `systemctl reload` does it. */
+  /** Sets the node's resources and reloads its configuration, as `systemctl reload` does. */
   async function give(node: number, genericResources: string[]): Promise<void> {
     const file = `${cluster.stateDir}/node-${node}/config.json`;
     const config = JSON.parse(readFileSync(file, 'utf8')) as object;
@@ -29,7 +29,7 @@ describe('generic resources', function () {
   });
   after(() => cluster.end());
 
-  it('are shown of nodes', async () => {
+  it('are listed for nodes', async () => {
     const format = '{{json .Description.Resources.GenericResources}}';
     expect(JSON.parse(await docker('node', 'inspect', 'node-1', '--format', format))).to.deep.equal([
       { NamedResourceSpec: { Kind: 'gpu', Value: 'UUID1' } },
@@ -44,7 +44,7 @@ describe('generic resources', function () {
     ]);
   });
 
-  it('go to as many tasks as there are, each of which knows its own', async () => {
+  it('are assigned to as many tasks as there are resources, and each task is told its own', async () => {
     const create = ['service', 'create', '--detach', '--name', 'train', '--replicas', '4'];
     const print = ['sh', '-c', 'echo has=$DOCKER_RESOURCE_GPU; exec sleep 1000'];
     await docker(...create, '--generic-resource', 'gpu=1', busyboxImage, ...print);

@@ -19,7 +19,7 @@ const dnsmasq = (unit: string, options: string): string =>
   `systemd-run -q --unit ${unit} -p Type=forking dnsmasq --no-resolv --conf-file=/dev/null --pid-file= --local=/lan/ ${options}`;
 const dnsOnAllAddresses = dnsmasq('dns', '--host-record=nas.lan,10.0.0.2');
 
-/** In the manner of Oracle Cloud's images: the policy accepts, and the last rule refuses. */
+/** Like Oracle Cloud's images: the policy accepts, and the last rule rejects. */
 const endsInReject = `*filter
 :INPUT ACCEPT [0:0]
 :FORWARD ACCEPT [0:0]
@@ -55,21 +55,21 @@ describe('a machine with settings of its own', function () {
     await machine.until(`docker exec web ping -c 1 -W 2 ${gatewayAddress}`, repairMs);
   }
 
-  /** The second server is the one that containers of the first version have in their resolv.conf. */
+  /** The second server is the address that containers created by the first version have in their resolv.conf. */
   const resolves = (): Promise<string> =>
     machine.until(
       `docker exec web sh -ec 'nslookup -type=a nas.lan; nslookup -type=a nas.lan 169.254.1.254' | grep -c 10.0.0.2 | grep 2`,
       repairMs,
     );
 
-  it('starts beside a DNS server on all addresses, and lets one start', async () => {
+  it('starts beside a DNS server that listens on all addresses, and lets such a server start', async () => {
     await resolves();
     await machine.sh(`systemctl stop dns && ${dnsOnAllAddresses}`);
     await resolves();
     expect(await machine.sh('ss -Hlnut src 169.254.1.254 | wc -l'), 'sockets of the node').to.equal('2');
   });
 
-  it('asks a stub resolver on 127.0.0.53, where systemd-resolved has one', async () => {
+  it('uses a stub resolver on 127.0.0.53, like that of systemd-resolved', async () => {
     const stub = dnsmasq(
       'stub',
       '--listen-address=127.0.0.53 --bind-interfaces --host-record=nas.lan,10.0.0.2',

@@ -1,4 +1,4 @@
-/** What containers write in the journal of a machine with systemd, by either of its sockets. */
+/** Container logs in the journal of a machine with systemd, through the journald socket and the syslog socket. */
 import { expect } from 'chai';
 import { busyboxArchive, busyboxImage } from '../harness/busybox-image.js';
 import { MachineCluster } from '../machines/cluster.js';
@@ -21,7 +21,7 @@ describe('logs of containers in the journal', function () {
       .sh(`docker run --name by-${driver} ${log} -e TIER=front ${busyboxImage} ${program}`);
   };
 
-  it('have fields of their containers with the driver journald', async () => {
+  it("have the container's fields with the journald driver", async () => {
     await write('journald');
     const ask = 'journalctl -o json CONTAINER_NAME=by-journald | grep err';
     expect(JSON.parse(await cluster.machine(1).until(ask, 20_000))).to.include({
@@ -33,7 +33,7 @@ describe('logs of containers in the journal', function () {
     expect(await cluster.machine(1).sh('docker logs by-journald 2>/dev/null')).to.equal('out');
   });
 
-  it('come by the machine`s syslog, too', async () => {
+  it('also arrive through the syslog driver', async () => {
     await write('syslog');
     const ask = 'journalctl -o cat -t shop/by-syslog | sort | paste -sd, | grep err,out';
     expect(await cluster.machine(1).until(ask, 20_000)).to.equal('err,out');

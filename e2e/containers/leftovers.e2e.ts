@@ -1,4 +1,4 @@
-/** A cluster that has ended leaves nothing behind, however it ended; two of them do not meet. */
+/** A cluster leaves nothing behind, however it is stopped. Two clusters do not interfere with each other. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
@@ -22,7 +22,7 @@ async function lines(command: string, ...args: string[]): Promise<string[]> {
   return (await run(command, args)).stdout.split('\n').filter(Boolean).sort();
 }
 
-/** Of every process, with its arguments apart by spaces. */
+/** Returns the command line of every process, with the arguments separated by spaces. */
 function commandLines(): { pid: number; line: string }[] {
   const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
   return pids.flatMap((pid) => {
@@ -30,7 +30,7 @@ function commandLines(): { pid: number; line: string }[] {
       const line = readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ');
       return [{ pid: Number(pid), line }];
     } catch {
-      // It ended while the list was walked.
+      // The process has exited.
       return [];
     }
   });
@@ -39,7 +39,7 @@ function commandLines(): { pid: number; line: string }[] {
 const ours = 'e2e-left';
 const claims = '/var/lib/enxame/.index';
 
-/** Lines that are about another local cluster of this machine, which may come and go while this test runs. */
+/** Matches lines about other local clusters on this machine, which may come and go while this test runs. */
 function foreignLines(): RegExp {
   const parts = ['a line of nobody'];
   for (const entry of existsSync(claims) ? readdirSync(claims) : []) {
@@ -58,8 +58,9 @@ function foreignLines(): RegExp {
 }
 
 /**
- * Everything of the machine that a cluster could leave something in. What has no name of ours, links, routes, rules
- * and tables, is compared whole but for what other clusters have; of the rest what belongs to these clusters.
+ * Takes a snapshot of everything on the machine where a cluster could leave something. Links, routes, rules and tables
+ * do not carry the cluster's name, so all are included except those of other clusters. Of the rest, only what belongs
+ * to this test's clusters is included.
  */
 async function picture(): Promise<Picture> {
   const foreign = foreignLines();
@@ -122,7 +123,7 @@ describe('leaving nothing behind', function () {
     const daemon = /(programs\/(agent|manager)\.js|enxame-launcher).*\/enxame\/e2e-left\//;
     const killed = commandLines().filter(({ line }) => daemon.test(line));
     for (const { pid } of killed) process.kill(pid, 'SIGKILL');
-    // Of three nodes, one of them with the manager.
+    // Three agents, three launchers and one manager.
     expect(killed).to.have.length(7);
     await cluster.purge();
     expect(await picture()).to.deep.equal(before);

@@ -1,7 +1,7 @@
 /**
- * The OCI's own validation programs drive enxame-runtime. Each makes containers by the runtime's command line and reports
- * in the Test Anything Protocol. `ENXAME_VALIDATE=crun,runc` runs them on those as well, for comparison: not in every run,
- * as it takes three times as long.
+ * Runs the OCI's validation programs against enxame-runtime. Each creates containers through the runtime's command
+ * line, and reports in the Test Anything Protocol. `ENXAME_VALIDATE=crun,runc` also runs them on those runtimes for
+ * comparison. That is off by default, because it takes three times as long.
  */
 import { expect } from 'chai';
 import { execFile, spawnSync } from 'node:child_process';
@@ -18,7 +18,7 @@ const programs = existsSync(join(validation, 'programs')) ? readdirSync(join(val
 const own = 'enxame-runtime';
 const commands: Readonly<Record<string, string>> = {
   [own]: join(root, 'libs/runtime/native/build/enxame-runtime'),
-  // On a machine with controllers of cgroup v1 and a mount of v2 beside them it wants not to see the latter.
+  // On a machine with both cgroup v1 controllers and a cgroup2 mount, crun needs the cgroup2 mount hidden.
   crun: `unshare --mount sh -c 'umount /sys/fs/cgroup/unified 2>/dev/null; exec "$0" "$@"' ${tools}/bin/crun`,
   runc: `${tools}/bin/runc`,
 };
@@ -26,7 +26,7 @@ const commands: Readonly<Record<string, string>> = {
 const runtimes = [own, ...(process.env.ENXAME_VALIDATE?.split(',') ?? [])];
 
 const atOnce = 6;
-/** They wait for their containers for fixed times, which a busy machine may take. */
+/** The programs wait a fixed time for their containers, which a busy machine may exceed. */
 const triesMax = 3;
 const programMsMax = 300_000;
 
@@ -34,7 +34,7 @@ const noLeafWeight = 'asks for weights of a scheduler that Linux has not had sin
 const noKernelMemory = 'asks for a limit of kernel memory, which newer kernels take and do not keep';
 const noHugePages = 'limits of huge pages are kept on cgroup v2, and refused on v1';
 const noPacketClasses = 'net_cls and net_prio of cgroup v1 are refused';
-/** What enxame-runtime does not pass, and why. Whatever is not named here must pass. */
+/** The programs that enxame-runtime fails, with the reasons. All others must pass. */
 const known: Readonly<Record<string, string>> = {
   hooks: 'compares with words that its own hooks do not print: no runtime passes',
   linux_cgroups_blkio: noLeafWeight,
@@ -62,11 +62,11 @@ const known: Readonly<Record<string, string>> = {
 
 interface Verdict {
   passed: boolean;
-  /** What it complained of. */
+  /** The program's error output. */
   words: string;
 }
 
-/** A program that reports no result at all has its complaints in a note. */
+/** A program that reports no results puts its error in a diagnostic note. */
 function judge(code: number, output: string): Verdict {
   const bad = output.split('\n').filter((line) => /^\s*not ok\b/.test(line));
   const complaint = /^1\.\.0$/m.test(output) ? /"error": "(.+)"/.exec(output)?.[1] : undefined;
@@ -74,7 +74,7 @@ function judge(code: number, output: string): Verdict {
   return { passed, words: passed ? '' : [...bad, complaint ?? output.slice(-400)].join('\n') };
 }
 
-/** Some programs leave their containers, which would be in the way of the next one's. */
+/** Some programs leave containers behind, which would interfere with the next program. */
 function removeLeft(runtime: string, env: NodeJS.ProcessEnv): void {
   const ids = spawnSync(runtime, ['list', '--quiet'], { env, encoding: 'utf8' }).stdout.split('\n');
   for (const id of ids.filter((line) => line !== '')) spawnSync(runtime, ['delete', '--force', id], { env });
@@ -93,12 +93,12 @@ describe('the OCI validation programs', function () {
     folder = mkdtempSync('/dev/shm/enxame-validation-');
     const cases = runtimes.flatMap((runtime) => {
       verdicts.set(runtime, new Map());
-      // They know a runtime by one word.
+      // The programs accept a runtime only as a single command, without arguments.
       const script = `#!/bin/sh\nexec ${commands[runtime]} --root "$STATE" "$@"\n`;
       writeFileSync(join(folder, runtime), script, { mode: 0o755 });
       return programs.map((program) => ({ runtime, program }));
     });
-    // Those about cgroups all use the same one.
+    // The cgroup programs all use the same cgroup, so they run one at a time.
     const inTurn = cases.filter(({ program }) => /cgroups|^delete/.test(program));
     const others = cases.filter((one) => !inTurn.includes(one));
     const lane = async (queue: typeof cases): Promise<void> => {
@@ -117,7 +117,7 @@ describe('the OCI validation programs', function () {
   async function verdictOf({ runtime, program }: { runtime: string; program: string }): Promise<Verdict> {
     const state = join(folder, `${runtime}-${program}`);
     const env = { ...process.env, RUNTIME: join(folder, runtime), STATE: state, TMPDIR: folder };
-    // With mounts of its own: a runtime may take a container without a mount namespace at its word.
+    // Use a new mount namespace, because a container without one would change the mounts of the runtime's caller.
     const line = ['--mount', join(validation, 'programs', program)];
     const attempt = (): Promise<Verdict> =>
       new Promise((resolve) => {
@@ -137,7 +137,7 @@ describe('the OCI validation programs', function () {
     return verdict;
   }
 
-  it('are passed by enxame-runtime, but for those that are named with their reason', () => {
+  it('pass with enxame-runtime, except for the listed failures', () => {
     for (const [runtime, results] of verdicts) {
       const count = [...results.values()].filter(({ passed }) => passed).length;
       console.log(`      ${runtime}: ${count} of ${programs.length}`);
@@ -146,7 +146,8 @@ describe('the OCI validation programs', function () {
     for (const [program] of failed) console.log(`        ${program}: ${known[program] ?? 'NOT KNOWN'}`);
     const unexpected = failed.filter(([program]) => known[program] === undefined);
     const complaints = unexpected.map(([program, { words }]) => `${program}: ${words}`);
-    // The summary of a run keeps a failure's first line alone, in which chai abridges lists.
+    // Put the failures in the message. The run's summary keeps only its first line, in which chai would shorten the
+    // list.
     expect(complaints, complaints.join('; ').replaceAll('\n', ' ')).to.deep.equal([]);
   });
 });

@@ -1,4 +1,7 @@
-/** A plugin for volumes, logs, networks and addresses, used by the docker CLI and by services: a folder and a bridge behind Docker's protocol. */
+/**
+ * Tests a plugin for volumes, logs, networks and IP addresses, used by the docker CLI and by services. The plugin
+ * implements Docker's protocol with a directory and a bridge.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -22,7 +25,7 @@ import { eventually, TestCluster } from '../harness/cluster.js';
 import { makeFolderPlugin } from '../harness/folder-plugin.js';
 import { TestRegistry } from '../harness/registry.js';
 
-/** Of all methods. */
+/** The request fields of all plugin methods. */
 interface PluginRequest {
   Name: string;
   ID: string;
@@ -35,7 +38,7 @@ interface PluginRequest {
   Options: Record<string, string>;
 }
 
-/** Process on the node of the plugin that has this id. */
+/** Returns the host PID of the plugin with this ID. */
 function programOf(id: string): number {
   const found = readdirSync('/proc').find((pid) => {
     try {
@@ -50,7 +53,7 @@ function programOf(id: string): number {
   return Number(found ?? 0);
 }
 
-/** Where Docker, too, looks for plugins. */
+/** The directory in which Docker also looks for plugins. */
 const sockets = '/run/docker/plugins';
 
 describe('plugins', function () {
@@ -60,24 +63,24 @@ describe('plugins', function () {
   const driver = `folders-${process.pid}`;
   const registry = new TestRegistry('127.0.0.1', 15_077);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-plugin-'));
-  /** Volumes that are mounted, by who mounted them. */
+  /** The mounted volumes, each with the ID of the caller that mounted it. */
   const mounted = new Set<string>();
 
   const bridge = `plug${process.pid % 100_000}`;
   let scope = 'local';
   let scopeQuestions = 0;
-  /** Id of the network that the plugin has now. */
+  /** The ID of the plugin's current network. */
   let made = '';
   /** Ports that the network plugin was told to publish. */
   let published = '';
-  /** Addresses that somebody has. */
+  /** The addresses that are allocated. */
   const given = new Set<string>();
   const ip = (...args: string[]): object => {
     execFileSync('ip', args);
     return {};
   };
 
-  /** Entries as they came, by container. */
+  /** The raw log entries, by container. */
   const logged: Record<string, string> = {};
 
   const methods: Record<string, (body: PluginRequest) => object> = {
@@ -115,7 +118,7 @@ describe('plugins', function () {
     'NetworkDriver.Leave': () => ({}),
     'NetworkDriver.DeleteEndpoint': ({ EndpointID }) => {
       const device = `pa${EndpointID.slice(0, 9)}`;
-      // It goes with the container's network, which may go first.
+      // The device may already be gone, because it is deleted with the container's network namespace.
       spawnSync('ip', ['link', 'del', device]);
       return {};
     },
@@ -132,7 +135,7 @@ describe('plugins', function () {
       return {};
     },
     'IpamDriver.ReleasePool': () => ({}),
-    // The pipe is open before the answer: what is in one that nobody has open is lost.
+    // Open the pipe before responding, because data in a pipe is lost if no process has it open.
     'LogDriver.StartLogging': ({ File, Info }) => {
       createReadStream('', { fd: openSync(File, 'r') }).on('data', (entries) => {
         logged[Info.ContainerName] = (logged[Info.ContainerName] ?? '') + String(entries);
@@ -183,7 +186,7 @@ describe('plugins', function () {
     rmSync(folder, { recursive: true });
   });
 
-  it('have the files of volumes, while containers use them', async () => {
+  it('provide the files of volumes while containers use them', async () => {
     expect(await docker('volume', 'create', '-d', driver, '-o', 'any=thing', 'data')).to.equal('data');
     await docker('run', '--rm', '-v', 'data:/v', busyboxImage, 'sh', '-c', 'echo hello > /v/file');
     expect(readdirSync(join(folder, 'data'))).to.deep.equal(['file']);
@@ -210,7 +213,7 @@ describe('plugins', function () {
     await eventually('the end of the mount', 30_000, async () => mounted.size === 0);
   });
 
-  it('get the lines of containers, which docker logs shows as well', async () => {
+  it('receive container logs, which docker logs also shows', async () => {
     const log = ['--log-driver', driver, '--log-opt', 'any=thing'];
     await docker('run', '--name', 'writer', ...log, busyboxImage, 'echo', 'to the plugin');
     await eventually('the line', 10_000, async () => logged['/writer']?.includes('to the plugin'));
@@ -227,7 +230,7 @@ describe('plugins', function () {
     expect(stderr).to.include("no log driver named 'absent' is registered");
   });
 
-  it('make networks, and give their addresses, anew for each run of a container', async () => {
+  it('create networks, and allocate addresses again for each run of a container', async () => {
     const create = ['network', 'create', '-d', driver, '--ipam-driver', driver, 'plugged'];
     await docker(...create);
     expect(scopeQuestions).to.equal(1);
@@ -259,7 +262,7 @@ describe('plugins', function () {
     expect(execFileSync('ip', ['-br', 'link'], { encoding: 'utf8' })).to.not.include(bridge);
   });
 
-  it('make networks of the cluster, of which each node has its part', async () => {
+  it('create cluster networks, which each node sets up locally', async () => {
     const range = ['--subnet', '10.67.0.0/24', '--gateway', '10.67.0.1', '--ip-range', '10.67.0.64/26'];
     await docker('network', 'create', '--config-only', ...range, 'here');
     scope = 'global';
@@ -278,7 +281,7 @@ describe('plugins', function () {
     scope = 'local';
   });
 
-  it('lose what is removed, and are named when they are missing', async () => {
+  it('delete removed volumes, and are named in the error when they are missing', async () => {
     await eventually('both removed', 30_000, async () => {
       const { code } = await cluster.tryDocker(['volume', 'rm', '-f', 'data', 'shop']);
       return code === 0;
@@ -288,7 +291,7 @@ describe('plugins', function () {
     expect(stderr).to.include('plugin "absent" not found');
   });
 
-  it('run on the node itself, made here, pushed and installed from a registry', async () => {
+  it('run on the node itself, and can be created, pushed, and installed from a registry', async () => {
     await registry.start();
     const made = makeFolderPlugin();
     const remote = `${registry.name}/team/folders:1`;
@@ -327,7 +330,7 @@ describe('plugins', function () {
     await docker('service', 'rm', 'sold');
   });
 
-  it('run again when they or the agent die, and are let go by force alone while they are used', async () => {
+  it('restart when they or the agent die, and need --force to be disabled while in use', async () => {
     const read = ['run', '--rm', '-v', 'managed:/v', busyboxImage, 'cat', '/v/greeting'];
     const id = await docker('plugin', 'inspect', 'own/folders', '-f', '{{.Id}}');
     const ran = programOf(id);

@@ -1,4 +1,4 @@
-/** Debian's podman runs its containers with our runtime: as it runs them with crun, by the same command line. */
+/** Debian's podman runs its containers with Enxame's runtime, using the same command line as for crun. */
 import { expect } from 'chai';
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -29,7 +29,7 @@ describe('podman with enxame-runtime', function () {
       console.log('      skipped: podman is not in build/tools');
       this.skip();
     }
-    // podman syncs its database some thirty times for a container: on a disk that others use, that is all its time.
+    // Use memory, because podman syncs its database about thirty times per container, which dominates on a busy disk.
     folder = await mkdtemp('/dev/shm/enxame-podman-');
     await writeConfiguration();
     const archive = await makeRootArchive();
@@ -42,7 +42,7 @@ describe('podman with enxame-runtime', function () {
     await podman('rm', '--all', '--force', '--time', '0');
     await podman('rmi', '--all', '--force');
     execFileSync('sh', ['-c', `umount -l "${folder}"/store/overlay 2>/dev/null; true`]);
-    // What podman started to clean up after a container may still be at it.
+    // Retry, because podman's cleanup process for a container may still be running.
     await rm(folder, { recursive: true, force: true, maxRetries: 20 });
   });
 
@@ -56,13 +56,13 @@ describe('podman with enxame-runtime', function () {
       CONTAINERS_REGISTRIES_CONF: join(folder, 'registries.conf'),
     };
     const files = {
-      // What this machine's own user may have at most: some may not raise their limits.
+      // Keep the limits low, because on some machines the user may not raise them.
       'containers.conf': [
         '[containers]',
         'default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]',
         '[engine]',
         `conmon_path = ["${join(tools, 'usr/bin/conmon')}"]`,
-        // conmon starts podman again at a container's end.
+        // conmon runs podman again when a container exits.
         `conmon_env_vars = ${JSON.stringify(Object.entries(own).map(([name, value]) => `${name}=${value}`))}`,
         '',
       ].join('\n'),
@@ -71,7 +71,7 @@ describe('podman with enxame-runtime', function () {
     };
     for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text);
     env = { ...process.env, ...own };
-    // podman forgets the flags of its runtime when it cleans up, so the place of its containers is in a program.
+    // podman drops the runtime's flags when it cleans up, so a wrapper script sets the state directory.
     const program = `#!/bin/sh\nexec ${runtime} --root ${folder}/containers "$@"\n`;
     await writeFile(join(folder, 'enxame-runtime'), program, { mode: 0o755 });
     const places = `--root ${folder}/store --runroot ${folder}/run --tmpdir ${folder}/tmp`;
@@ -114,7 +114,7 @@ describe('podman with enxame-runtime', function () {
     return podman('run', '--rm', '--network', 'none', ...args);
   }
 
-  /** A terminal of its own around podman, as a user has. */
+  /** Runs podman on its own terminal, as a user would. */
   function onTerminal(...args: string[]): Promise<string> {
     const quoted = [join(tools, 'usr/bin/podman'), ...line, ...args].map((word) => `'${word}'`).join(' ');
     return new Promise((resolve) => {
@@ -129,8 +129,8 @@ describe('podman with enxame-runtime', function () {
   }
 
   /**
-   * podman itself cleans up after a container that has ended, and may find its shared memory still mounted when it is
-   * asked to remove it meanwhile. Whether the container is gone, the runtime knows.
+   * podman cleans up after an exited container by itself, so a concurrent `rm` may fail because shared memory is still
+   * mounted. Ask the runtime whether the container is gone.
    */
   async function remove(id: string): Promise<void> {
     const { stderr } = await podman('rm', '--force', '--time', '0', id);
@@ -147,7 +147,7 @@ describe('podman with enxame-runtime', function () {
     expect((await run(image, '/data')).code).to.equal(126);
   });
 
-  it('gives it what is asked for: user, mounts, limits, rights, names, devices', async () => {
+  it('applies the user, mounts, limits, capabilities, host name and devices', async () => {
     const who =
       '--user 7:8 --cap-add NET_ADMIN --hostname h --memory 64m --pids-limit 50 --sysctl kernel.msgmax=100';
     const files = `--read-only --tmpfs /data --volume ${folder}/rootfs:/x:ro --device /dev/null:/dev/mine`;
@@ -172,7 +172,7 @@ describe('podman with enxame-runtime', function () {
     ]);
   });
 
-  it('keeps one in the background: logs, exec, terminals, ps, stats, pause, stop, start, kill', async () => {
+  it('runs a container in the background: logs, exec, terminals, ps, stats, pause, stop, start, kill', async () => {
     const script = 'trap "exit 3" TERM; echo up; while :; do sleep 0.05; done';
     const started = await podman(
       'run',
@@ -210,7 +210,7 @@ describe('podman with enxame-runtime', function () {
     await remove(started.stdout.trim());
   });
 
-  it('runs one on a terminal, one with all rights, and one in the namespaces of another', async () => {
+  it('runs a container on a terminal, a privileged one, and one in the namespaces of another', async () => {
     expect(
       await onTerminal('run', '--rm', '-it', '--network', 'none', image, 'sh', '-c', 'tty; sleep 0.3'),
     ).to.include('/dev/pts/0');

@@ -1,6 +1,7 @@
 /**
- * Every command that deletes something, against what Docker keeps (moby's daemon/prune.go, daemon/mounts.go and
- * volume/service/service.go) and what the cluster still needs. Each row runs on the same cluster, after the rows above it.
+ * Checks every command that deletes something against what Docker keeps (moby's daemon/prune.go, daemon/mounts.go and
+ * volume/service/service.go) and what the cluster still needs. Each row runs on the same cluster, after the rows above
+ * it.
  */
 import { expect } from 'chai';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';

@@ -1,4 +1,4 @@
-/** A node whose containers have users of their own (`usernsRemap`), through the stock docker CLI. */
+/** Tests a node whose containers run in a user namespace (`usernsRemap`), through the stock docker CLI. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { eventually, run, TestCluster } from '../harness/cluster.js';
 const image = 'busybox:latest';
 const firstId = 300_000;
 
-describe('a node that gives containers users of their own', function () {
+describe('a node that remaps the users of containers', function () {
   this.timeout(60_000);
   const cluster = new TestCluster('e2e-userns', 0);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-userns-'));
@@ -28,7 +28,7 @@ describe('a node that gives containers users of their own', function () {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it('says so, and lets a container have the users of the node', async () => {
+  it('reports the remapping, and lets a container opt out with --userns=host', async () => {
     expect(await docker('info', '--format', '{{json .SecurityOptions}}')).to.contain('"name=userns"');
     const ids = 'awk "{print \\$2}" /proc/self/uid_map';
     expect(await sh(ids)).to.equal(String(firstId));
@@ -38,7 +38,7 @@ describe('a node that gives containers users of their own', function () {
     await docker('rm', 'plain');
   });
 
-  it('refuses what would lead out of them', async () => {
+  it('refuses options that are incompatible with user namespaces', async () => {
     const refused: [string[], RegExp][] = [
       [['--privileged'], /privileged mode is incompatible with user namespaces/],
       [['--network=host'], /cannot share the host's network namespace when user namespaces are enabled/],
@@ -51,7 +51,7 @@ describe('a node that gives containers users of their own', function () {
     }
   });
 
-  it('copies files with their owners into a container that runs and out of it', async () => {
+  it('copies files into and out of a running container with their owners', async () => {
     const file = join(folder, 'file');
     writeFileSync(file, 'from outside');
     await docker(
@@ -89,7 +89,7 @@ describe('a node that gives containers users of their own', function () {
     }
   });
 
-  it('builds and commits images that are the same as everywhere', async () => {
+  it('builds and commits the same images as a node without remapping', async () => {
     const context = join(folder, 'context');
     mkdirSync(context);
     writeFileSync(join(context, 'copied'), 'x');
@@ -135,7 +135,7 @@ describe('a node that gives containers users of their own', function () {
   });
 });
 
-describe('containers with users of their own, on a node that gives them none', function () {
+describe('containers with their own user namespace, on a node that does not remap by default', function () {
   this.timeout(60_000);
   const cluster = new TestCluster('e2e-userns-auto', 0);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-userns-'));
@@ -159,7 +159,7 @@ describe('containers with users of their own, on a node that gives them none', f
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it('share ids with nobody, also after the death of the agent, and volumes with everybody', async () => {
+  it('get distinct ID ranges, even after the agent is killed, and can still share volumes', async () => {
     expect(await start('plain')).to.equal(0);
     const volume = ['-v', 'shared:/shared'];
     const one = await start('one', ...own, ...volume);
@@ -177,7 +177,7 @@ describe('containers with users of their own, on a node that gives them none', f
     await docker('rm', '-f', '-v', 'plain', 'two', 'four');
   });
 
-  it('are copied from and to, committed, exported and measured as others', async () => {
+  it('can be copied from and to, committed, exported and measured like other containers', async () => {
     await start('all', ...own);
     const file = join(folder, 'file');
     writeFileSync(file, 'x');

@@ -356,7 +356,7 @@ describe('the dashboard', function () {
     await shows('Requests to service checkout are failing', section('Problems'));
     await shows('Open hung', section('Problems'));
     await shows('sent to ops', section('Open alerts').getByRole('listitem').filter({ hasText: 'checkout' }));
-    // Counts and ages move on between the two readings.
+    // Counts and ages change between the two readings.
     const steady = (messages: string[]): string[] => messages.map((text) => text.replace(/\d+/g, 'N'));
     await eventually('the same problems', waitMs, async () => {
       const { stdout } = await run(process.execPath, [enxameMain, 'status', '--json'], {

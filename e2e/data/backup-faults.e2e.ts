@@ -13,7 +13,7 @@ describe('failures during volume backups', function () {
   const dumpBytes = 20_000_000;
   let volume = '';
 
-  /** Starts a backup that waits in the middle of its upload, until `disturb` has ended. */
+  /** Starts a backup that pauses in the middle of its upload until `disturb` has finished. */
   async function duringUpload(start: () => Promise<string>, disturb: () => unknown): Promise<string> {
     rmSync(join(volume, 'sent'), { force: true });
     writeFileSync(join(volume, 'hold'), '');
@@ -143,7 +143,7 @@ describe('failures during volume backups', function () {
     await docker('run -d --name reader --network none -v two:/data enxame/postgres:1 sleep 9999');
     expect(await db.refused('volume restore one two --yes')).to.contain('in use by container reader');
     expect(await cluster.tasks('pair')).to.have.length(1);
-    // Past that check, the container can only get in while the task is stopping.
+    // After that check, the container can start using the volume only while the task is stopping.
     await docker('kill reader');
     const [error] = await Promise.all([
       db.refused('volume restore one two --yes'),

@@ -47,7 +47,7 @@ interface Site extends Member {
   identity: Identity;
   clockOffsetMs: number;
   sizeBytes: number;
-  /** The truth: this number changes whenever the volume's data stops being a continuation of its last backup. */
+  /** The ground truth: this number changes whenever the volume's data stops being a continuation of its last backup. */
   line: number;
   written: VolumeBackup[];
   /** The last backup before the volume was emptied, until it is restored. */
@@ -137,7 +137,7 @@ class World {
     this.restore(staging);
   }
 
-  /** A restore without --rehearse on a spare machine, which then lives on beside production. */
+  /** A restore without --rehearse on a spare machine, which then keeps running beside production. */
   tryRestore(): void {
     this.#sites[1] = this.#restoreCluster(this.#sites[0]!);
   }
@@ -269,7 +269,7 @@ describe('two clusters on one backup target', function () {
     );
   });
 
-  it('meet every kind of fault under the rules of version 0.6.0', () => {
+  it('run into every kind of fault under the rules of version 0.6.0', () => {
     const found = new Set(fc.sample(story, options).flatMap((each) => faultsIn(version06, each)));
     expect([...found]).to.have.members(Object.values(faults));
   });

@@ -1,4 +1,4 @@
-/** The restores that take long: under a new leader, from S3 and SFTP, and in another cluster. */
+/** The slow restore tests: under a new leader, from S3 and SFTP, and in another cluster. */
 import { expect } from 'chai';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -69,7 +69,7 @@ describe('backup targets', () => {
     expect(await failure(repository.snapshots())).to.match(/^unreachable: .*connection refused/);
   });
 
-  it('finds out what the credentials may do, and does not believe a refused deletion', async () => {
+  it('detects what the credentials permit, and does not treat a refused deletion as done', async () => {
     const s3 = await startS3();
     cleanUps.push(s3.stop);
     const under = async (policy: Parameters<typeof restrictS3>[1]): Promise<Repository> => {
@@ -91,7 +91,7 @@ describe('backup targets', () => {
     );
   });
 
-  it('finds a missing and a changed file, and names the backups that a new upload cannot make whole', async () => {
+  it('finds a missing and a changed file, and names the backups that a new upload cannot repair', async () => {
     const repository = open(parseTarget(directory));
     const store = (data: Buffer) =>
       repository.backup({ stdin: Readable.from([data]), filename: 'dump', force: true });
@@ -139,7 +139,7 @@ describe('backup targets', () => {
     await repository.ensure();
     const stdin = Readable.from(
       (function* () {
-        // More than the pipe holds, so restic has begun to read.
+        // More than the pipe holds, so that restic has begun to read before the error.
         for (let count = 0; count < 64; count++) yield Buffer.alloc(65_536);
         throw new Error('the dump failed');
       })(),

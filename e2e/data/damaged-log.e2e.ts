@@ -1,10 +1,13 @@
-/** The manager's log on disk is torn or damaged: the one is cut and said, the other refused with file and place. */
+/**
+ * Damages the manager's Raft log on disk. A torn last record is truncated and reported. Other damage is refused, with
+ * the file and offset.
+ */
 import { closeSync, openSync, readdirSync, readFileSync, readSync, truncateSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { enxame, eventually, TestCluster, type CommandResult } from '../harness/cluster.js';
 
-describe('damage of the log', function () {
+describe('a damaged Raft log', function () {
   this.timeout(180_000);
   const cluster = new TestCluster('e2e-damage', 0);
   const kept = ['kept-1', 'kept-2', 'kept-3'];
@@ -37,7 +40,7 @@ describe('damage of the log', function () {
     return join(`${cluster.stateDir}/node-1/raft`, name!);
   }
 
-  /** What follows are zeros: room set aside. */
+  /** Returns the length without the trailing zeros, which are preallocated space. */
   function usedBytes(file: string): number {
     return readFileSync(file).findLastIndex((byte) => byte !== 0) + 1;
   }
@@ -57,7 +60,7 @@ describe('damage of the log', function () {
   });
   after(() => cluster.end());
 
-  it('cuts a torn last record, says so and goes on', async () => {
+  it('truncates a torn last record, reports it and continues', async () => {
     expect((await dev('down')).code).to.equal(0);
     const segment = newestSegment();
     truncateSync(segment, usedBytes(segment) - 3);
@@ -72,7 +75,7 @@ describe('damage of the log', function () {
   });
 
   it('refuses to start on a flipped byte, names file and offset, and harms nothing', async () => {
-    // A segment that was just begun holds little but its header: there must be frames to damage.
+    // A new segment holds little more than its header, so write some frames to damage.
     for (const name of ['more-1', 'more-2', 'more-3', 'more-4']) await create(name);
     const before = await services();
     const segment = newestSegment();
@@ -96,7 +99,7 @@ describe('damage of the log', function () {
     expect(start.code).to.equal(1);
     expect(start.stdout + start.stderr).to.match(words);
 
-    // Nothing was changed by the refusals: with the byte put right all is there.
+    // The refused starts changed nothing, so all data is back once the byte is restored.
     flip(segment, place);
     const again = await upAgain();
     expect(again.code, again.stdout + again.stderr).to.equal(0);

@@ -77,7 +77,7 @@ describe(`a cluster with managers of ${lastWithoutFeatures}`, function () {
     });
   });
 
-  it('then lets an old node neither be promoted nor join as a manager', async () => {
+  it('then refuses an old node as a manager, by promotion or by joining', async () => {
     const refusal =
       /node node-4 cannot be a manager: this cluster uses .*api-tokens \(Enxame 0\.3\.0 or newer\)/;
     expect((await cluster.tryDocker(['node', 'promote', 'node-4'])).stderr).to.match(refusal);

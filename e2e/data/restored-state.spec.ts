@@ -1,4 +1,4 @@
-/** What the leader's real loops do with a state that `enxame restore` has adjusted. */
+/** Tests how the real leader loops handle a state that `enxame restore` has adjusted. */
 import {
   isWanted,
   type Change,
@@ -216,7 +216,7 @@ describe('a restored state', () => {
     ]).to.deep.equal([24 * hourMs, 60_000, hourMs + 10_000, 300_001, 0, Infinity, 0]);
   });
 
-  it('is not reported as running while a service waits or has failed for good', () => {
+  it('is not reported as running while a service waits or has failed permanently', () => {
     const task = (DesiredState: string, State: string) => ({
       ID: '',
       ServiceID: 'a',

@@ -1,4 +1,7 @@
-/** What a service goes through when a snapshot or a drill goes wrong. `npm run bench -- backup` checks snapshots of databases. */
+/**
+ * Tests the effect on a service when a snapshot or a drill fails. `npm run bench -- backup` checks snapshots of
+ * databases.
+ */
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -56,7 +59,7 @@ describe('snapshots and drills that go wrong', function () {
   const limitPause = (limit: string): Promise<string> =>
     docker(`service update -d --no-resolve-image --label-add enxame.backup.max-pause=${limit} site`, 1);
 
-  /** Makes the pause of a backup last, by stopping the copier in it. Tries again if the pause was over too soon. */
+  /** Prolongs a backup's pause by stopping the copier during it. Retries if the pause ended too soon. */
   async function holdPause(): Promise<{ backup: Promise<CommandResult>; copier: number }> {
     const agent = cluster.agentPid(2);
     const child = (argument: string): number | undefined => childOf(agent, argument);
@@ -203,7 +206,7 @@ describe('snapshots and drills that go wrong', function () {
 
       const interrupted = enxame('volume backup uploads');
       const agent = cluster.agentPid(1);
-      // The server of the view dies first, so that it cannot unmount it.
+      // Kill the view's server first, so that it cannot unmount the view.
       const server = await eventually('the view', 120_000, () =>
         readProcessFile(agent, 'mounts').includes('.snapshots/uploads') ? childOf(agent, 'view') : undefined,
       );
@@ -228,7 +231,7 @@ describe('snapshots and drills that go wrong', function () {
   });
 });
 
-/** The child process with this first argument. */
+/** Returns the PID of the child process with this first argument. */
 function childOf(parent: number, argument: string): number | undefined {
   return readProcessFile(parent, `task/${parent}/children`)
     .split(' ')

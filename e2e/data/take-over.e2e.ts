@@ -93,7 +93,7 @@ describe('a restore that takes over a running cluster', function () {
     await shell(`enxame backup target set ${target}`);
   });
 
-  it('shows the key that it forgets, and attaches with it again', async () => {
+  it('prints the key when the target is removed, and attaches with it again', async () => {
     const key = await shell('enxame backup key');
     expect(await shell('enxame backup key app_db', 1)).to.contain('volumes/VOLUME');
     const removed = await shell('enxame backup target rm');

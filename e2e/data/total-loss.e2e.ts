@@ -180,7 +180,7 @@ describe('a cluster that loses every node', function () {
     await order();
     await enxame('volume', 'forget', 'cache');
     await enxame('token', 'rm', 'ci');
-    // The user may come back with other credentials, or another way to the bucket.
+    // The user may rerun the restore with other credentials, or another address for the bucket.
     appendOnly = await restrictS3(s3, s3Policies.appendOnly);
     expect(await enxame(...restore(undefined, appendOnly)))
       .to.contain('Continuing')
@@ -191,7 +191,7 @@ describe('a cluster that loses every node', function () {
     expect(await orders()).to.equal(2);
   });
 
-  it('takes a new node under an old name, and backs up again', async () => {
+  it('accepts a new node under an old name, and backs up again', async () => {
     await docker(
       `swarm join --token ${await docker('swarm join-token -q worker')} ${cluster.addressOf(node)}:2377`,
       3,
@@ -205,7 +205,7 @@ describe('a cluster that loses every node', function () {
     await enxame('backup', 'now');
   });
 
-  it('writes lines of its own, so that the next restore must be told which one is meant', async () => {
+  it('starts its own lines of backups, so that the next restore must be told which line to use', async () => {
     const { code, stderr } = await tryEnxame('volume', 'backup', 'shop_db');
     expect([code, stderr]).to.deep.equal([0, '']);
     const lines = async (...volume: string[]) =>

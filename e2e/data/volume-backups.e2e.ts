@@ -156,7 +156,7 @@ describe('backups of a volume', function () {
       expect(await status()).to.contain(`enxame volume restore notes --id ${goodId}`);
     });
 
-    it('gives one file out of a backup, and keeps a backup for good', async () => {
+    it('extracts one file from a backup, and keeps a backup permanently', async () => {
       const saved = join(db.directory, 'orders');
       expect(await db.refused(`volume get notes orders -o ${saved}`)).to.contain(
         'has no file or directory /orders',
@@ -167,7 +167,7 @@ describe('backups of a volume', function () {
       expect(readFileSync(saved).equals(orders)).to.equal(true);
     });
 
-    it('gets its data back by the ID, which settles the problem', async () => {
+    it("gets its data back by the backup's ID, which resolves the problem", async () => {
       await db.enxame(`volume restore notes --id ${goodId} --yes`);
       expect(readFileSync(await file('orders')).equals(orders)).to.equal(true);
       expect(await db.state('notes')).to.include({ protection: 'protected' });

@@ -1,4 +1,4 @@
-/** Data gets into a volume, to another node and out again, and a transfer that fails loses nothing. */
+/** Imports, moves and exports volumes. A transfer that fails must lose nothing. */
 import { expect } from 'chai';
 import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -58,7 +58,7 @@ describe('volume transfers', function () {
       async () => (await cluster.ask(1, 'GET', `/enxame/v1/volumes/${volume}/import-plan`)).status === 200,
     );
 
-  /** With the stack's token, unless `env` says otherwise. */
+  /** Runs with the stack's token, unless `env` is given. */
   async function enxame(line: string, env = project.environment): Promise<string> {
     const { code, stdout, stderr } = await tryEnxame(line, env);
     expect(code, stderr).to.equal(0);
@@ -141,7 +141,7 @@ describe('volume transfers', function () {
     expect(read(home, /shop_data-replaced-\d+/.exec(output)![0], 'later')).to.equal('kept');
   });
 
-  it('change nothing if an import is cut off or is no archive, and allow one operation at a time', async () => {
+  it('change nothing if an import is cut off or is not an archive, and allow one operation at a time', async () => {
     const importer = start('volume import shop_data - --yes');
     importer.stdin.write(execFileSync('tar', ['-cC', local('uploads'), '.']));
     await eventually('the upload', waitMs, async () => existsSync(onNode(home, '.incoming-shop_data')));
@@ -182,7 +182,7 @@ describe('volume transfers', function () {
   });
 
   it('fail an export whose node dies', async () => {
-    // More than the buffers on the way can hold.
+    // More than all the buffers between the node and the client can hold.
     writeFileSync(onNode(home, 'shop_data', 'larger'), Buffer.alloc(100e6, 1));
     const exporter = start('volume export shop_data');
     const ended = Promise.all([once(exporter, 'exit'), text(exporter.stderr)]);

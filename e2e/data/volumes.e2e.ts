@@ -18,7 +18,7 @@ volumes:
   data:
 `;
 
-/** Holds the source's side of a copy while /root/hold exists. */
+/** Blocks the sending side of a copy while /root/hold exists. */
 const senderWrapper = `#!/bin/sh
 if [ "$1" = send ]; then
   touch /root/copying
@@ -43,7 +43,7 @@ describe('a database on a local volume', function () {
   const availability = (number: number, value: string): Promise<string> =>
     sh(`docker node update --availability ${value} machine-${number}`);
 
-  /** The database runs on this machine, takes new rows, and has all earlier ones. */
+  /** Checks that the database runs on this machine, accepts new rows, and has all earlier ones. */
   async function expectAllRowsOn(number: number): Promise<void> {
     await until(`${tasks} -f desired-state=running | grep "^machine-${number} Running"`);
     const before = client.acknowledged;
@@ -102,7 +102,7 @@ describe('a database on a local volume', function () {
       .and.not.contain('not properly shut down');
   });
 
-  it('waits for a drained node when it is pinned, and names the way out', async () => {
+  it('waits for a drained node when it is pinned, and suggests a fix', async () => {
     await expectFailure(
       `${update} --label-add enxame.volumes=yes shop_db`,
       'invalid label enxame.volumes=yes',

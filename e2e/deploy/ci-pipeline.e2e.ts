@@ -21,7 +21,7 @@ const scripts = {
   GitLab: (parse(gitLab) as { deploy: { script: string[] } }).deploy.script,
 };
 
-describe('the pipelines of the page on CI', function () {
+describe('the pipelines in docs/deploy/ci.md', function () {
   this.timeout(400_000);
   const cluster = new TestCluster('e2e-ci', 0);
   const project = new ProjectDirectory({});

@@ -1,4 +1,4 @@
-/** `enxame deploy` beside `docker stack`, when things fail, and from the client package with a token. */
+/** Tests `enxame deploy` alongside `docker stack`, with failures, and from the client package with a token. */
 import { expect } from 'chai';
 import { once } from 'node:events';
 import { copyFileSync, readdirSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** What released versions stored opens whole in this one. */
+/** This version must open everything that released versions stored. */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -30,7 +30,7 @@ describe('the state of', function () {
   afterEach(() => cluster.purge());
   after(() => cluster.end());
 
-  /** The first commit that wrote the format. */
+  /** Each format, with the first commit that wrote it. */
   for (const [format, commit] of [
     [1, 'e70ca73'],
     [2, 'f05ca888'],

@@ -42,7 +42,8 @@ describe('the gateway', function () {
     });
 
   before(async () => {
-    // An installed node's period. With a local cluster's, the removal gate gives up on an agent that a busy host holds up for 3 s.
+    // The heartbeat period of an installed node. With a local cluster's shorter period, the removal gate gives up on an
+    // agent that a busy host delays for 3 s.
     await cluster.up(['--heartbeat-ms', '5000']);
     await cluster.loadDemo();
   });
@@ -128,7 +129,7 @@ describe('the gateway', function () {
       await gateway.until('https://other.localhost/');
       await cluster.docker(['service', 'scale', '--detach', 'chat=0']);
       await gateway.until('https://chat.localhost/', 503);
-      // The connection is silent and in an old worker, so only that worker knows that it is in use.
+      // The connection is idle and belongs to an old worker, so only that worker knows that it is in use.
       await sleep(3_000);
       expect(await echoes(socket)).to.equal(true);
     } finally {
@@ -269,7 +270,7 @@ describe('the gateway', function () {
   });
 
   it('ejects a task that keeps failing', async () => {
-    // Slot 1 fails 100% of its requests; for slot 2 the value is no number.
+    // Slot 1 fails 100% of its requests. For slot 2 the value is empty.
     const failing = 'DEMO_FAIL_PERCENT={{if eq .Task.Slot "1"}}100{{end}}';
     await create('flaky', '--replicas', '2', '--env', failing, '--label', 'enxame.http=flaky.localhost');
     await cluster.allRunning('flaky', 2);

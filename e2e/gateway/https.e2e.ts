@@ -113,7 +113,7 @@ describe('certificates of the gateway', function () {
     expect(readFileSync(file('cluster.pem'), 'utf8')).to.not.equal(body.TLSInfo.TrustRoot);
   });
 
-  it("come from a secret, and stay when its replacement has another's key", async () => {
+  it('come from a secret, and are kept when the replacement does not match the key', async () => {
     for (const name of ['own', 'other']) {
       const request =
         'req -x509 -newkey rsa:2048 -nodes -subj /CN=own.test -addext subjectAltName=DNS:own.test'.split(' ');
@@ -140,7 +140,7 @@ describe('certificates of the gateway', function () {
       return follower;
     };
     dns.names.add('shop.test');
-    // The command may lose its connection to the leader that it has just set to work.
+    // The command may lose its connection, because it triggers the order during which the leader is killed.
     await useAcme(pebble, '--eab-kid', 'customer', '--eab-hmac-key', hmacKey).catch((error: unknown) =>
       expect(isKilled, String(error)).to.equal(true),
     );
@@ -253,7 +253,8 @@ describe('certificates of the gateway', function () {
       existsSync(file(`${name}.txt`)) ? [readFileSync(file(`${name}.txt`), 'utf8').trim()] : [];
     await create('wild', '*.shop.test,www.shop.test');
     await reported('routes', 'a wildcard certificate needs the DNS-01');
-    // One for each order. Taken for a failed validation, it would cost five minutes, and an order for www.shop.test.
+    // One 503 for each order. If it were mistaken for a failed validation, it would cost five minutes and an extra
+    // order for www.shop.test.
     pebble.front!.faults = { 'finalize-order': [503, 503] };
     await useAcme(pebble, '--dns', 'exec', '--dns-credentials', file('dns.env'));
     const serial = await served('any.shop.test', pebble.issuerFile);

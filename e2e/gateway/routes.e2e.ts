@@ -1,4 +1,4 @@
-/** What users see of routes through the docker CLI and `enxame`, and which nodes serve them. */
+/** Tests how routes appear in the docker CLI and `enxame`, and which nodes serve them. */
 import { expect } from 'chai';
 import { writeFileSync } from 'node:fs';
 import { eventually, run, TestCluster } from '../harness/cluster.js';
@@ -39,7 +39,7 @@ describe('routes', function () {
   });
   after(() => cluster.end());
 
-  it("count Traefik's labels only once the cluster is told so", async () => {
+  it("use Traefik's labels only once that is enabled", async () => {
     await create(
       'legacy',
       'traefik.enable=true',
@@ -124,7 +124,7 @@ describe('routes', function () {
     await gateway.until('https://site.localhost/', 404, login);
   });
 
-  it('are not made by labels on containers, which cause a warning', async () => {
+  it('are not created by labels on containers, which cause a warning', async () => {
     for (const command of [
       'create --label',
       'service create -d --no-resolve-image --replicas 0 --container-label',

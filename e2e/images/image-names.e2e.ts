@@ -1,4 +1,4 @@
-/** One name, one image: who decides what a tag means in a cluster, and who may fetch an image from a node. */
+/** Tests which source decides what a tag means in a cluster, and who may fetch an image from a node. */
 import { writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
@@ -31,7 +31,7 @@ describe('image names in a cluster', function () {
   const create = (name: string, image: string, ...options: string[]): Promise<string> =>
     cluster.docker([...createGlobal, ...stopAtOnce, '--name', name, ...options, image]);
 
-  /** The version that each node runs, once no task of `replaced` is left. */
+  /** Waits until no task in `replaced` is left, and returns the version that each node runs. */
   async function versions(service: string, replaced: ReadonlySet<string> = new Set()): Promise<string[]> {
     await eventually(`new tasks of ${service}`, 60_000, async () =>
       (await cluster.allRunning(service, nodes.length)).every(({ ID }) => !replaced.has(ID)),
@@ -101,7 +101,7 @@ describe('image names in a cluster', function () {
       expect(await update('moved')).to.deep.equal(everywhere('two'));
       guard.stop();
       await load(worker, image, 'mistake');
-      // Without the registry, a worker's image counts on that worker only.
+      // Without the registry, a worker's image is used only on that worker.
       expect(await update('moved')).to.deep.equal(['two', 'mistake', 'two']);
     } finally {
       guard.stop();

@@ -1,4 +1,4 @@
-/** Images with the stock CLI: save, load, push, import, commit, rmi; and what other tools make of ours and we of theirs. */
+/** Tests images with the stock CLI (save, load, push, import, commit, rmi), and exchanges them with other tools. */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,7 +17,7 @@ describe('images', function () {
   const registry = new TestRegistry('127.0.0.1', 15_066);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-images-'));
   const pushed = `${registry.name}/team/busybox:1`;
-  /** What the registry knows it by. */
+  /** The image's digest in the registry. */
   let digest = '';
 
   before(async () => {
@@ -117,7 +117,7 @@ describe('images', function () {
     expect(await inspect(`${registry.name}/by/skopeo:3`, '{{.Id}}')).to.equal(id);
   });
 
-  it('is a daemon to skopeo, to take images from and to give images to', async () => {
+  it('acts as a daemon for skopeo, in both directions', async () => {
     const daemon = ['--src-daemon-host', `unix://${cluster.socket}`];
     const folderOfLayout = join(folder, 'of-daemon');
     await skopeo('copy', ...daemon, `docker-daemon:${busyboxImage}`, `oci:${folderOfLayout}:1`);
@@ -138,7 +138,7 @@ describe('images', function () {
     const roots = ['--root', join(folder, 'buildah'), '--runroot', join(folder, 'buildah-run')];
     const buildah = async (...args: string[]): Promise<string> => {
       const command = [...roots, '--storage-driver', 'vfs', ...args];
-      // It looks for a daemon in one place only: there, in a mount namespace of its own, is ours.
+      // buildah looks for the daemon at a fixed path, so mount Enxame's socket there in a separate mount namespace.
       const result = await run(
         'unshare',
         ['--mount', 'sh', '-c', script, 'sh', join(tools, 'buildah'), ...command],
@@ -149,7 +149,8 @@ describe('images', function () {
     };
     const file = join(folder, 'added');
     writeFileSync(file, 'by buildah');
-    // Ours to it: from the daemon, an archive, a registry. What it makes of each comes back by another way.
+    // buildah reads Enxame's image from the daemon, an archive and a registry. Each result comes back by a different
+    // path.
     const ways: [from: string, to: string, comesBack: () => Promise<unknown>][] = [
       [
         `docker-daemon:${busyboxImage}`,
@@ -200,7 +201,7 @@ describe('images', function () {
       const result = await run('tar', args);
       if (result.code !== 0) throw new Error(`tar: ${result.stderr}`);
     };
-    // What `docker save` writes is a layout as it is.
+    // The archive of `docker save` is already an OCI layout.
     mkdirSync(layout);
     await cluster.docker(['save', '-o', join(folder, 'for-umoci.tar'), 'by/skopeo:1']);
     await tar('-C', layout, '-xf', join(folder, 'for-umoci.tar'));
@@ -227,7 +228,7 @@ describe('images', function () {
     expect(await reads(`${registry.name}/by/umoci:1`)).to.equal('by umoci');
   });
 
-  it('shows no half image after kill -9 of the agent, in a pull, a load and a build', async () => {
+  it('shows no partial image after kill -9 of the agent during a pull, a load and a build', async () => {
     const noise = randomBytes(24 * 1024 * 1024);
     await registry.push('team/noise', '1', await tarOf('noise', noise), { Cmd: ['none'] });
     const name = `${registry.name}/team/noise:1`;
@@ -259,7 +260,7 @@ describe('images', function () {
         return pid !== undefined && Number(pid) !== agent && (await cluster.tryDocker(['ps'])).code === 0;
       });
       expect(readdirSync(join(store, 'tmp')), `left of the ${what}`).to.deep.equal([]);
-      // A step of a build that was whole before the kill may stay, as the cache.
+      // A build step that completed before the kill may remain in the cache.
       if (what !== 'build') expect(await images(), what).to.equal(before);
       expect((await cluster.tryDocker(['image', 'inspect', name])).code, what).to.equal(1);
     }
@@ -321,7 +322,7 @@ describe('images', function () {
     const history = await cluster.docker(['history', '--format', '{{.Comment}}|{{.Size}}', 'committed:1']);
     expect(history.split('\n').map((line) => line.split('|')[0])).to.deep.equal(['why', 'by hand']);
     const refused = await cluster.tryDocker(['rmi', 'imported:1']);
-    // Its own name goes; the image stays below the one that was made of it.
+    // Removing the base image removes only its name. Its layers remain as part of the committed image.
     expect(refused.code).to.equal(1);
     await cluster.docker(['rm', 'changed']);
     await cluster.docker(['rmi', 'imported:1']);
@@ -331,7 +332,7 @@ describe('images', function () {
     expect((await cluster.tryDocker(['image', 'inspect', id])).code).to.equal(1);
   });
 
-  it('says why an image stays', async () => {
+  it('explains why an image cannot be removed', async () => {
     await cluster.docker(['tag', busyboxImage, 'stays:1']);
     await cluster.docker([
       'run',

@@ -74,12 +74,12 @@ describe('images from a registry', function () {
     await cluster.docker(['service', 'rm', 'cache']);
   });
 
-  it('takes the credentials of a private registry to the nodes that pull, and shows them to nobody', async () => {
+  it('passes the credentials of a private registry to the nodes that pull, and never shows them', async () => {
     const guard = new RegistryGuard(registry, 15_056);
     await guard.start();
     try {
       const image = `${guard.name}/debian/private:1`;
-      // A layer of its own: the nodes must not find it in what they have of other images.
+      // Use a unique layer, so that the nodes cannot already have it from other images.
       const own = await layerOfProgram('/bin/busybox', '/bin/busybox-of-the-private-image');
       await registry.push('debian/private', '1', own, {
         Cmd: ['/bin/busybox-of-the-private-image', 'sleep', '1000'],
@@ -112,7 +112,7 @@ describe('images from a registry', function () {
     expect(output).to.match(/Status: (Downloaded newer image|Image is up to date) for/);
   });
 
-  it("rejects a task whose image the registry does not know, in the registry's words", async () => {
+  it("rejects a task whose image the registry does not have, with the registry's message", async () => {
     await cluster.tryDocker([
       'service',
       'create',

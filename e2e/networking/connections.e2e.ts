@@ -37,7 +37,7 @@ describe('connections', function () {
   });
   after(() => cluster.end());
 
-  /** A service that runs the script for every connection to its port 7000, and exits at the stop signal. */
+  /** Creates a service that runs the script for every connection to its port 7000, and exits on the stop signal. */
   function create(name: string, options: string[], script: string): Promise<string> {
     const server = [busyboxImage, 'nc', '-ll', '-p', '7000', '-e', 'sh', '-c', script];
     return cluster.docker([
@@ -187,14 +187,14 @@ describe('connections', function () {
     await cluster.docker(['rm', '-f', 'proxy']);
   });
 
-  it('brings a steady UDP sender to a container that starts later, and again after its restart', async () => {
+  it("delivers a steady UDP sender's datagrams to a container that starts later, and again after its restart", async () => {
     const sender = createSocket('udp4');
     const timer = setInterval(() => sender.send('line', 18_221, cluster.addressOf(2)), 50);
     const node = { node: 2 };
     const arrive = (): Promise<boolean> =>
       eventually('datagrams', waitMs, async () => {
         const counters = await cluster.docker(['exec', 'syslog', 'cat', '/proc/net/snmp'], node);
-        // The second counter has the datagrams for which no socket listens.
+        // The second counter is the number of datagrams for ports on which no socket listens.
         return /^Udp: \d+ [1-9]/m.test(counters);
       });
     try {
@@ -236,7 +236,7 @@ describe('connections', function () {
     await cluster.docker(['rm', '-f', 'plain']);
   });
 
-  it("leaves a program's port to it, and says so", async () => {
+  it('does not take a port that a host program listens on, and reports the conflict', async () => {
     const listen = `process.title = 'sshd';
       require('node:net').createServer((socket) => socket.on('error', () => {}).end('sshd')).listen(18241, '0.0.0.0', () => console.log('up'))`;
     const sshd = spawn('nsenter', [namespaceOf(2), process.execPath, '-e', listen]);

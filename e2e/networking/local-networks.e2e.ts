@@ -60,10 +60,11 @@ describe('networks and ports of docker run', function () {
     expect((await ask('bridge', `ping -c 1 -W 2 ${gateway}`)).code, 'as on bridge').to.equal(0);
     expect((await ask('front', 'nslookup db')).code, 'names of other networks').to.not.equal(0);
     expect((await ask('bridge', 'nslookup web')).code, 'names on bridge').to.not.equal(0);
-    // As nginx, HAProxy and others have it in their configurations; behind it, servers of the user's choice.
+    // The configurations of nginx, HAProxy and others hard-code 127.0.0.11. It forwards to the servers that the user
+    // chooses.
     const own = await ask('front', 'nslookup www 127.0.0.11; grep -v "^#" /etc/resolv.conf');
     expect(own.stdout).to.include('10.77.0.33').and.include('nameserver 127.0.0.11\n');
-    // Nobody listens on port 53 of this "server"; its kernel counts who knocks.
+    // Nothing listens on port 53 of this "server", but its kernel counts the queries that arrive.
     const place = ['--name', 'names', '--network', 'front', '--ip', '10.77.0.53'];
     await docker('run', '-d', ...place, busyboxImage, 'sleep', '1000');
     const elsewhere = ['run', '--rm', '--network', 'front', '--dns', '10.77.0.53', busyboxImage];
@@ -133,7 +134,7 @@ describe('networks and ports of docker run', function () {
     await docker('network', 'rm', 'lan');
   });
 
-  it('has one network of a name, whether it is the node’s or the cluster’s', async () => {
+  it('does not let a local network and a cluster network share a name', async () => {
     await docker('network', 'create', '-d', 'overlay', 'wide');
     for (const [driver, name] of [
       ['bridge', 'wide'],
@@ -148,7 +149,7 @@ describe('networks and ports of docker run', function () {
     await docker('network', 'rm', 'wide');
   });
 
-  it('shows them as Docker does, and refuses in its words', async () => {
+  it("shows networks as Docker does, and refuses with Docker's messages", async () => {
     expect(
       await docker('network', 'ls', '--filter', 'label=a=b', '--format', '{{.Name}} {{.Driver}} {{.Scope}}'),
     ).to.equal('back bridge local');
@@ -180,7 +181,7 @@ describe('networks and ports of docker run', function () {
     for (const [args, expected] of table) expect(await refusal(...args), args.join(' ')).to.include(expected);
   });
 
-  it('gives networks that are made at once subnets of their own', async () => {
+  it('gives distinct subnets to networks that are created concurrently', async () => {
     const names = ['one', 'two', 'three', 'four'];
     await Promise.all(names.map((name) => docker('network', 'create', name)));
     const format = '{{(index .IPAM.Config 0).Subnet}}';
@@ -189,7 +190,7 @@ describe('networks and ports of docker run', function () {
     await docker('network', 'rm', ...names);
   });
 
-  it('starts a container on a network that is made after it', async () => {
+  it('starts a container on a network that was created after the container', async () => {
     await docker(
       'create',
       '--name',
@@ -210,7 +211,7 @@ describe('networks and ports of docker run', function () {
     await docker('network', 'rm', 'soon');
   });
 
-  it('publishes ports of every address, of one, any and a range, and keeps the client', async () => {
+  it("publishes ports on all addresses or one, a random port and a range, and preserves the client's address", async () => {
     await docker(
       'run',
       '-d',
@@ -334,7 +335,7 @@ describe('networks and ports of docker run', function () {
     );
   });
 
-  it('gives MAC addresses as asked or from the address, and addresses from a range alone', async () => {
+  it('assigns MAC addresses as requested or derived from the IP address, and IP addresses only from the range', async () => {
     const range = [
       '--subnet',
       '10.79.0.0/16',
@@ -357,7 +358,7 @@ describe('networks and ports of docker run', function () {
     expect(await refusal('run', '--mac-address', 'xyz', busyboxImage, 'true')).to.include('xyz');
   });
 
-  it('connects a running container to a further network and takes it off again', async () => {
+  it('connects a running container to another network and disconnects it again', async () => {
     await docker('run', '-d', '--name', 'walker', busyboxImage, 'sleep', '1000');
     const asks = (name: string): Promise<{ code: number; stdout: string }> =>
       cluster.tryDocker([
@@ -396,7 +397,7 @@ describe('networks and ports of docker run', function () {
     await docker('rm', '-f', 'walker');
   });
 
-  it('gives a place on a network all that was asked of it, by run and by connect', async () => {
+  it('applies all endpoint options, with run and with connect', async () => {
     await docker(
       'network',
       'create',

@@ -1,4 +1,7 @@
-/** What `docker network create` can ask for of networks that one node has: IPv6, macvlan, options; and what is told of them. */
+/**
+ * Tests the options of `docker network create` for local networks (IPv6, macvlan, driver options), and their events and
+ * filters.
+ */
 import { expect } from 'chai';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
@@ -8,7 +11,7 @@ const lan = `enxtest-${process.pid}-lan`;
 describe('kinds of networks', function () {
   this.timeout(120_000);
   const cluster = new TestCluster('e2e-kinds', 1);
-  /** The second node: unlike the first it has a network namespace of its own, whose settings may change. */
+  /** Unlike the first node, the second has its own network namespace, whose settings the test may change. */
   const node = 2;
   const docker = (...args: string[]): Promise<string> => cluster.docker(args, { node });
   const refusal = async (...args: string[]): Promise<string> => {
@@ -93,7 +96,7 @@ describe('kinds of networks', function () {
     for (const [args, expected] of table) expect(await refusal(...args), args.join(' ')).to.include(expected);
   });
 
-  it('may be without IPv4, for clients of published ports in both families', async () => {
+  it('can be IPv6-only, and still serve published ports to IPv4 and IPv6 clients', async () => {
     const create = ['network', 'create', '-o', 'com.docker.network.enable_ipv4=false'];
     expect(await refusal(...create, 'none-at-all')).to.include('IPv4 or IPv6 must be enabled');
     await docker(...create, '--ipv6', '--subnet', 'fd17::/64', 'only-six');
@@ -122,7 +125,7 @@ describe('kinds of networks', function () {
     await docker('network', 'rm', 'only-six');
   });
 
-  it('lie beyond a device of the node', async () => {
+  it("can attach to the LAN of one of the node's devices, with macvlan", async () => {
     await run('ip', ['netns', 'add', lan]);
     await onNode('ip', 'link', 'add', 'lan0', 'up', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', lan);
     await run('ip', ['-n', lan, 'addr', 'add', '10.8.0.1/24', 'dev', 'eth0']);
@@ -131,7 +134,7 @@ describe('kinds of networks', function () {
     await docker('network', 'create', '-d', 'macvlan', ...subnets, '-o', 'parent=lan0', 'floor');
     await docker('run', '-d', '--name', 'desk', '--network', 'floor', '--ip', '10.8.0.5', ...server);
     const ping = ['ping', '-c', '1', '-W', '10'];
-    // The command sends the subnets in any order, and an address comes from the first.
+    // The CLI sends the subnets in any order, and a default address would come from the first, so give one explicitly.
     const other = ['run', '--rm', '--network', 'floor', '--ip', '10.8.0.6', busyboxImage];
     expect(await docker(...other, ...ping, '10.8.0.1'), 'the router').to.include('1 packets received');
     expect(await docker(...other, ...read('desk')), 'by name').to.equal('from the image');
@@ -161,7 +164,7 @@ describe('kinds of networks', function () {
     expect(await onNode('ip', '-br', 'link')).to.not.include('lan0.7');
   });
 
-  it('go on without the agent, and leave nothing behind', async () => {
+  it('keep working without the agent, and leave nothing behind', async () => {
     await docker('network', 'create', '-d', 'macvlan', '--internal', 'cellar');
     await docker('run', '-d', '--name', 'wine', '--network', 'cellar', ...sleeper);
     expect(await onNode('ip', '-br', 'link')).to.match(/^dm-/m);
@@ -185,7 +188,7 @@ describe('kinds of networks', function () {
     await docker('network', 'create', '--ipv6', '--subnet', 'fd07::/64', '--subnet', '10.7.0.0/24', 'six');
   });
 
-  it('give tasks addresses of the LAN, by settings that each node keeps', async () => {
+  it('give tasks LAN addresses, from a config-only network on each node', async () => {
     const range = ['--subnet', '10.8.0.0/24', '--gateway', '10.8.0.1', '--ip-range', '10.8.0.64/28'];
     await docker('network', 'create', '--config-only', ...range, '-o', 'parent=lan0', 'floor-settings');
     const ofCluster = ['-d', 'macvlan', '--scope', 'swarm', '--config-from', 'floor-settings'];
@@ -285,7 +288,7 @@ describe('kinds of networks', function () {
     ).to.include('com.docker.network.bridge.gateway_mode_ipv4=routed');
   });
 
-  it("are told of in Docker's words, and found by filters", async () => {
+  it("emit Docker's events, and can be found with filters", async () => {
     const since = String(Date.now() / 1_000);
     await docker('network', 'create', 'heard');
     const id = await docker('run', '-d', '--name', 'speaker', '--network', 'heard', ...sleeper);

@@ -1,4 +1,4 @@
-/** Containers outside services on networks of the cluster, beside services. */
+/** Standalone containers on overlay networks, alongside services. */
 import { expect } from 'chai';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { eventually, TestCluster } from '../harness/cluster.js';
@@ -13,7 +13,10 @@ describe('docker run on overlay networks', function () {
   };
   const sleeper = [busyboxImage, 'sleep', '9999'];
   const ping = (name: string): string[] => ['ping', '-c', '1', '-W', '10', name];
-  /** Other nodes learn of a container shortly after its start, and a single ping is never sent again. */
+  /**
+   * Retries the ping, because other nodes learn of a container shortly after it starts, and a single ping is not
+   * retransmitted.
+   */
   const reaches = (node: number, from: string, ...target: string[]): Promise<string> =>
     eventually(`an answer from ${target.at(-1)}`, 10_000, () =>
       on(node, 'exec', from, 'ping', '-c', '1', '-W', '2', ...target),
@@ -39,7 +42,7 @@ describe('docker run on overlay networks', function () {
   });
   after(() => cluster.end());
 
-  it('brings containers of any node together with services, by name and both ways', async () => {
+  it('lets containers on any node and services reach each other by name', async () => {
     await on(1, 'service', 'create', '-d', '--name', 'web', '--network', 'shared', 'enxame/demo:1');
     await on(2, 'run', '-d', '--name', 'two', '--network', 'shared', '--network-alias', 'second', ...sleeper);
     await on(1, 'run', '-d', '--name', 'one', '--network', 'shared', ...sleeper);
@@ -53,7 +56,7 @@ describe('docker run on overlay networks', function () {
         const { stdout } = await cluster.tryDocker(['exec', name, ...read('web')], { node });
         return stdout.includes('"version"') && stdout;
       });
-      // Not one of the node: the client's own address arrives.
+      // The server sees the client container's own address, not the node's.
       expect(JSON.parse(answer).client).to.match(new RegExp(`^${await addressOf(node, name)}:`));
     }
     const [task] = await cluster.tasks('web');
@@ -111,7 +114,7 @@ describe('docker run on overlay networks', function () {
     await on(1, 'service', 'rm', 'shop_app', 'shop_db', 'blog_db');
   });
 
-  it('leads to services and containers by IPv6 as well', async () => {
+  it('reaches services and containers over IPv6 as well', async () => {
     await on(
       1,
       'network',
@@ -138,7 +141,7 @@ describe('docker run on overlay networks', function () {
     const [virtual = ''] = (await on(1, 'service', 'inspect', 'both', '--format', format)).split('/');
     expect(await on(1, 'exec', 'six-1', 'nslookup', 'both')).to.include(virtual);
     const answers = new Set<string>();
-    // The balancer takes them in turn; the first may come before both are in it.
+    // The load balancer alternates between the tasks, but the first requests may arrive before it has both.
     await eventually('answers of both tasks', 30_000, async () => {
       const ask = ['exec', 'six-2', 'timeout', '10', 'wget', '-q', '-O', '-', `http://[${virtual}]/`];
       answers.add((await cluster.tryDocker(ask, { node: 2 })).stdout);
@@ -150,7 +153,7 @@ describe('docker run on overlay networks', function () {
     await on(2, 'rm', '-f', 'six-2');
   });
 
-  it('gives addresses of several subnets, as far as their ranges go', async () => {
+  it('assigns addresses from several subnets, until their ranges are used up', async () => {
     // The CLI sends them in any order.
     const ranges = ['10.91.0', '10.92.0'].flatMap((subnet) => [
       '--subnet',
@@ -188,7 +191,7 @@ describe('docker run on overlay networks', function () {
     await on(1, 'network', 'rm', 'wide');
   });
 
-  it('starts a container once, however many ask for it', async () => {
+  it('starts a container only once for concurrent requests', async () => {
     await on(1, 'create', '--name', 'twice', '--network', 'shared', ...sleeper);
     const starts = [['start'], ['start'], ['restart', '-t', '0']];
     await Promise.all(starts.map((words) => on(1, ...words, 'twice')));
@@ -196,7 +199,7 @@ describe('docker run on overlay networks', function () {
     await on(1, 'rm', '-f', 'twice');
   });
 
-  it("refuses in Docker's words what is closed, unknown or taken", async () => {
+  it("refuses with Docker's messages a network that is not attachable or unknown, and an address in use", async () => {
     const taken = await addressOf(2, 'two');
     const table: [string[], string][] = [
       [
@@ -250,7 +253,7 @@ describe('docker run on overlay networks', function () {
     await on(2, 'rm', '-f', 'walker');
   });
 
-  it('frees the place of a container that ends while its agent is dead, and keeps the others', async () => {
+  it('frees the attachment of a container that exits while its agent is down, and keeps the others', async () => {
     const format = '{{(index .IPAM.Config 0).Subnet}}';
     const [subnet = ''] = (await on(1, 'network', 'inspect', 'shared', '--format', format)).split('.0.0/');
     const address = `${subnet}.77.7`;
@@ -271,7 +274,7 @@ describe('docker run on overlay networks', function () {
     await on(2, 'rm', 'brief');
   });
 
-  it('tells of networks what Docker tells, and lets go of one as soon as its last container has ended', async () => {
+  it("emits Docker's network events, and releases a network as soon as its last container has exited", async () => {
     const since = String(Date.now() / 1_000);
     await on(1, 'network', 'create', 'own');
     await on(1, 'run', '--name', 'both', '--network', 'own', '--network', 'shared', busyboxImage, 'true');

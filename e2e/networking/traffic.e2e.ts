@@ -1,4 +1,4 @@
-/** Nobody's request fails while replicas come, go, die and move. */
+/** No request fails while replicas are added, removed, killed and moved. */
 import { readFileSync } from 'node:fs';
 import { availableParallelism, loadavg } from 'node:os';
 import { expect } from 'chai';
@@ -125,7 +125,7 @@ describe('traffic during change', function () {
     await cluster.docker(['node', 'update', '--availability', 'active', 'node-2']);
   });
 
-  it('replaces a container killed with -9, and soon sends it nothing more', async () => {
+  it('replaces a container killed with -9, and soon stops sending it requests', async () => {
     const times: number[] = [];
     const lastFailures: number[] = [];
     let failed = 0;
@@ -159,13 +159,13 @@ describe('traffic during change', function () {
     console.log(
       `      last new connection to the dead container, after the kill: ${figures(lastFailures)} (${failed} failed in 5 kills, the slowest after ${slowestFailureMs.toFixed(0)} ms)`,
     );
-    // Where more wants to run than there are processors, everything takes as many times longer.
+    // When the load exceeds the number of processors, everything is slower by that factor.
     const crowding = Math.max(1, loadavg()[0]! / availableParallelism());
     expect(median(times)).to.be.lessThan(1_000 * crowding);
-    // What was on its way dies with the container; what comes after all balancers have heard of it does not. That takes
-    // some 30 ms on an idle machine; the limit leaves room for a busy one.
+    // Requests in flight die with the container. Requests succeed again once all load balancers know of its death. That
+    // takes about 30 ms on an idle machine, and the limit leaves room for a busy one.
     expect(median(lastFailures)).to.be.lessThan(250 * crowding);
-    // The dead one's own kernel refuses what still comes: nobody waits for an answer that never comes.
+    // The kernel of the dead container's node refuses new connections, so no client waits for a timeout.
     expect(slowestFailureMs).to.be.lessThan(1_000 * crowding);
   });
 
@@ -186,7 +186,7 @@ describe('traffic during change', function () {
     }
   });
 
-  it('answers service names inside containers', async () => {
+  it('resolves service names inside containers', async () => {
     await loadBusybox(cluster);
     await cluster.docker(['network', 'create', '-d', 'overlay', 'inside']);
     const create = ['service', 'create', '-d', '--network', 'inside'];
@@ -221,7 +221,10 @@ describe('traffic during change', function () {
     await cluster.docker(['service', 'rm', 'look', 'api']);
   });
 
-  /** The container's first process as this machine sees it: found by its cgroup, whichever node plays its machine. */
+  /**
+   * Returns the host PID of the container's first process. It is found through the container's cgroup, on whichever
+   * node it runs.
+   */
   function containerPid(containerId: string): number | undefined {
     for (const node of [1, 2, 3]) {
       for (const controller of ['pids/', '']) {

@@ -192,7 +192,7 @@ describe('autoscaling and start order', function () {
       '--env=DEMO_EXIT_AFTER=300',
       '--env=DEMO_EXIT_CODE=0',
     );
-    // Alone, db would come back two seconds after app.
+    // Without the dependency, db would come back two seconds after app.
     await createDemo(cluster, 'db', [], ...on(2), '--restart-delay=2s');
     expect((await startedAt('app')) - (await startedAt('db'))).to.be.above(300);
 

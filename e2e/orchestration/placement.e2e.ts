@@ -15,7 +15,7 @@ const onFirstNode = ['--constraint', 'node.hostname==node-1'];
 describe('placement and scheduled services', function () {
   this.timeout(180_000);
   const cluster = new TestCluster('e2e-placement', 2);
-  /** Holds a port, and is a registry without images. */
+  /** Occupies a port, and acts as a registry without images. */
   const server = createServer((_request, response) => response.writeHead(404).end('{}'));
 
   const enxame = (...args: string[]) =>
@@ -136,7 +136,7 @@ describe('placement and scheduled services', function () {
     await cluster.docker(['stack', 'rm', 'jobs']);
   });
 
-  it('runs a job on its schedule, and skips the times at which it still runs', async () => {
+  it('runs a job on its schedule, and skips a run while the previous one is still running', async () => {
     await create('tick', '--label', 'enxame.cron=* * * * * *', busyboxImage, 'sleep', '1.2');
     await eventually(
       'a finished run',

@@ -31,7 +31,7 @@ describe('rollouts', function () {
   const update = (...args: string[]) => cluster.docker(['service', 'update', '--no-resolve-image', ...args]);
   const reaches = (service: string, state: Rollout['state']) => rolloutReaches(cluster, service, state);
 
-  /** The share of version 2 among at least 600 new connections. */
+  /** Returns the share of version 2 among at least 600 new connections. */
   async function shareAt(port: number): Promise<number> {
     const targets = [1, 2].map((node) => ({ host: cluster.addressOf(node), port }));
     const load = new LoadClient(targets, 4, 0, 'all new').start();

@@ -1,4 +1,7 @@
-/** Power cuts at every step of whatever a node writes: it starts again, with all that it had promised. */
+/**
+ * Simulates a power cut at every step of every write that a node makes. The node must start again, with everything that
+ * it had acknowledged.
+ */
 import { PowerCuts, quickPlace } from '#libs/files/testing';
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
@@ -9,7 +12,7 @@ import { writers } from './writers.js';
 
 const versions = [1, 2, 3];
 
-/** They write files that the node's next start does not need. */
+/** These source files write data that the node does not need at its next start. */
 const elsewhere: Record<string, string> = {
   'apps/agent/src/engine/system/engine-id.ts': 'an id that any other can stand for',
   'apps/cli/src/cluster/backup.ts': 'a backup, where its user wants it',
@@ -24,7 +27,7 @@ const elsewhere: Record<string, string> = {
   'libs/network/src/kernel/local-network.ts': 'a subnet that any other can stand for',
 };
 
-describe('a node whose power goes starts again with', () => {
+describe('a node that loses power starts again with', () => {
   for (const [name, { mayBeLost, open }] of Object.entries(writers)) {
     it(`${name}, after a cut at every step`, async () => {
       const stateDir = mkdtempSync(join(quickPlace, 'enxame-life-'));
@@ -49,7 +52,7 @@ describe('a node whose power goes starts again with', () => {
     });
   }
 
-  it('the files of every writer there is: none is missing here', () => {
+  it('the files of every writer in the code, all of which are listed here', () => {
     const root = fileURLToPath(new URL('../../..', import.meta.url));
     const found = execFileSync(
       'git',

@@ -1,4 +1,4 @@
-/** Certificates that do not count any more, and those that do not count for this: each is refused in plain words. */
+/** Certificates that are no longer valid, or not valid for their use, are refused with a clear message. */
 import { readFileSync } from 'node:fs';
 import { managerServerName, readNodeIdentity, type NodeIdentity, type RootCa } from '#libs/pki';
 import { createRpcClient, raft } from '#libs/rpc';
@@ -19,14 +19,14 @@ describe('certificates of nodes', function () {
 
   before(async () => {
     await cluster.up();
-    // With a root whose key this test has, it can issue what a node got long ago.
+    // With the root's key, the test can issue certificates that are dated long ago.
     root = await rotateToOldRoot(cluster, 200);
   });
   after(() => cluster.end());
 
   const expire = (node: number): Promise<void> => expireIdentity(stateDir(node), root, 100);
 
-  it('have all expired while the cluster was off: it comes back as it was', async () => {
+  it('have all expired while the cluster was off: the cluster comes back unchanged', async () => {
     await cluster.docker(['service', 'create', '-d', '--name', 'kept', '--replicas', '0', 'enxame/demo:1']);
     const nodes = async (): Promise<string[]> =>
       (await cluster.ask<ApiNode[]>(1, 'GET', '/nodes')).body.map(({ ID }) => ID).sort();
@@ -54,7 +54,7 @@ describe('certificates of nodes', function () {
     for (const node of all) expect(identity(node).notBeforeMs).to.be.below(Date.now());
   });
 
-  it('of a worker that was off too long: it says what to do, and joins again by a fresh token', async () => {
+  it('of a worker that was off too long: the worker says what to do, and joins again with a fresh token', async () => {
     await cluster.docker(['load', '-q', '-i', cluster.demoImage('1')], { node: worker });
     await cluster.docker(['run', '-d', '--name', 'alone', 'enxame/demo:1'], { node: worker });
     const { nodeId } = identity(worker).identity;
@@ -76,7 +76,9 @@ describe('certificates of nodes', function () {
     await cluster.allReachable(managers, 4);
   });
 
-  /** How manager 1 answers whoever shows the certificate of this node, and says this hello as its member. */
+  /**
+   * Connects to manager 1 as a Raft peer, with this node's certificate and protocol version, and returns the response.
+   */
   async function greet(node: number, protocolVersion: number): Promise<string> {
     const { identity: own, ...pems } = identity(node);
     const client = createRpcClient(raft.RaftPeerClient, `${cluster.addressOf(1)}:2377`, {
@@ -107,7 +109,7 @@ describe('certificates of nodes', function () {
     }
   }
 
-  it('open the log of the managers to managers of the same protocol alone', async () => {
+  it('admit only managers with the same protocol version to the Raft log', async () => {
     const refused: [node: number, version: number, words: string][] = [
       [worker, 1, 'the certificate has the role worker, but only managers may connect'],
       [2, 2, 'the peer speaks protocol version 2, this member speaks 1'],
@@ -120,7 +122,7 @@ describe('certificates of nodes', function () {
     await cluster.docker(['node', 'update', '--label-add', 'still=here', 'node-1']);
   });
 
-  it("of a manager that the cluster's next root was made without: it says what to do", async () => {
+  it('of a manager that was removed before a root rotation: the manager says what to do', async () => {
     const removed = 3;
     const pids = [cluster.agentPid(removed), cluster.managerPid(removed)];
     for (const pid of pids) process.kill(pid, 'SIGSTOP');

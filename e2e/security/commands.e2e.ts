@@ -1,4 +1,4 @@
-/** A developer with a token for one stack reaches its database, and nobody else does. */
+/** A developer with a token for one stack can reach that stack's database, and nobody else can. */
 import { expect } from 'chai';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
