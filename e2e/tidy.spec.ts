@@ -1,4 +1,4 @@
-/** What a linter cannot hold: sizes, names, words, and files nobody imports. */
+/** Rules that a linter cannot enforce: sizes, names, words, and files that nothing imports. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
@@ -33,7 +33,7 @@ describe('tidiness', () => {
     expect(long).to.deep.equal([]);
   });
 
-  it('names files in kebab-case (C: snake_case) and folders after an actor or a noun', () => {
+  it('names files in kebab-case (C: snake_case) and directories after an actor or a noun', () => {
     const bad = sources.filter((file) => {
       const plain = basename(file).replace(
         /((\.system)?\.spec|\.e2e|\.controller|\.dto|\.module)?\.(tsx?|css|mjs|c|h)$/,
@@ -49,7 +49,7 @@ describe('tidiness', () => {
     expect(bad).to.deep.equal([]);
   });
 
-  it('has only the top-level folders of the house', () => {
+  it('has only the expected top-level directories', () => {
     const folders = new Set(files.filter((file) => file.includes('/')).map((file) => file.split('/')[0]));
     expect([...folders].sort()).to.deep.equal([
       '.ci',
@@ -72,7 +72,7 @@ describe('tidiness', () => {
     expect(found).to.deep.equal([]);
   });
 
-  it('says no word that has a better one', () => {
+  it('has no class with a vague name such as Helper or Util', () => {
     const better: Record<string, RegExp> = {
       'name the thing it does': /\bclass \w*(?:Helper|Util|Misc)\b/,
     };
@@ -178,8 +178,8 @@ describe('tidiness', () => {
     expect(broken).to.deep.equal([]);
   });
 
-  it('keeps members private by #: at run time, too', () => {
-    // Constructors have no such name, and NestJS injects into parameters.
+  it('declares private members with #, so that they are private at run time too', () => {
+    // Constructors cannot have a # name, and NestJS injects into `private` parameters.
     const byWord = /^ *private (?!constructor\b)|[(]private /m;
     const found = sources.filter((file) => file.endsWith('.ts') && byWord.test(read(file)));
     expect(found).to.deep.equal([]);
@@ -210,7 +210,7 @@ describe('tidiness', () => {
     );
   });
 
-  it('has built nothing whose source is gone: mocha would run it', () => {
+  it('has no build output whose source is gone, which mocha would run', () => {
     const emitted = ['apps', 'libs', 'e2e'].flatMap((folder) =>
       readdirSync(join(root, 'dist', folder), { recursive: true, encoding: 'utf8' }).map((name) =>
         join(folder, name),
@@ -222,14 +222,14 @@ describe('tidiness', () => {
     expect(orphans).to.deep.equal([]);
   });
 
-  it('lets pure libraries read no clock and no global randomness', () => {
+  it('keeps pure libraries from using the clock or global randomness', () => {
     const pure = sources.filter(
       (file) =>
         /^libs\/(compose|gateway|model|orchestrator|scheduler|balancer|sim)\/src\/|^libs\/raft\/src\/core\/|^libs\/network\/src\/allocation\//.test(
           file,
         ) &&
         !file.endsWith('.spec.ts') &&
-        // The one file of the simulation that meets the outside: it takes arguments and prints.
+        // The simulation's only impure file: it reads arguments and prints.
         file !== 'libs/sim/src/main.ts' &&
         !file.includes('/testing/') &&
         !file.includes('/simulation/'),

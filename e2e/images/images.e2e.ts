@@ -322,7 +322,8 @@ describe('images', function () {
     const history = await cluster.docker(['history', '--format', '{{.Comment}}|{{.Size}}', 'committed:1']);
     expect(history.split('\n').map((line) => line.split('|')[0])).to.deep.equal(['why', 'by hand']);
     const refused = await cluster.tryDocker(['rmi', 'imported:1']);
-    // Removing the base image removes only its name. Its layers remain as part of the committed image.
+    // Refused while the container exists. Afterwards only the name is removed, and the image remains as the base of the
+    // committed one.
     expect(refused.code).to.equal(1);
     await cluster.docker(['rm', 'changed']);
     await cluster.docker(['rmi', 'imported:1']);

@@ -153,7 +153,7 @@ describe('docker run on overlay networks', function () {
     await on(2, 'rm', '-f', 'six-2');
   });
 
-  it('assigns addresses from several subnets, until their ranges are used up', async () => {
+  it('assigns addresses from several subnets, within their ranges', async () => {
     // The CLI sends them in any order.
     const ranges = ['10.91.0', '10.92.0'].flatMap((subnet) => [
       '--subnet',

@@ -216,7 +216,7 @@ describe('exec, run, forward and private ports', function () {
     // Not node 1, which shares this machine's own network.
     const onNode = (node: 2 | 3, line: string): Promise<string> =>
       shell({}, `ip netns exec enxame-${cluster.name}-node-${node} sh -c '${line}'`);
-    /** Each connection that works, as `CLIENT>NODE:PORT`, for IPv4 and for IPv6. */
+    /** Returns each connection that works, as `CLIENT>NODE:PORT`, for IPv4 and for IPv6. */
     const openWays = (): Promise<string[]> =>
       Promise.all(
         [v4, v6].map(async (prefix) => {

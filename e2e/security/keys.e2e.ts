@@ -1,4 +1,4 @@
-/** The keys of a cluster, through the stock docker CLI: the log encrypted and locked; backup and restore. */
+/** Tests a cluster's keys through the stock docker CLI: log encryption, autolock, backup and restore. */
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -32,10 +32,10 @@ describe('keys of a cluster', function () {
     await eventually('another manager process', 20_000, async () => cluster.managerPid(1) !== pid);
   }
 
-  /** What `docker swarm unlock-key` and `update --autolock` print has the key in a line of its own. */
+  /** Extracts the key from the output of `docker swarm unlock-key` or `update --autolock`. */
   const keyIn = (text: string): string => /SWMKEY-1-[A-Za-z0-9+/]{43}/.exec(text)?.[0] ?? '';
 
-  it('writes nothing of the log in the clear', () => {
+  it('writes no part of the log in plaintext', () => {
     const files = readdirSync(raftDir, { recursive: true, encoding: 'utf8' })
       .filter((name) => /\.(wal|snapshot)$/.test(name))
       .map((name) => join(raftDir, name));
@@ -43,7 +43,7 @@ describe('keys of a cluster', function () {
     for (const file of files) expect(readFileSync(file).includes(secretWord), file).to.equal(false);
   });
 
-  it('gives a stack its secrets and configs, on no disk of any node in the clear', async () => {
+  it("gives a stack its secrets and configs, without storing them in plaintext on any node's disk", async () => {
     await loadBusybox(cluster);
     const word = 'hush-nobody-may-read-this';
     const folder = mkdtempSync(join(tmpdir(), 'enxame-secret-'));
@@ -86,7 +86,7 @@ configs: { motd: { file: ./motd, template_driver: golang } }
     }
   });
 
-  it('shows the log of a running manager to who has its keys', async () => {
+  it('shows the log of a running manager to a user who has its keys', async () => {
     const inspected = await enxame('raft', 'inspect', raftDir, '--entries');
     expect(inspected.code, inspected.stderr).to.equal(0);
     expect(inspected.stdout).to.match(/term +\d+\nvote +[0-9a-f]{16}\ncommit +\d+\nentries +1-\d+\nmembers/);
@@ -97,7 +97,7 @@ configs: { motd: { file: ./motd, template_driver: golang } }
     expect((JSON.parse(json.stdout) as { entryList: unknown[] }).entryList).to.have.length(5);
   });
 
-  it('locks a manager that starts again, and lets it start with the key', async () => {
+  it('locks a restarted manager, and unlocks it with the key', async () => {
     const key = keyIn(await cluster.docker(['swarm', 'update', '--autolock=true']));
     expect(key).to.not.equal('');
     expect(await cluster.docker(['swarm', 'unlock-key', '-q'])).to.equal(key);
@@ -117,14 +117,14 @@ configs: { motd: { file: ./motd, template_driver: golang } }
     await untilState('locked');
 
     await cluster.docker(['swarm', 'unlock'], { input: `${key}\n` });
-    // At once: the command returns when the manager serves.
+    // No need to wait: the unlock command returns only when the manager is serving.
     expect(await cluster.docker(['info', '-f', '{{.Swarm.LocalNodeState}}'])).to.equal('active');
     expect(await cluster.docker(['node', 'inspect', 'self', '-f', '{{.Spec.Labels.word}}'])).to.equal(
       secretWord,
     );
   });
 
-  it("keeps the node's own key sealed, and brings it back with the key when everything was killed", async () => {
+  it("keeps the node's own key sealed, and unseals it with the unlock key after all processes were killed", async () => {
     const key = await cluster.docker(['swarm', 'unlock-key', '-q']);
     const identity = (): string =>
       readFileSync(`${cluster.stateDir}/node-1/certificates/node-identity.pem`, 'utf8');
@@ -148,7 +148,7 @@ configs: { motd: { file: ./motd, template_driver: golang } }
     expect(isSealed()).to.equal(true);
   });
 
-  it('takes a new unlock key, after which the old one opens nothing', async () => {
+  it('rotates the unlock key, after which the old one no longer works', async () => {
     const before = await cluster.docker(['swarm', 'unlock-key', '-q']);
     const key = keyIn(await cluster.docker(['swarm', 'unlock-key', '--rotate']));
     expect(key).to.not.equal(before);
@@ -172,7 +172,7 @@ configs: { motd: { file: ./motd, template_driver: golang } }
       return stored?.kind === 'sealed' ? stored.open(key) : undefined;
     });
 
-  /** As if everything had been killed between the two files that an unlock key seals. */
+  /** Simulates a crash between rewriting the two files that an unlock key seals. */
   async function sealIdentityWith(present: string, other: string): Promise<void> {
     writeNodeIdentity(stateDir, await opensWith(present), other);
   }
@@ -192,7 +192,7 @@ configs: { motd: { file: ./motd, template_driver: golang } }
     );
   });
 
-  it('refuses a second agent or manager on the folder of one that runs, which goes on', async () => {
+  it('refuses a second agent or manager on the directory of a running one, which keeps running', async () => {
     const agent = await run(process.execPath, [
       enxameMain.replace('enxame.js', 'agent.js'),
       '--config',

@@ -17,7 +17,7 @@ describe("a former manager's certificate", function () {
   const status = (as: NodeIdentity, node: number, path = '/containers/json', body?: object) =>
     engineStatus(cluster, { as, node, path, ...(body && { body }) });
 
-  /** The first answer of the leader's Raft port to a new member with this certificate. */
+  /** Returns the first response of the leader's Raft port to a new member with this certificate. */
   async function raftAnswer({
     identity,
     keyPem,
@@ -79,7 +79,7 @@ describe("a former manager's certificate", function () {
     expect(await raftAnswer(former)).to.contain('is not a manager of this cluster');
   });
 
-  it('stays refused after its removal by a node that restarts without a leader', async () => {
+  it('is still refused after its removal, even by a node that restarts without a leader', async () => {
     await cluster.docker(['node', 'rm', '--force', `node-${demoted}`]);
     const manager = cluster.managerPid(leader);
     process.kill(manager, 'SIGSTOP');

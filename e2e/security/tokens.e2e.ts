@@ -17,7 +17,7 @@ describe('API tokens', function () {
   let follower = 0;
   let other = 0;
 
-  /** Somebody with a home directory of their own and no access to any socket. */
+  /** A user with their own home directory and no access to any socket. */
   class Client {
     readonly env: Record<string, string>;
 

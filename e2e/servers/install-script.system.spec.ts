@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 const script = fileURLToPath(new URL('../../../deploy/package/install.sh', import.meta.url));
 const needed = ['nft', 'ip', 'conntrack', 'mount', 'setpriv', 'choom', 'ionice'];
 
-/** The PATH has nothing that could change this machine. */
+/** Runs the script with a PATH that has no program that could change this machine. */
 function installWith(programs: readonly string[]): { status: number | null; stderr: string } {
   const PATH = mkdtempSync(join(tmpdir(), 'enxame-install-'));
   try {
@@ -91,7 +91,7 @@ describe('install.sh', function () {
     ]);
   });
 
-  /** As version 0.6 installed, with a file that later versions no longer have. */
+  /** Reproduces an installation by version 0.6, with a file that later versions no longer have. */
   const damage = `touch usr/lib/enxame/old; chown 4321 usr/lib/enxame/old
     cp -a --remove-destination usr /; rm usr/lib/enxame/old`;
   const notRoots = `find /usr/lib/enxame /usr/share/doc/enxame $(find usr | sed 's,^,/,') -maxdepth 1 -uid 4321`;
@@ -123,7 +123,7 @@ describe('install.sh', function () {
     }
   });
 
-  it('goes on to its first change when none is missing', () => {
+  it('proceeds to its first change when no program is missing', () => {
     expect(installWith(needed).stderr).to.match(/groupadd: .*not found\n$/);
   });
 });

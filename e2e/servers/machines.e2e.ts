@@ -1,7 +1,7 @@
 /**
- * Enxame on machines as people have them: systemd and udevd, a firewall that denies what comes in and what is routed,
- * addresses in 10.0.1.0/24, a client outside. On the first systemd-networkd runs beside it, on the second a dockerd, on the
- * third a resolver of its own. Each case is named after what it protects.
+ * Tests Enxame on realistic machines: systemd and udevd, a firewall that denies incoming and routed traffic, addresses
+ * in 10.0.1.0/24, and an external client. The first machine also runs systemd-networkd, the second dockerd, and the
+ * third a local resolver. Each test is named after the behaviour that it protects.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import { gatewayAddress } from '../machines/network-segment.js';
 import { dockerd, networkd, resolver } from '../machines/other-programs.js';
 import { testShutdown } from './shutdown.js';
 
-describe('machines as people have them', function () {
+describe('realistic machines', function () {
   this.timeout(400_000);
   const cluster = MachineCluster.ofThisRun('e2e');
   const numbers = [1, 2, 3];
@@ -53,7 +53,7 @@ describe('machines as people have them', function () {
       await answer(`http://${cluster.machine(number).address}:8080/json`, version);
   };
 
-  /** What must be there after whatever happened to the machines. */
+  /** Checks everything that must still work after any disruption of the machines. */
   const allIsThere = async (): Promise<void> => {
     await Promise.all(numbers.map(ready));
     await answers();
@@ -62,7 +62,7 @@ describe('machines as people have them', function () {
     expect(await cluster.machine(3).until(ask, 60_000)).to.include('10.0.0.2');
   };
 
-  it('serves a client outside through every machine`s firewall, while the service grows and is updated', async () => {
+  it("serves an external client through every machine's firewall, while the service is scaled and updated", async () => {
     const first = cluster.machine(1);
     await first.sh(`docker network create -d overlay --attachable front`);
     await first.sh(
@@ -81,14 +81,14 @@ describe('machines as people have them', function () {
     await answers('2');
   });
 
-  it('lets containers find and reach each other over machines whose firewalls deny everything', async () => {
+  it('lets containers find and reach each other across machines whose firewalls deny everything', async () => {
     for (const number of numbers) {
       const ask = `docker run --rm --network front ${busyboxImage} timeout 10 wget -q -O - http://web:8080/json`;
       expect(await cluster.machine(number).sh(ask)).to.include('"version":"2"');
     }
   });
 
-  it('lives beside a dockerd that keeps its socket, and asks a resolver on 127.0.0.1', async () => {
+  it('coexists with a dockerd that keeps its socket, and uses a resolver on 127.0.0.1', async () => {
     const second = cluster.machine(2);
     expect(await second.sh('docker --context default ps --format {{.Names}}')).to.equal('old');
     expect(await second.sh('docker info -f {{.DefaultRuntime}}')).to.equal('enxame');
@@ -122,11 +122,11 @@ describe('machines as people have them', function () {
     expect(await second.sh(master)).to.equal(before);
   });
 
-  it('keeps the network of forty containers that begin to talk at once', async () => {
-    // What udevd changes after the first words is noticed by the later ones.
+  it('keeps the network working for forty containers that start sending at once', async () => {
+    // The second ping detects anything that udevd has changed since the first.
     const talk = `ping -c 1 -W 5 ${gatewayAddress} && sleep 2 && ping -c 1 -W 5 ${gatewayAddress}`;
     const container = JSON.stringify({ Image: busyboxImage, Cmd: ['sh', '-c', talk] });
-    // 40 docker commands would be more work than their containers.
+    // Use curl, because 40 docker commands would cost more than their containers.
     const results = await cluster.machine(1).sh(`
       post() { curl -sS --unix-socket /run/docker.sock -H 'Content-Type: application/json' "http://node/containers/$@"; }
       names=$(seq -f talk%.0f 40)
@@ -136,10 +136,10 @@ describe('machines as people have them', function () {
     expect(results.trim()).to.equal('40 0');
   });
 
-  it('leaves no container`s interface to systemd-networkd', async () => {
+  it('keeps systemd-networkd from managing container interfaces', async () => {
     const first = cluster.machine(1);
     await first.sh(`docker run -d --name still ${busyboxImage} sleep 600`);
-    // It comes to a decision about each.
+    // Wait until networkd has decided whether to manage each interface.
     const setUp = 'networkctl --no-legend | grep -oE " e....-.*" | awk "{print \\$NF}" | sort -u';
     expect(
       await first.until(
@@ -169,7 +169,7 @@ describe('machines as people have them', function () {
     await third.sh('ufw allow 2378/tcp');
   });
 
-  it('has all that a node says in the journal, with levels, and no log that grows', async () => {
+  it('logs to the journal with levels, and writes no log file that grows', async () => {
     const first = cluster.machine(1);
     const said = await first.sh('journalctl -u enxame -o cat');
     expect(said).to.match(/^agent: agent started/m);
@@ -189,7 +189,7 @@ describe('machines as people have them', function () {
     }
   });
 
-  itForRelease('waits for an address that comes late, and goes along with another one', async () => {
+  itForRelease('waits for an address that is assigned late, and follows a change of address', async () => {
     const [third, address] = [cluster.machine(3), '10.0.1.33'];
     await third.reboot({ hasAddress: false });
     await third.until(`docker info 2>&1 | grep "waiting for this node's address 10.0.1.13"`, 60_000);
@@ -197,14 +197,14 @@ describe('machines as people have them', function () {
     const known = 'docker node inspect machine-3 -f "{{.Status.Addr}} {{.ManagerStatus.Addr}}"';
     const first = cluster.machine(1);
     await first.until(`${known} | grep "^${address} ${address}:2377$"`, 60_000);
-    // A lease that ends while the node runs.
+    // Simulate a DHCP lease that expires while the node is running.
     cluster.segment.takeAddress(third.network, address);
     cluster.segment.giveAddress(third.network, third.address);
     await first.until(`${known} | grep "^${third.address} ${third.address}:"`, 60_000);
     await allIsThere();
   });
 
-  it('is whole again after the power of all machines was cut', async () => {
+  it('recovers after all machines lose power', async () => {
     const machines = numbers.map((number) => cluster.machine(number));
     await Promise.all(machines.map((machine) => machine.pullPlug()));
     await Promise.all(machines.map((machine) => machine.boot()));

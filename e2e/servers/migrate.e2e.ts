@@ -1,4 +1,7 @@
-/** `enxame migrate` on a machine as people have it: a dockerd with a Swarm, a stack and a container, and Enxame beside it. */
+/**
+ * Tests `enxame migrate` on a realistic machine: dockerd with a Swarm, a stack and a container, and Enxame installed
+ * beside it.
+ */
 import { expect } from 'chai';
 import { busyboxArchive } from '../harness/busybox-image.js';
 import { eventually } from '../harness/cluster.js';
@@ -6,8 +9,8 @@ import { MachineCluster } from '../machines/cluster.js';
 import { dockerd } from '../machines/other-programs.js';
 
 /**
- * Each start adds what it was given to the page that it serves. Kernels of tests have no IPVS, which Swarm's own balancer
- * needs.
+ * Each start appends the task's secret and config to the page that it serves. The stack avoids Swarm's load balancer,
+ * which needs IPVS, because the test kernels lack it.
  */
 const stack = `version: "3.8"
 services:
@@ -32,7 +35,7 @@ describe('migration from a Docker Swarm', function () {
   this.timeout(300_000);
   const cluster = MachineCluster.ofThisRun('migrate');
   const machine = cluster.machine(1);
-  /** What dockerd's volume holds. */
+  /** The page in dockerd's volume. */
   let page: string;
 
   before(async () => {
@@ -53,7 +56,7 @@ describe('migration from a Docker Swarm', function () {
   });
   after(() => cluster.end());
 
-  /** From a client outside; resolves once it begins with these words. */
+  /** Polls the port from an external client, until the response starts with `words`. */
   const answer = (port: number, words: string): Promise<string> =>
     eventually(`${JSON.stringify(words)} at port ${port}`, 60_000, async () => {
       const url = `http://${machine.address}:${port}/`;
@@ -63,7 +66,7 @@ describe('migration from a Docker Swarm', function () {
   const runningIn = (context: string): Promise<string> =>
     machine.sh(`docker --context ${context} ps --format '{{.Names}}' | cut -d. -f1 | sort | paste -sd,`);
 
-  it('says what will differ, and changes nothing without a yes', async () => {
+  it('lists what will differ, and changes nothing without confirmation', async () => {
     const { code, stdout, stderr } = await machine.trySh('enxame migrate </dev/null');
     expect(code, stderr).to.equal(1);
     expect(stdout)
@@ -74,8 +77,8 @@ describe('migration from a Docker Swarm', function () {
     expect(await runningIn('default')).to.equal('old,shop_web');
   });
 
-  it('brings stack and container over with what they have written, also when it is killed in between', async () => {
-    // dockerd's containers are ending.
+  it('migrates the stack and the container with their data, even if it is killed halfway', async () => {
+    // Kill the migration while it is stopping dockerd's containers.
     await machine.sh(`enxame migrate --yes >/dev/null & migration=$!
       journal=$(docker --context enxame info -f '{{.DockerRootDir}}')/migration/journal.json
       until grep -qs '"phase":"stopping"' $journal || ! kill -0 $migration; do sleep 0.05; done
@@ -93,7 +96,7 @@ describe('migration from a Docker Swarm', function () {
     expect(await machine.sh('enxame migrate --yes')).to.contain('Everything has already been migrated');
   });
 
-  it('gives the cluster addresses beside the site`s, so the machine`s own programs reach its containers', async () => {
+  it("gives the cluster addresses outside the site's network, so that programs on the host can reach its containers", async () => {
     const network = await machine.sh(
       `task=$(docker --context enxame ps -qf name=shop_web)
        docker --context enxame inspect -f '{{range $name, $network := .NetworkSettings.Networks}}{{$name}} {{$network.IPAddress}}{{end}}' $task`,
@@ -103,7 +106,7 @@ describe('migration from a Docker Swarm', function () {
     expect(await machine.sh(`curl -sSm2 http://${address}:8080`)).to.contain(line.trim());
   });
 
-  it('goes back by the command that it named, to what dockerd had', async () => {
+  it("returns to dockerd's earlier state with the command that it suggested", async () => {
     await machine.sh('enxame migrate --back --yes');
     await answer(80, page + line);
     await answer(9000, '');

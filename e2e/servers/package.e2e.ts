@@ -1,4 +1,4 @@
-/** The package as people install it: on Debian with systemd, by dpkg, and away again without a trace. */
+/** Installs the package as users do, with dpkg on Debian with systemd, and removes it without a trace. */
 import { expect } from 'chai';
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ describe('package on a machine', function () {
        find /sys/fs/cgroup -name '*enxame*'; grep -c enxame /proc/self/mountinfo; ps -eo args | grep -c '/[e]nxame/'; true`,
     );
 
-  it('runs, upgrades and goes', async () => {
+  it('runs, upgrades and uninstalls', async () => {
     // The machine's link-local address gets its route when duplicate address detection is over, a second or two after the boot.
     await eventually(
       'its own routes',

@@ -98,14 +98,14 @@ describe('the commands of the README', function () {
     expect(commands.filter((line) => !known.some((beginning) => line.startsWith(beginning)))).to.deep.equal(
       [],
     );
-    // The test scripts are what runs this file, so they are only looked up.
+    // The test scripts would run this file again, so only check that they exist.
     const { scripts } = JSON.parse(readFileSync(join(clone, 'package.json'), 'utf8')) as { scripts: object };
     for (const line of [...all('test'), ...all('slow')])
       expect(scripts).to.have.property(line.split(' ').at(-1)!);
   });
 
   it('start a local cluster, deploy to it and stop it', async function () {
-    // The cluster "dev" of whoever runs the tests has the same cgroups.
+    // A developer's own "dev" cluster would use the same cgroups.
     if (existsSync('/run/enxame/dev')) this.skip();
     const isolate = `mkdir -p ../state /var/lib/enxame && mount --bind ../state /var/lib/enxame &&
       mount -t tmpfs none /run && ip link set lo up`;

@@ -10,7 +10,7 @@ import { clientAddress } from '../machines/network-segment.js';
 describe('alerts about a machine', function () {
   this.timeout(400_000);
   const cluster = MachineCluster.ofThisRun('reboot');
-  /** `--after`, and two checks for problems. */
+  /** The `--after` delay, plus two intervals of the problem check. */
   const alertDueMs = 40_000;
   let receiver: HttpReceiver;
   const sh = (script: string): Promise<string> => cluster.machine(1).sh(script);

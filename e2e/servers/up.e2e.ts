@@ -1,6 +1,6 @@
 /**
- * From a laptop that has only the client, over real ssh: `enxame up`, `status`, `check`, `upgrade` and `machine rm`. The first
- * machine has a sudo user, the second ufw, and the third a login script that prints.
+ * Runs `enxame up`, `status`, `check`, `upgrade` and `machine rm` over real ssh, from a laptop that has only the
+ * client. The first machine has a sudo user, the second has ufw, and the third has a login script that prints output.
  */
 import { expect } from 'chai';
 import { copyFileSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { MachineCluster } from '../machines/cluster.js';
 import { clientPackageBeside, makePackage, nodeDirectory, relabelPackage } from '../machines/installation.js';
 import { Laptop } from '../machines/laptop.js';
 
-/** Until there is a file `end`. */
+/** Sends requests until the file `end` exists. */
 const requests = `while [ ! -e end ]; do
   for machine in 1 2 3; do
     curl -sfm10 -o /dev/null "http://10.0.1.1$machine" && echo answered || echo "machine $machine failed"
@@ -79,7 +79,7 @@ describe('machines over ssh', function () {
     expect(await failureOf('enxame up --yes root@10.0.1.77')).to.contain('Check that the machine is running');
   });
 
-  itForRelease('asks for the sudo password at a terminal, and explains it elsewhere', async () => {
+  itForRelease('asks for the sudo password at a terminal, and explains the problem without one', async () => {
     await laptop.authorize(cluster.machine(1), 'bob');
     await cluster.machine(1).sh('echo "bob:it\'s secret" | chpasswd && usermod -aG sudo bob');
     expect(await failureOf('enxame up bob@10.0.1.11')).to.contain('sudo needs a password, but stdin is not');
@@ -97,7 +97,7 @@ describe('machines over ssh', function () {
     expect(stdout).to.not.contain('secret');
   });
 
-  it('makes a cluster of bare machines, with a docker command that works here and there', async () => {
+  it('creates a cluster from bare machines, with a docker command that works on the laptop and on the machines', async () => {
     const first = await laptop.sh('enxame up --yes --name prod ana@10.0.1.11 root@10.0.1.12');
     expect(first).to.contain('machine-2   open 2377/tcp, 2378/tcp, 2378/udp, 4789/udp, 7443/tcp in ufw');
     expect(first).to.match(/Cluster "prod" is up: 2 machines, 1 manager\.\n {2}docker context use prod\n/);
@@ -111,7 +111,7 @@ describe('machines over ssh', function () {
       'No problems found.',
     );
 
-    // The context leads to the cluster, so only the new machine is named.
+    // The context already points to the cluster, so only the new machine is named.
     const second = await laptop.sh('enxame up --yes --name prod root@10.0.1.13');
     expect(second).to.contain('3 machines, 3 managers; it tolerates the loss of 1 manager.');
     const again = await laptop.sh(`enxame up --yes --name prod ${all}`);

@@ -1,4 +1,4 @@
-/** A cluster is upgraded in place from the first released version, one node after the other, and goes back again. */
+/** Upgrades a cluster in place from the first released version, one node at a time, and downgrades it again. */
 import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { LoadClient } from '../harness/load.js';
 const port = 18_490;
 const firstVersion = 'e70ca73';
 const buildMsMax = 600_000;
-/** On a machine that is busy with other tests. */
+/** Long enough for a machine that is busy with other tests. */
 const restartMsMax = 90_000;
 
 describe(`an upgrade in place from ${firstVersion}`, function () {
@@ -27,7 +27,7 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     earlier = earlierVersion(firstVersion);
     install(earlier, programs);
     cluster.program = join(programs, 'dist/programs/enxame.js');
-    // A busy machine takes longer than seconds to start an agent; a node that is down gives its tasks to others.
+    // A busy machine needs more than a few seconds to start an agent, and a node that is down loses its tasks.
     await cluster.up(['--heartbeat-ms', '20000']);
     await cluster.docker(['load', '-q', '-i', cluster.demoImage('1')]);
     await cluster.serveDemo('web', { port, replicas: 6 });
@@ -44,7 +44,7 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     rmSync(programs, { recursive: true, force: true });
   });
 
-  /** Every container with its process: one that was restarted has another. */
+  /** Returns every container with its PID, which would change if the container were restarted. */
   async function containers(): Promise<string[]> {
     const tasks = await cluster.allRunning('web', 6, 60_000);
     const alone = await cluster.docker(['inspect', '--format', '{{.Id}} {{.State.Pid}}', 'alone'], {
@@ -61,7 +61,10 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     return new Map(body.map(({ Description }) => [Description.Hostname, Description.Engine.EngineVersion]));
   };
 
-  /** What `systemctl restart enxame` does: the agent ends, and its manager; launcher and shims stay. */
+  /**
+   * Does what `systemctl restart enxame` does: the agent and its manager exit, while the launcher and shims keep
+   * running.
+   */
   async function restart(node: number, expected: RegExp): Promise<void> {
     const pid = cluster.agentPid(node);
     process.kill(pid, 'SIGTERM');
@@ -80,7 +83,7 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     return Number(pids.find(isIt));
   }
 
-  /** The launcher that starts it is the agent's own. */
+  /** Checks that the node can start a container, which uses the launcher of the agent's own version. */
   async function startsContainers(node: number): Promise<void> {
     const name = `new-${node}`;
     await cluster.docker(['run', '-d', '--name', name, 'enxame/demo:1'], { node });
@@ -88,7 +91,10 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     await cluster.docker(['rm', '-f', name], { node });
   }
 
-  /** As docs/contributing/networking.md has it: the first version looks for containers' routes in the main table. */
+  /**
+   * Runs the script from docs/contributing/networking.md. The first version looks for containers' routes in the main
+   * table.
+   */
   async function copyRoutes(node: number): Promise<void> {
     const guide = readFileSync(join(ownTree, 'docs/contributing/networking.md'), 'utf8');
     const script = /```\n(table=[\s\S]*?)```/.exec(guide)?.[1] ?? '';
@@ -114,7 +120,7 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     return result.failures;
   }
 
-  it('goes node by node without a failed request or a restarted container', async () => {
+  it('upgrades node by node without a failed request or a restarted container', async () => {
     const failures = await underTraffic(async () => {
       install(ownTree, programs);
       for (const node of [2, 3, 1]) {
@@ -132,7 +138,7 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     running = await containers();
   });
 
-  it('keeps old and new containers of a bridge network in touch', async () => {
+  it('keeps old and new containers on a bridge network connected', async () => {
     const docker = (...args: string[]): Promise<string> => cluster.docker(args, { node: 2 });
     await loadBusybox(cluster, 2);
     await docker(
@@ -183,7 +189,7 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     await cluster.docker(['service', 'rm', 'there']);
   });
 
-  it('goes back node by node without a restarted container', async () => {
+  it('downgrades node by node without a restarted container', async () => {
     await underTraffic(async () => {
       install(earlier, programs);
       for (const node of [2, 3, 1]) {

@@ -1,4 +1,4 @@
-/** What the two ends of a session refuse to believe of each other, over real gRPC and mutual TLS on loopback. */
+/** Tests the claims that each end of a session rejects from the other, over real gRPC and mutual TLS on loopback. */
 import { eventually } from '#libs/concurrency/testing';
 import type { ClusterEvent, NodeId } from '#libs/model';
 import { expect } from 'chai';
@@ -108,7 +108,7 @@ describe('claims in a session', function () {
     expect(cluster.events).to.have.length(1);
   });
 
-  it('a node does not take a former manager for its leader', async () => {
+  it('a node does not accept a former manager as its leader', async () => {
     const { agent } = await join('worker');
     const { nodeId } = cluster.managers[0]!.identity();
     agent.managers.replaceRoster({ managerIds: [], demotedAtMs: { [nodeId]: Date.now() } });
@@ -117,7 +117,7 @@ describe('claims in a session', function () {
     expect([agent.client.connected, agent.told]).to.deep.equal([false, []]);
   });
 
-  it('a node hears of a promotion before the new manager has joined the others', async () => {
+  it('a node learns of a promotion before the new manager has joined the others', async () => {
     const [{ agent }, { id }] = [await join('worker'), await join('promoted')];
     agent.client.start();
     await eventually('the first roster', () => agent.managers.roster.managerIds.length === 1);

@@ -1,4 +1,7 @@
-/** Certificates from a time when the clock was ahead, over real gRPC and mutual TLS on loopback. TLS always has the right time. */
+/**
+ * Tests certificates that were issued while the clock was ahead, over real gRPC and mutual TLS on loopback. TLS always
+ * uses the real time.
+ */
 import { eventually } from '#libs/concurrency/testing';
 import {
   createCertificateRequest,
@@ -21,7 +24,7 @@ describe('a clock that was ahead', function () {
   const isValid = (pem: string): boolean => notYetValid('it', pem, Date.now()) === undefined;
   const managerIsValid = (): boolean => isValid(cluster.tlsOf(0).certificatePem);
 
-  /** A stopped worker whose certificate was issued so many days from now. */
+  /** Returns the identity of a stopped worker whose certificate was issued `days` in the future. */
   async function workerFrom(days: number): Promise<NodeIdentity> {
     const agent = await cluster.addAgent('worker');
     agent.stop();
@@ -37,7 +40,7 @@ describe('a clock that was ahead', function () {
   });
   afterEach(() => cluster.stop());
 
-  it('when the cluster was created leaves a root that is valid, and the manager renews its own', async () => {
+  it('when the cluster was created still leaves a valid root, and the manager renews its own certificate', async () => {
     cluster.aheadMs = 100 * dayMs;
     await cluster.start();
     expect(managerIsValid()).to.equal(false);
@@ -46,7 +49,7 @@ describe('a clock that was ahead', function () {
     await cluster.addAgent('worker');
   });
 
-  it('leaves a worker the same node, without a join token', async () => {
+  it('does not cost a worker its identity, and needs no join token', async () => {
     await cluster.start();
     const early = await workerFrom(100);
     const options = cluster.identityOptions('worker');
@@ -58,7 +61,7 @@ describe('a clock that was ahead', function () {
     expect([renewed.identity, isValid(renewed.certificatePem)]).to.deep.equal([early.identity, true]);
   });
 
-  it('opens no way to a certificate for another key, an expired certificate or a removed node', async () => {
+  it('does not allow a renewal for another key, an expired certificate or a removed node', async () => {
     await cluster.start();
     const { certificatePem, keyPem, identity } = await workerFrom(100);
     const failure = async (pem: string, key?: string): Promise<unknown> =>
@@ -74,7 +77,7 @@ describe('a clock that was ahead', function () {
     expect(await failure(certificatePem, keyPem)).to.contain('not part of this cluster');
   });
 
-  it('on a manager is named by the nodes that cannot connect', async () => {
+  it('on a manager is reported by the nodes that cannot connect', async () => {
     await cluster.start();
     const { renewer } = await cluster.addAgent('worker');
     renewer.stop();
@@ -88,7 +91,7 @@ describe('a clock that was ahead', function () {
     );
   });
 
-  it('is not taken for the cause by a node whose own clock is behind: it keeps its certificate and says why', async () => {
+  it('is not blamed by a node whose own clock is behind: the node keeps its certificate and says why', async () => {
     await cluster.start();
     const first = await cluster.addAgent('worker');
     first.stop();

@@ -1,4 +1,4 @@
-/** Certificates of running managers and agents: replaced under sessions that go on. */
+/** Replaces the certificates of running managers and agents without interrupting their sessions. */
 import { eventually } from '#libs/concurrency/testing';
 import type { Change, Cluster } from '#libs/model';
 import {
@@ -40,7 +40,7 @@ describe('certificates of a running cluster', function () {
   let second: LiveAgent;
   let worker: LiveAgent;
 
-  /** Made so many days ago. */
+  /** Creates the cluster as if it had been created `daysAgo` days ago. */
   async function make(daysAgo = 0): Promise<void> {
     live = new LiveCluster();
     live.aheadMs = -daysAgo * 24 * hourMs;
@@ -62,7 +62,7 @@ describe('certificates of a running cluster', function () {
   const patch = (fields: Partial<Cluster>): Promise<unknown> =>
     live.store.propose([{ op: 'patch', table: 'clusters', id: cluster().id, fields } as Change]);
 
-  /** As an update of the cluster's settings does it. */
+  /** Applies a CA configuration, as an update of the cluster's settings does. */
   async function ask(CAConfig: SentCaConfig): Promise<void> {
     const sources = { signer: new ExternalSigner({ tls: () => live.tlsOf(0) }), nowMs: live.nowMs() };
     const change = await requestedRoot(CAConfig, cluster(), sources);
@@ -74,7 +74,7 @@ describe('certificates of a running cluster', function () {
     await ask({ ForceRotate: Date.now() });
   }
   const over = (): boolean => cluster().rootRotation === undefined;
-  /** Agents that are there, and both managers, hold what the cluster wants. */
+  /** Whether these agents and both managers have the root and issuer that the cluster wants. */
   const allAsWanted = (agents: LiveAgent[]): boolean =>
     [...agents.map(({ renewer }) => renewer.identity), live.tlsOf(0), live.tlsOf(1)].every(
       (pems) => JSON.stringify(heldTls(pems)) === JSON.stringify(wantedTls(cluster())),
@@ -84,7 +84,7 @@ describe('certificates of a running cluster', function () {
     for (const agent of agents) expect([agent.begun, agent.ended]).to.deep.equal([1, 0]);
   };
 
-  it('get another root, with every session unbroken; tokens name the new one', async () => {
+  it('get a new root without breaking any session, and the join tokens name the new root', async () => {
     const before = cluster();
     await rotate();
     await eventually('the end of the rotation', over);
@@ -99,20 +99,20 @@ describe('certificates of a running cluster', function () {
         ({ tls }) => tls?.trustRootPem === cluster().rootCa.certificatePem,
       ),
     );
-    // What is on disk is what is held: a start now comes back.
+    // The identity on disk matches the one in memory, so the agent could reconnect after a restart.
     expect(live.identityOnDisk('worker')).to.deep.equal(worker.renewer.identity);
     const late = await live.addAgent('late');
     expect(late.renewer.identity.rootCertificatePem).to.equal(cluster().rootCa.certificatePem);
   });
 
-  it('wait for a node that is down, over a change of leader, and take it in when it comes back', async () => {
+  it('wait for a node that is down, across a change of leader, and include it when it returns', async () => {
     worker.stop();
     await rotate();
     await eventually('the others have theirs', () => allAsWanted([first, second]));
     await live.lead();
     await eventually('the others are back', () => first.begun === 2 && second.begun === 2);
     expect(over()).to.equal(false);
-    // Whoever joins meanwhile does so by the old token, and trusts the old root.
+    // A node that joins meanwhile uses the old token, and trusts the old root.
     const late = await live.addAgent('late');
     expect(hasIssuer(heldTls(late.renewer.identity), wantedTls(cluster()))).to.equal(true);
     expect(over()).to.equal(false);
@@ -130,7 +130,7 @@ describe('certificates of a running cluster', function () {
     await rotate();
     const wanted = wantedTls(cluster());
     const isRenewed = ({ renewer }: LiveAgent): boolean => hasIssuer(heldTls(renewer.identity), wanted);
-    // As the leader before has told them.
+    // Simulate the previous leader having told the agents about the rotation.
     for (const { renewer } of live.agents) renewer.follow(wanted);
     await eventually('all have a new certificate', () => live.agents.every(isRenewed));
     release();
@@ -146,9 +146,9 @@ describe('certificates of a running cluster', function () {
     await eventually('the end of the rotation', over);
   });
 
-  it('let a node in that was away when the trust changed', async () => {
+  it('admit a node that was away when the trusted root changed', async () => {
     await rotate();
-    // It has its certificate of the new root, but never heard that the old one is not trusted any more.
+    // The worker has a certificate from the new root, but never learns that the old root is no longer trusted.
     await eventually('its new certificate', () =>
       hasIssuer(heldTls(worker.renewer.identity), wantedTls(cluster())),
     );
@@ -162,7 +162,7 @@ describe('certificates of a running cluster', function () {
     await eventually('its trust', () => allAsWanted([again]));
   });
 
-  it('let a node in that was away when the trust changed, and the root after that one has begun', async () => {
+  it('admit a node that was away when the trusted root changed, even after the next rotation has begun', async () => {
     await rotate();
     await eventually('its new certificate', () =>
       hasIssuer(heldTls(worker.renewer.identity), wantedTls(cluster())),
@@ -178,7 +178,7 @@ describe('certificates of a running cluster', function () {
     await eventually('the trust of all', () => allAsWanted([first, second, again]));
   });
 
-  it('go back to the old root when the rotation is given up', async () => {
+  it('return to the old root when the rotation is abandoned', async () => {
     worker.stop();
     await rotate();
     await eventually('the others have theirs', () => allAsWanted([first, second]));
@@ -187,7 +187,7 @@ describe('certificates of a running cluster', function () {
     unbroken([first, second]);
   });
 
-  it('go on to a third root where a second rotation begins in the first', async () => {
+  it('move to a third root when a second rotation begins during the first', async () => {
     worker.stop();
     await rotate();
     await eventually('the others have theirs', () => allAsWanted([first, second]));
@@ -198,12 +198,12 @@ describe('certificates of a running cluster', function () {
     unbroken([first, second]);
   });
 
-  it("have keys that are sealed on a manager's disk while managers lock themselves, and only there", async () => {
+  it('have keys that are sealed on disk only on managers, and only while autolock is on', async () => {
     const unlockKey = makeUnlockKey(randomBytes(32));
     const lay = readFileSync(`${live.folder}/second/certificates/node-identity.pem`, 'utf8');
     await patch({ unlockKey });
     const text = (): string => readFileSync(`${live.folder}/second/certificates/node-identity.pem`, 'utf8');
-    // A key that lay there in the open is not the one that is kept.
+    // A key that was once stored unencrypted is replaced, not just sealed.
     await eventually('another key, sealed', () => second.renewals === 1 && text().includes('ENCRYPTED'));
     expect(text()).to.not.contain('BEGIN PRIVATE KEY');
     expect(second.renewer.identity.keyPem).to.not.equal(/-----BEGIN PRIVATE[^]+?KEY-----\n/.exec(lay)?.[0]);
@@ -232,8 +232,8 @@ describe('certificates of a running cluster', function () {
     unbroken(agents());
   });
 
-  it('are renewed in time by agents and managers, with every session unbroken', async () => {
-    // TLS has the machine's own clock: what is issued in the past is to be valid now.
+  it('are renewed in time by agents and managers, without breaking any session', async () => {
+    // TLS uses the machine's real clock, so certificates issued in the simulated past must still be valid now.
     await makeLong(60);
     const before = [live.tlsOf(0), live.tlsOf(1)].map(({ certificatePem }) => certificatePem);
     await patch({ spec: { ...cluster().spec, CAConfig: { NodeCertExpiry: 2 * hourMs * 1_000_000 } } });
@@ -250,12 +250,12 @@ describe('certificates of a running cluster', function () {
     live.aheadMs = 0;
     await renewed(2, between);
     unbroken(agents());
-    // New sessions begin with them, too.
+    // New sessions also work with the renewed certificates.
     await live.lead();
     await eventually('all are back', () => agents().every(({ begun }) => begun === 2));
   });
 
-  it('of a node that was off past its end: by a fresh token it joins again, by an old one it hears what to do', async () => {
+  it('of a node that was off until they expired: it rejoins with a fresh token, and with an old one is told what to do', async () => {
     const old = live.identityOptions('asleep');
     const asleep = await live.addAgent('asleep');
     asleep.stop();
@@ -274,7 +274,7 @@ describe('certificates of a running cluster', function () {
     expect(again.renewer.identity.notAfterMs).to.be.greaterThan(Date.now());
   });
 
-  it('have ended under a running agent: it comes as after a start', async () => {
+  it('have expired while the agent runs: the agent recovers as it does at startup', async () => {
     worker.stop();
     const identity = await live.expire(worker, cluster().rootCa, `${live.folder}/worker`);
     await new Promise<void>((resolve) => {
@@ -292,7 +292,7 @@ describe('certificates of a running cluster', function () {
     await live.expire(second, cluster().rootCa, config.stateDir);
     const nodes = live.store.view().nodes.size;
     const message = `node ${identity.nodeId} is not part of this cluster`;
-    // What its manager answers once the others have told it.
+    // Simulates the local manager's response once the other managers have told it of its removal.
     const server = createHttpServer((_request, response) =>
       response.writeHead(403).end(JSON.stringify({ message })),
     );
@@ -308,7 +308,7 @@ describe('certificates of a running cluster', function () {
     expect(live.store.view().nodes.size).to.equal(nodes);
   });
 
-  it('are not there for whoever asks another port', async () => {
+  it("cannot be obtained from a port that is not a manager's", async () => {
     const other = createServer((socket) =>
       socket.on('error', () => undefined).end('HTTP/1.1 400 Bad Request\r\n\r\n'),
     );
@@ -344,7 +344,7 @@ describe('certificates of a running cluster', function () {
       );
     };
 
-    it('have its signature on every certificate, and lose nothing while it does not answer', async () => {
+    it('are all signed by the external CA, and keep working while it does not answer', async () => {
       await ask({ ExternalCAs: external(), SigningCACert: root.certificatePem });
       await eventually('the end of the rotation', over);
       await eventually('the trust of all', () => allAsWanted(agents()));
@@ -371,7 +371,7 @@ describe('certificates of a running cluster', function () {
       unbroken(agents());
     });
 
-    it('have expired on a manager: it says what to do, and gets another one once the CA answers', async () => {
+    it('have expired on a manager: it says what to do, and gets a new one once the CA answers', async () => {
       await ask({ ExternalCAs: external(), SigningCACert: root.certificatePem });
       await eventually('the end of the rotation', over);
       const late = await live.restartExpired(second, 'r2', root);
@@ -388,7 +388,7 @@ describe('certificates of a running cluster', function () {
       await open.close();
     });
 
-    it('go back to a root of their own, which the external one certifies', async () => {
+    it("return to the cluster's own root, which the external CA cross-signs", async () => {
       await ask({ ExternalCAs: external(), SigningCACert: root.certificatePem });
       await eventually('the end of the rotation', over);
       const { ExternalCAs = [] } = cluster().spec.CAConfig ?? {};

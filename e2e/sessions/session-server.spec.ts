@@ -50,9 +50,9 @@ describe('sessions', () => {
   let port: number;
   let rpc: RpcServer;
   let term: number;
-  /** Where a manager that does not lead sends agents. */
+  /** The address to which a non-leader manager redirects agents. */
   let elsewhere: string | undefined;
-  /** How often a manager that does not lead was asked for the leader. */
+  /** The number of times that a non-leader manager was asked for the leader. */
   let asked: number;
   let events: ClusterEvent[];
   const agents: TestAgent[] = [];
@@ -177,7 +177,7 @@ describe('sessions', () => {
           id: service,
           spec: { Name: 'web', TaskTemplate: {} },
           revisionId: revision,
-          // Every node balances what is published on every node.
+          // Every node load-balances an ingress port.
           endpoint: { mode: 'vip', virtualIps: [], ports: [port] },
         },
       },
@@ -227,7 +227,7 @@ describe('sessions', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('makes the cluster once, with its first node, tokens and the ingress network', async () => {
+  it('creates the cluster once, with its first node, tokens and the ingress network', async () => {
     const { cluster, nodes, networks } = store.view();
     expect(cluster?.joinTokens.worker).to.match(/^SWMTKN-1-/);
     expect(
@@ -247,7 +247,7 @@ describe('sessions', () => {
     expect(store.view().cluster?.id).to.equal(cluster?.id);
   });
 
-  it('tells a node what it is, and marks one that leaves for good as down at once', async () => {
+  it('tells a node its role, and marks a node that leaves the cluster as down at once', async () => {
     const identity = await joinAs('worker');
     const agent = connect(identity, '10.9.9.9');
     const { nodeId } = identity.identity;
@@ -263,7 +263,7 @@ describe('sessions', () => {
     expect(store.view().nodes.get(nodeId)?.status.message).to.equal('the node has left the cluster');
   });
 
-  it('hears that an agent is restarted', async () => {
+  it('records that an agent is restarting', async () => {
     const identity = await joinAs('worker');
     const agent = connect(identity, '10.9.9.7');
     const status = () => store.view().nodes.get(identity.identity.nodeId)?.status;
@@ -279,7 +279,7 @@ describe('sessions', () => {
     expect(status()?.message).to.equal("the node's connection to the leader was closed");
   });
 
-  it('knows which nodes cannot start containers, and until when', async () => {
+  it('tracks which nodes cannot start containers, and when they can again', async () => {
     const identity = await joinAs('worker');
     const agent = connect(identity, '10.9.9.8');
     const status = () => store.view().nodes.get(identity.identity.nodeId)?.status;
@@ -294,7 +294,7 @@ describe('sessions', () => {
     expect(status()).to.deep.include({ state: 'ready', message: '' });
   });
 
-  it('lets a node in by token, the same one again, and refuses wrong tokens', async () => {
+  it('admits a node by token, admits the same node again, and refuses wrong tokens', async () => {
     const identity = await joinAs('worker');
     const node = store.view().nodes.get(identity.identity.nodeId);
     expect(node).to.include({ index: 2 });
@@ -361,7 +361,7 @@ describe('sessions', () => {
     await eventually('out of both sets', () =>
       [manager, worker].every((agent) => !agent.endpoints().includes('t1')),
     );
-    // The manager's node has been told but has not acknowledged: the worker still hears "running".
+    // The manager's node has not acknowledged the change yet, so the worker still sees "running".
     expect(worker.desired('t1')).to.equal('running');
     manager.applies = true;
     manager.client.applied(manager.set.generation);
@@ -386,7 +386,7 @@ describe('sessions', () => {
     expect(stateOf(identity.identity.nodeId)).to.equal('disconnected');
   });
 
-  it("takes no jump of the machine's clock for the silence of its nodes", async () => {
+  it('does not mistake a jump of the system clock for missed heartbeats', async () => {
     await shortenHeartbeats();
     const identity = await joinAs('worker');
     const { nodeId } = identity.identity;
@@ -396,7 +396,7 @@ describe('sessions', () => {
     const unwatch = store.watch(() => states.add(stateOf(nodeId)));
     const machineNowMs = Date.now;
     try {
-      // There and back, at any moment between two heartbeats.
+      // Jump forward and back, at varying points between two heartbeats.
       for (let jump = 0; jump < 12; jump++) {
         Date.now = () => machineNowMs() + (jump % 2 === 0 ? 3_600_000 : 0);
         const before = looks;
@@ -435,7 +435,7 @@ describe('sessions', () => {
     expect([...states].filter((state) => state !== 'ready')).to.deep.equal([]);
   });
 
-  it('builds everything anew after a restart, from the store and from what agents report', async () => {
+  it("rebuilds its state after a restart, from the store and from the agents' reports", async () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     await putService([{ id: 't1', nodeId: identity.identity.nodeId }]);
@@ -444,7 +444,7 @@ describe('sessions', () => {
     await eventually('starting', () => taskState('t1') === 'starting');
     const before = worker.set.generation;
     await stopManager();
-    // It goes on while nobody listens; the leader hears of it later.
+    // The task progresses while the leader is down. The leader learns of it later.
     worker.report('t1', 'running');
     await startManager();
     await eventually('told again', () => worker.told.filter(({ complete }) => complete).length === 2);
@@ -454,12 +454,12 @@ describe('sessions', () => {
     await eventually('balanced', () => worker.endpoints().includes('t1'));
   });
 
-  it('sends agents to the leader when it does not lead, and takes them again when it does', async () => {
+  it('redirects agents to the leader while it is not the leader, and accepts them again when it is', async () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     await eventually('connected', () => worker.client.connected);
     const before = worker.set.generation;
-    // Stands for the leader's address: the same server, reached another way.
+    // Stands in for the leader's address: the same server under another name.
     elsewhere = `localhost:${port}`;
     server.stop();
     await eventually('left', () => !worker.client.connected);
@@ -470,7 +470,7 @@ describe('sessions', () => {
     expect(stateOf(identity.identity.nodeId)).to.equal('ready');
   });
 
-  it('is told no list of managers by one that knows no leader, whose list may be an old one', async () => {
+  it('gets no list of managers from a manager that knows no leader, whose list may be stale', async () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     await eventually('connected', () => worker.client.connected);
@@ -484,12 +484,12 @@ describe('sessions', () => {
     await eventually('back', () => worker.client.connected);
   });
 
-  it('leaves a leader that hangs when another one calls', async () => {
+  it('leaves a leader that hangs when another leader announces itself', async () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     const complete = (): number => worker.told.filter((delta) => delta.complete).length;
     await eventually('connected', () => worker.client.connected && complete() === 1);
-    // From where it is already, the call changes nothing.
+    // An announcement from the current leader changes nothing.
     worker.client.leaderIs(`127.0.0.1:${port}`);
     expect(worker.client.connected).to.equal(true);
     worker.client.leaderIs(`localhost:${port}`);
@@ -497,7 +497,7 @@ describe('sessions', () => {
     await eventually('connected anew', () => worker.client.connected && complete() === 2);
   });
 
-  it('keeps its nodes when a restored backup calls them, until that is to take over', async () => {
+  it('keeps its nodes when a restored backup contacts them, unless the restore is a takeover', async () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     await eventually('connected', () => worker.client.connected);
@@ -543,7 +543,7 @@ describe('sessions', () => {
     expect(store.view().nodes.get(identity.identity.nodeId)?.status.enginePort).to.equal(2378);
   });
 
-  it('says where else an image is, and passes events on with the name of their node', async () => {
+  it('finds other nodes that have an image, and forwards events with the name of their node', async () => {
     const manager = connect(await localIdentity(), '127.0.0.1');
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
@@ -584,7 +584,7 @@ describe('sessions', () => {
     expect(events[0]).to.include({ Action: 'die', nodeId: identity.identity.nodeId });
   });
 
-  it('ends the session of a node that was removed, and lets it in no more', async () => {
+  it('ends the session of a node that was removed, and refuses it afterwards', async () => {
     const identity = await joinAs('worker');
     const worker = connect(identity, '10.9.9.9');
     await eventually('connected', () => worker.client.connected);

@@ -1,5 +1,5 @@
 /**
- * The main job, from installation to removal, on a server with nothing prepared: Debian 13, or Debian 12 with
+ * Tests the main use case, from installation to removal, on an unprepared server: Debian 13, or Debian 12 with
  * ENXAME_STOCK_RELEASE=12. The steps build on each other. Every command is slow under emulation, so there are few.
  */
 import { expect } from 'chai';
@@ -95,7 +95,7 @@ describe(`a stock Debian ${release} server`, function () {
     await server.awaitPage(page, 'version 2, password sesame');
   });
 
-  it('runs commands in the task, which is confined and limited, and has DNS and a way out', async () => {
+  it('runs commands in the task, which is confined and limited, and has DNS and outbound access', async () => {
     const outside = spawn('nsenter', server.clientArguments('busybox', 'nc', '-l', '-p', '7000'));
     outside.stdin.end('hello from outside\n');
     try {
@@ -118,7 +118,7 @@ describe(`a stock Debian ${release} server`, function () {
     }
   });
 
-  it('keeps its settings of interfaces when the machine applies its own again', async () => {
+  it('keeps its interface settings when the machine reapplies its sysctls', async () => {
     const settings = await server.sh(`systemctl restart systemd-sysctl; sysctl -q --system
       cat /proc/sys/net/ipv4/conf/{e????-*,xnode-*}/rp_filter | sort -u`);
     expect(settings).to.equal('0');

@@ -1,6 +1,6 @@
 /**
- * The container tests once more on a kernel that has cgroup v2 and nothing else, and AppArmor: Debian's, booted under
- * emulation with the very same build of launcher, library and spec files.
+ * Runs the container tests again on Debian's kernel, with only cgroup v2 and with AppArmor. The kernel boots under
+ * emulation, with the same build of the launcher, library and spec files.
  */
 import { expect } from 'chai';
 import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
@@ -30,7 +30,8 @@ const specs = [
 const commandSpecs = ['oci/cgroups.system.spec.js', 'oci/app-armor.system.spec.js'];
 
 /**
- * Containers live on a disk: files in memory cannot be shown with other ids by this kernel. Its scheduler keeps weights.
+ * Containers are stored on a disk, because this kernel has no ID-mapped mounts for in-memory files. The disk uses the
+ * BFQ scheduler, which supports I/O weights.
  */
 const diskScript = `truncate -s 900M /run/disk && losetup /dev/loop0 /run/disk
 echo bfq > /sys/block/loop0/queue/scheduler
@@ -161,7 +162,7 @@ describe('containers on cgroup v2 alone', function () {
     it(`passes ${spec.replace('.system.spec.js', '')}`, () => {
       const run = runs.get(spec);
       expect(run?.failed).to.deep.equal([]);
-      // As many as the file has, but for those that are about version 1.
+      // Expect nearly all tests in the file to pass. Those for cgroup v1 are skipped.
       const source = readFileSync(join(root, 'libs/runtime/src', spec.replace('.js', '.ts')), 'utf8');
       const written = source.match(/^\s+it\(/gm)?.length ?? 0;
       expect(run?.passed.length).to.be.greaterThan(written * 0.8);
