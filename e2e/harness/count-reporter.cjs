@@ -1,6 +1,6 @@
 /**
- * Mocha's spec reporter that also writes what ENXAME_TEST_TOTALS names: the counts of each file, its first failure, its
- * skipped tests and how long it took. Without an end it writes nothing.
+ * Mocha's spec reporter, which also writes each file's counts, first failure, skipped tests and duration to the file
+ * named by ENXAME_TEST_TOTALS. It writes nothing if the run does not finish.
  */
 const { writeFileSync } = require('node:fs');
 const { relative } = require('node:path');
