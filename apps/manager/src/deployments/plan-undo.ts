@@ -8,7 +8,13 @@ import {
   type NetworkId,
   type ServiceSpec,
 } from '#libs/model';
-import { dependenciesOf, findDependency, withKeptLabelsOf } from '#libs/orchestrator';
+import {
+  dependenciesOf,
+  findDependency,
+  latestRollout,
+  stableVersion,
+  withKeptLabelsOf,
+} from '#libs/orchestrator';
 import type { NetworkCreateDto } from '../networks/network-create.dto.js';
 import { admitNetwork } from '../networks/network-rules.js';
 import { newVersionChanges } from '../secrets-and-configs/payload-versions.js';
@@ -26,7 +32,7 @@ import { addRecord, requireTurn, undoTarget, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import type { Submission } from './plan-submission.js';
 import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
-import { contentOf, differencesOf, isPartOf, runsOnce } from './stack-content.js';
+import { contentOf, differencesOf, isPartOf, loginOf, runsOnce } from './stack-content.js';
 import { Transaction } from './transaction.js';
 import { withUndoOrder } from './undo-order.js';
 
@@ -70,6 +76,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   const wanted = content.services
     .filter((service) => !jobs.includes(service) && isCovered('service', service.spec.Name))
     .map((service) => ({ ...service, spec: restoredSpec(view, service.spec, networkIds, jobs) }));
+  if (request.cause !== undefined) wanted.push(...releasedFromJobs(view, content, wanted, jobs));
   const removals = surplus(view, stack, content, networkIds, wanted).filter(({ kind, name }) =>
     isCovered(kind, name),
   );
@@ -217,7 +224,26 @@ function withoutUnmetJobs(
   return { ...spec, Labels };
 }
 
-/** Returns the steps that remove objects that the stack did not have in the target deployment. */
+/** The services that an automatic undo otherwise leaves alone. If they kept waiting for a failed job, they could never restart. */
+function releasedFromJobs(
+  view: ClusterView,
+  content: StackContent,
+  restored: readonly DeployedService[],
+  jobs: readonly DeployedService[],
+): DeployedService[] {
+  return content.services.flatMap(({ spec: { Name }, after }) => {
+    const live = view.serviceByName(Name);
+    if (live === undefined || runsOnce(view, live.spec)) return [];
+    // Writing the spec of an unfinished or failed update would spread that version to all replicas.
+    const isProven = stableVersion(view, live)?.revisionId === live.revisionId;
+    if (!isProven && latestRollout(view, live).state !== 'untried') return [];
+    if (restored.some(({ spec }) => spec.Name === Name)) return [];
+    const spec = withoutUnmetJobs(view, live.spec, jobs);
+    return spec === live.spec ? [] : { spec, after, auth: loginOf(view, live) };
+  });
+}
+
+/** Steps that remove what the stack did not have then. */
 function surplus(
   view: ClusterView,
   stack: string,
