@@ -77,7 +77,7 @@ export function historyLines(history: readonly Deployment[]): string[] {
 }
 
 function summaryOf({ stack, kind, restores, message, steps }: Deployment): string[] {
-  if (kind === 'existing') return ['the stack as it was before its first deployment'];
+  if (kind === 'existing') return ['the stack as it was found before the next deployment'];
   const changes = steps
     .filter(({ action }) => action !== 'keep')
     .map((step) => `${titleOf(stack, step)}: ${actionText(step)}`);

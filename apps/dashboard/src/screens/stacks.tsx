@@ -134,7 +134,7 @@ function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: stri
       {message && <p>{message}</p>}
       {reason && <p>{sentence(reason)}</p>}
       {kind === 'existing' ? (
-        <p class="muted">The stack as it was before its first deployment.</p>
+        <p class="muted">The stack as it was found before the next deployment.</p>
       ) : (
         <Changes steps={deployment.steps} notes={notes} />
       )}

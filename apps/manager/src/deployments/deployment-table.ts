@@ -22,7 +22,7 @@ export const deploymentStates = [
 ] as const;
 export type DeploymentState = (typeof deploymentStates)[number];
 
-/** `existing` records a stack that was deployed by other means, so that its first deployment can be undone. */
+/** `existing` records a stack that was deployed or changed by other means, so that the next deployment can be undone. */
 export const deploymentKinds = ['deploy', 'undo', 'existing'] as const;
 export const failureActions = ['stop', 'rollback'] as const;
 export const objectKinds = ['service', 'secret', 'config', 'network'] as const;

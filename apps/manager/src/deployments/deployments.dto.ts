@@ -158,7 +158,7 @@ export class DeploymentSummaryDto {
   @Field('integer') number!: number;
   @Field('string', {
     values: deploymentKinds,
-    description: 'existing: the stack as it was found before its first deployment',
+    description: 'existing: the stack as it was found before the next deployment',
   })
   kind!: Deployment['kind'];
   @Field('string', {

@@ -11,6 +11,7 @@ import {
   type Change,
   type ClusterView,
   type NetworkId,
+  type Service,
   type ServiceSpec,
 } from '#libs/model';
 import { documentOf } from '../api/edge/body.js';
@@ -24,12 +25,27 @@ import { completed } from '../services/admission/defaults.js';
 import { withPayloadIds } from '../services/admission/dry-run.js';
 import type { WriteContext } from '../services/service-changes.js';
 import { ServiceSpecDto } from '../services/service-spec.dto.js';
-import { historyOf, type DeployedService, type NewDeployment, type Step } from './deployment-table.js';
+import {
+  historyOf,
+  isOpen,
+  type DeployedService,
+  type Deployment,
+  type NewDeployment,
+  type Step,
+} from './deployment-table.js';
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
 import { addRecord, requireTurn } from './history.js';
 import { isUp } from './judge-service.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
-import { contentOf, differencesOf, isPartOf, loginOf, servicesOf } from './stack-content.js';
+import {
+  contentOf,
+  differencesOf,
+  isPartOf,
+  isSameSpec,
+  loginOf,
+  runsOnce,
+  servicesOf,
+} from './stack-content.js';
 import { Transaction } from './transaction.js';
 
 export interface Submission {
@@ -46,7 +62,7 @@ export function planSubmission(
   requireTurn(before, stack, request);
   if (request.services.length === 0) throw invalidArgument('a deployment needs at least one service');
   const transaction = new Transaction(context);
-  recordExisting(transaction, stack);
+  recordExisting(transaction, stack, request);
   const each = (noun: string, bodies: readonly object[] = [], take: (body: object) => void): void => {
     const names = new Set<unknown>();
     for (const body of bodies) {
@@ -109,11 +125,17 @@ export function planSubmission(
   return { record, changes: transaction.changes };
 }
 
-function recordExisting(transaction: Transaction, stack: string): void {
+/** Gives an undo a version to return to, if the stack that runs did not come from a deployment. */
+function recordExisting(transaction: Transaction, stack: string, { onFailure }: DeploymentRequestDto): void {
   const { view } = transaction;
   const services = servicesOf(view, stack);
-  if (historyOf(view, stack).length > 0 || services.length === 0) return;
-  if (!services.every((service) => isUp(view, service))) return;
+  const history = historyOf(view, stack);
+  const isFirst = history.length === 0;
+  // An undo runs no job, so an earlier one that has failed does not matter to it.
+  const restored = services.filter(({ spec }) => isFirst || !runsOnce(view, spec));
+  if (restored.length === 0 || !restored.every((service) => isUp(view, service))) return;
+  // An automatic undo shows nobody its plan, so it must not go back past what others have changed since the last success.
+  if (!isFirst && !(onFailure === 'rollback' && isChangedByOthers(view, history, restored))) return;
   addRecord(transaction, view, {
     stack,
     kind: 'existing',
@@ -125,6 +147,19 @@ function recordExisting(transaction: Transaction, stack: string): void {
     changes: [],
     content: contentOf(view, stack),
   });
+}
+
+function isChangedByOthers(
+  view: ClusterView,
+  history: readonly Readonly<Deployment>[],
+  services: readonly Readonly<Service>[],
+): boolean {
+  const lastSuccess = history.findLastIndex(({ state }) => state === 'succeeded');
+  if (lastSuccess < 0 || history.some(isOpen)) return false;
+  const deployed = history.slice(lastSuccess).flatMap(({ content }) => content.services);
+  return services.some(
+    ({ spec: live }) => !deployed.some(({ spec }) => spec.Name === live.Name && isSameSpec(view, live, spec)),
+  );
 }
 
 function naming(subject: string, take: () => void): void {

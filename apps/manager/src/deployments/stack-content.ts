@@ -78,7 +78,11 @@ export function withAutoscaledCount(spec: ServiceSpec, live: ServiceSpec): Servi
   return isAutoscaled ? { ...spec, Mode: live.Mode } : spec;
 }
 
-/** Ignores restarts with `--force`. */
+/** Restarts with `--force` do not count. */
+export function isSameSpec(view: ClusterView, a: ServiceSpec, b: ServiceSpec): boolean {
+  return differencesOf(view, a, b).every(({ field }) => field === 'force_update');
+}
+
 export function isSameContent(view: ClusterView, a: StackContent, b: StackContent): boolean {
   const specs = new Map(a.services.map(({ spec }) => [spec.Name, spec]));
   const payloads = new Set(a.payloads.map(({ id }) => id));
@@ -88,7 +92,7 @@ export function isSameContent(view: ClusterView, a: StackContent, b: StackConten
     b.payloads.every(({ id }) => payloads.has(id)) &&
     b.services.every(({ spec }) => {
       const other = specs.get(spec.Name);
-      return other && differencesOf(view, other, spec).every(({ field }) => field === 'force_update');
+      return other && isSameSpec(view, other, spec);
     })
   );
 }

@@ -356,7 +356,7 @@ export interface Dependency {
 export interface Deployment {
   stack: string;
   number: number;
-  /** existing: the stack as it was found before its first deployment */
+  /** existing: the stack as it was found before the next deployment */
   kind: 'deploy' | 'undo' | 'existing';
   /** waiting: only a promotion is missing. The states after that one are final */
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
@@ -432,7 +432,7 @@ export interface DeploymentStep {
 export interface DeploymentSummary {
   stack: string;
   number: number;
-  /** existing: the stack as it was found before its first deployment */
+  /** existing: the stack as it was found before the next deployment */
   kind: 'deploy' | 'undo' | 'existing';
   /** waiting: only a promotion is missing. The states after that one are final */
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
