@@ -5,6 +5,7 @@
 import {
   isTerminal,
   isWanted,
+  satisfiesConstraints,
   serviceLabels,
   wantedReplicas,
   type ClusterView,
@@ -37,7 +38,9 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
   const rollout = findRollout(view, step.rolloutId ?? '');
   switch (rollout?.state) {
     case 'running': {
-      // There is no progress to show, and the leader has not evaluated the rollout yet.
+      const withoutNode = judgeWithoutNode(view, service, step);
+      if (withoutNode !== undefined) return withoutNode;
+      // There is no progress to show, and the leader has yet to look at the rollout.
       const isAtRest =
         isScheduled(view, service) || (!step.hasWritten && liveTasks(view, service).length === 0);
       return isAtRest ? { state: 'running', text: 'checking' } : progressOf(view, service, rollout);
@@ -70,6 +73,26 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
     case undefined:
       return { state: 'failed', text: 'changed by somebody else', isOverridden: true };
   }
+}
+
+/** A global service or job that no node takes has no task, so its rollout never ends. */
+function judgeWithoutNode(view: ClusterView, service: Readonly<Service>, step: Step): Verdict | undefined {
+  const { Mode: mode, TaskTemplate: template } = service.spec;
+  if (!(mode?.Global ?? mode?.GlobalJob) || isScheduled(view, service)) return undefined;
+  if (liveTasks(view, service).length > 0) return undefined;
+  // Nodes that join later are no part of a job's run.
+  const begunAtMs = mode.GlobalJob ? (view.revisions.get(service.revisionId)?.createdAtMs ?? 0) : Infinity;
+  const nodes = [...view.nodes.all()].filter(
+    (node) => node.createdAtMs <= begunAtMs && satisfiesConstraints(node, template.Placement?.Constraints),
+  );
+  if (nodes.some(({ status, spec }) => status.state === 'ready' && spec.Availability === 'active'))
+    return undefined;
+  if (nodes.length > 0)
+    return { state: 'running', text: 'all its nodes are down, paused or drained', isBlocked: true };
+  const text = 'no node meets its constraints';
+  return step.hasWritten
+    ? { state: 'running', text, isBlocked: true }
+    : { state: 'done', text: `untried: ${text}` };
 }
 
 function causeOf({ reason = 'it failed', failedTask }: Rollout): string {

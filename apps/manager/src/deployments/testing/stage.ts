@@ -52,6 +52,7 @@ function serviceOf(text: string): ServiceRequestDto {
       },
       RestartPolicy: has('job') ? { Condition: 'none' } : { Condition: 'any', Delay: 1e9 },
       Networks: values('network').map((name) => ({ Target: `${stack}_${name}` })),
+      ...(has('on') && { Placement: { Constraints: values('on').map((node) => `node.hostname==${node}`) } }),
       ...(has('huge') && { Resources: { Reservations: { MemoryBytes: 8 * 2 ** 30 } } }),
     },
     EndpointSpec: { Ports: values('port').map((port) => ({ TargetPort: 80, PublishedPort: Number(port) })) },
@@ -141,6 +142,8 @@ export class Stage {
       }
       case 'pause':
         return world.patchNode(first as NodeId, { spec: { Role: 'worker', Availability: 'pause' } });
+      case 'drop':
+        return this.#commit([{ op: 'delete', table: 'nodes', id: first as NodeId }]);
       case 'node':
         world.addNode(first);
         return;
