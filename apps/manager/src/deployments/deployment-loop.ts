@@ -6,8 +6,8 @@ import { clockToken, idSourceToken, leaderStoreToken, logToken } from '../api/ed
 import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { deployments, historyOf, isOpen, latestDeployments } from './deployment-table.js';
+import { isAbandoned } from './history.js';
 import { planDeployment, type Watches } from './plan-deployment.js';
-import { isRemoved } from './stack-content.js';
 
 const restMs = 20;
 /** Also the minimum time that a client has to read the outcome of a removed stack's last deployment. */
@@ -80,7 +80,9 @@ export class DeploymentLoop extends LeaderLoop {
     if (Math.abs(nowMs - this.#sweptAtMs) < sweepMs) return;
     this.#sweptAtMs = nowMs;
     const changes = latestDeployments(view)
-      .filter((row) => !isOpen(row) && nowMs - row.updatedAtMs > sweepMs && isRemoved(view, row.stack))
+      .filter(
+        (row) => !isOpen(row) && nowMs - row.updatedAtMs > sweepMs && isAbandoned(view, row.stack, nowMs),
+      )
       .flatMap(({ stack }) =>
         historyOf(view, stack).map(({ id, version }) => deployments.delete(id, version)),
       );

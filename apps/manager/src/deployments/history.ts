@@ -13,6 +13,8 @@ import { isRemoved, isSameContent } from './stack-content.js';
 import type { Transaction } from './transaction.js';
 
 const recordsMax = 10;
+/** How long a stack that a deployment has left empty keeps its history. */
+const emptiedMsMax = 7 * 24 * 3_600_000;
 
 type History = readonly Readonly<Deployment>[];
 
@@ -67,9 +69,8 @@ export function addRecord(
     requestId,
     ...fields,
   };
-  // A stack that is deployed again after its removal starts a new history, so that an undo cannot return to the removed
-  // stack.
-  const isAfresh = fields.kind === 'deploy' && isRemoved(before, stack);
+  // A stack that was removed and is deployed again must not be undone to its earlier life.
+  const isAfresh = fields.kind === 'deploy' && isAbandoned(before, stack, transaction.context.nowMs);
   const kept = new Set(isAfresh ? [] : worthKeeping(view, history, record));
   transaction.add([
     ...history.flatMap((row) => {
@@ -84,7 +85,20 @@ export function addRecord(
   return record;
 }
 
-/** Marks a queued step as skipped, for a deployment that has ended. */
+/** True if the stack was removed on purpose. A deployment that removes a service and then fails can empty it too, and needs its undo. */
+export function isAbandoned(view: ClusterView, stack: string, nowMs: number): boolean {
+  if (!isRemoved(view, stack)) return false;
+  const history = historyOf(view, stack);
+  const lastSuccess = history.findLastIndex(({ state }) => state === 'succeeded');
+  const hasRemoved = ({ action, hasWritten }: Step): boolean =>
+    hasWritten === true && (action === 'remove' || action === 'recreate');
+  const isEmptied = history
+    .slice(lastSuccess + 1)
+    .some(({ steps, updatedAtMs }) => nowMs - updatedAtMs < emptiedMsMax && steps.some(hasRemoved));
+  return lastSuccess < 0 || !isEmptied;
+}
+
+/** The step as an ended deployment shows it. */
 export function closed(step: Step): Step {
   return step.state === 'queued' ? { ...step, state: 'skipped' } : step;
 }
