@@ -16,6 +16,7 @@ import { planRehearsal } from '../../apps/cli/src/cluster/rehearsal.js';
 import { judgeServices } from '../../apps/cli/src/cluster/restore-data.js';
 import { mutedUntilMs } from '../../apps/manager/src/alerts/alert-tables.js';
 import { dueAtMs, fingerprintOf } from '../../apps/manager/src/backup/state-schedule.js';
+import { Stage } from '../../apps/manager/src/deployments/testing/stage.js';
 import { World } from '../../apps/manager/src/leader/testing/world.js';
 import { itemsOfTask } from '../../apps/manager/src/sessions/assignment-items.js';
 import { tokenTable } from '../../apps/manager/src/tokens/token-table.js';
@@ -140,6 +141,19 @@ describe('a restored state', () => {
     ]);
     world.runFor(hourMs);
     expect([runs(), stateOf('migrate')]).to.deep.equal([['failed', 'running'], 'complete on n2']);
+  });
+
+  it('does not go on with a deployment, and lets the next one start', () => {
+    const stage = new Stage();
+    const deployment = 'deploy db:2 migrate:done,job,after=db prune=service:old';
+    for (const line of ['deploy db:1 old:1', 'run 10', deployment, 'run 1']) stage.run(line);
+    const { changes, notes } = planOlderState(stage.world.view, { nowMs: 0, revokeTokens: false });
+    stage.world.commit(changes);
+    stage.run('run 30');
+    expect(notes[0]).to.contain('Deployment 2 of stack shop had not ended');
+    expect(stage.run('show')).to.contain('old: demo:1 running').and.not.contain('migrate');
+    stage.run(deployment);
+    expect(stage.run('run 30')).to.contain('Deployment 3 of shop succeeded');
   });
 
   const oneShots = {

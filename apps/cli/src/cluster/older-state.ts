@@ -6,11 +6,11 @@ import { repositoryRecords } from '#libs/restic';
 /** The fields of the manager's token table that a restore needs. */
 type Token = FeatureRow & { name: string; role: string; expiresAtMs?: number; isSession?: true };
 
+type Deployment = FeatureRow & { stack: string; number: number; state: string; steps: { state: string }[] };
+
 const tokenTable = 'api-tokens/token';
-/**
- * Operations that were in progress at the time of the backup. They must not be repeated: restoring a volume again, for
- * example, would overwrite newer data.
- */
+const deploymentTable = 'deployments/deployment';
+/** Work that was under way. Repeating the restore of a volume, for example, would replace newer data. */
 const tablesOfWork = [volumeLocks.name, 'volume-backups/operation', 'alerts/message'] as const;
 /** These tables describe the original cluster's backups. The restored cluster starts its own backup lines. */
 const tablesOfBackups = ['volume-backups/record', repositoryRecords.name] as const;
@@ -45,6 +45,15 @@ export function planOlderState(
   for (const move of volumeMoves.rows(view).all())
     if (isActiveMove(move)) changes.push(volumeMoves.patch(move, { state: 'failed', error: unknownOutcome }));
 
+  // The leader would go on with it: run its migration, prune, or undo it because its tasks wait for their volumes.
+  for (const row of [...view.table(deploymentTable).all()] as Deployment[]) {
+    if (row.state !== 'running' && row.state !== 'waiting') continue;
+    changes.push(failedDeployment(row));
+    notes.push(
+      `Deployment ${row.number} of stack ${row.stack} had not ended when the backup was made, and does not go on. See how far it was: enxame stack status ${row.stack}`,
+    );
+  }
+
   for (const run of cronRuns.rows(view).all())
     if (run.state === 'running')
       changes.push(cronRuns.patch(run, { state: 'failed', reason: unknownOutcome }));
@@ -68,4 +77,16 @@ export function planOlderState(
     'The join tokens are those of the backup. If you had replaced them since, run "docker swarm join-token --rotate" for worker and manager.',
   );
   return { changes, notes };
+}
+
+function failedDeployment({ id, steps, shownAs }: Deployment): Change {
+  const fields = {
+    state: 'failed',
+    reason: unknownOutcome,
+    steps: steps.map((step) => (step.state === 'queued' ? { ...step, state: 'skipped' } : step)),
+    // Only an open deployment holds the key that keeps a second one from starting.
+    uniqueKeys: {},
+    shownAs: shownAs && { ...shownAs, attributes: { ...shownAs.attributes, state: 'failed' } },
+  };
+  return { op: 'patch', table: deploymentTable, id, fields };
 }
