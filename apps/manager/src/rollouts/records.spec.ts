@@ -187,6 +187,23 @@ describe('rollout records', () => {
     });
   });
 
+  it('report the true outcome of a job while an older manager is in the cluster', () => {
+    const { id, description } = world.view.nodes.get('n1')!;
+    const fields = { manager: { raftId: id, address: '' }, description: { ...description, features: [] } };
+    world.commit([{ op: 'patch', table: 'nodes', id, fields }]);
+    const states = ['demo:crash', 'demo:done'].flatMap((Image) => {
+      const { rolloutId } = send({
+        Name: 'web',
+        Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 2 } },
+        TaskTemplate: { ContainerSpec: { Image }, RestartPolicy: { Condition: 'none' } },
+      });
+      const first = findRollout(world.view, rolloutId!)?.state;
+      world.runFor(30_000);
+      return [first, findRollout(world.view, rolloutId!)?.state];
+    });
+    expect(states).to.deep.equal(['running', 'failed', 'running', 'succeeded']);
+  });
+
   describe('that an earlier version did not write', () => {
     const canary = {
       Labels: {

@@ -83,7 +83,8 @@ export function withRollouts(view: ClusterView, service: Readonly<Service>): Rea
 
 /** Without an `UpdateStatus`, infers the state from the current tasks, as versions before 0.7.0 did. */
 function guessedState(view: ClusterView, service: Readonly<Service>, isNew: boolean): Rollout['state'] {
-  if (isJob(service.spec)) return 'succeeded';
+  if (isJob(service.spec))
+    return isNew && !isScheduled(view, service) ? stateOfRun(view, service) : 'succeeded';
   if (isAsleepWithUpdate(view, service)) return 'running';
   if (isScheduled(view, service) || wantedReplicas(service) === 0) return isNew ? 'untried' : 'succeeded';
   const templates = new TemplateComparison(view);
@@ -95,4 +96,19 @@ function guessedState(view: ClusterView, service: Readonly<Service>, isNew: bool
     ({ task, isOld }) => !isOld && ['running', 'complete'].includes(task.status.state),
   );
   return works && !tasks.some(({ task, isOld }) => isOld && isWanted(task)) ? 'succeeded' : 'running';
+}
+
+function stateOfRun(view: ClusterView, { id, spec, revisionId }: Readonly<Service>): Rollout['state'] {
+  const run = view.tasksOfService(id).filter((task) => task.revisionId === revisionId);
+  if (run.some((task) => isWanted(task) && task.status.state !== 'complete')) return 'running';
+  const slotsWith = (...states: string[]) =>
+    new Set(
+      run
+        .filter(({ status }) => states.includes(status.state))
+        .map(({ slot, nodeId }) => (spec.Mode?.GlobalJob ? nodeId : slot)),
+    );
+  const completed = slotsWith('complete');
+  if ([...slotsWith('failed', 'rejected')].some((slot) => !completed.has(slot))) return 'failed';
+  const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } = spec.Mode?.ReplicatedJob ?? {};
+  return completed.size >= TotalCompletions ? 'succeeded' : 'running';
 }
