@@ -6,7 +6,7 @@ interface Process {
   pid: number;
   parent: number;
   session: number;
-  /** Tells a process from a later one with the same ID. */
+  /** Distinguishes a process from a later one with the same ID. */
   startedAt: string;
   isZombie: boolean;
 }
@@ -29,7 +29,7 @@ export class ProcessFamily {
     this.#sessions = new Set([pid]);
   }
 
-  /** Sends SIGHUP, as a closed terminal does, and SIGKILL to what is left after `graceMs`. */
+  /** Sends SIGHUP, as a closed terminal does, then SIGKILL to the processes that remain after `graceMs`. */
   async end(graceMs: number): Promise<void> {
     const [leader, now] = [await this.#leader, await readProcess(this.#leaderPid)];
     // The kernel reuses the ID only after the whole session has ended.

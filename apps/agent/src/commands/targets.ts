@@ -1,4 +1,4 @@
-/** What a channel leads to on this node: a process in a task, the task of a run, or a task's port. */
+/** Opens the target of a channel on this node: a process in a task, the task of a run, or a task's port. */
 import { untilAborted } from '#libs/concurrency';
 import type { ChannelExit } from '#libs/docker-api';
 import { EnxameError, type ChannelRequest, type TaskStatus, type TerminalSize } from '#libs/model';
@@ -90,7 +90,7 @@ async function startRun(
   const exited = cluster.runs.startRun(id, clientGone).then(exitOf);
   const first = await Promise.race([attaching, exited]);
   if ('code' in first) throw new EnxameError('failed-precondition', first.error ?? 'the task did not start');
-  // Closing earlier would end the command's input, and it would take a part of that input for the whole.
+  // Closing earlier would end the command's stdin, and the command would treat partial input as complete.
   void Promise.allSettled([exited, untilAborted(clientGone)]).then(() => first.close());
   return {
     stdin: first.stdin,
@@ -101,7 +101,10 @@ async function startRun(
   };
 }
 
-/** A shim leaves soon after its container has exited, and would take the output that a slow client has not read with it. */
+/**
+ * Buffers all remaining output once the container has exited. The shim exits soon afterwards, so output that a slow
+ * client has not read would be lost.
+ */
 export function bufferedAfter(exited: Promise<unknown>, source: Readable): Readable {
   const copy = new PassThrough().on('drain', () => source.resume());
   let hasExited = false;
@@ -147,7 +150,7 @@ async function connectToPort(
       await sleep(100, undefined, { signal: clientGone });
       continue;
     }
-    // A reset tells the server that what it has received is incomplete.
+    // A reset tells the server that the data it has received is incomplete.
     void untilAborted(clientGone).then(() =>
       socket.destroyed || socket.writableEnded ? socket.destroy() : socket.resetAndDestroy(),
     );

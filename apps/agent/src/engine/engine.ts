@@ -1,4 +1,7 @@
-/** The node's own half of the Docker API: its containers, images and volumes, as routes and as what others ask of it. */
+/**
+ * The node-local part of the Docker API: containers, images and volumes. It provides HTTP routes, and methods for the
+ * rest of the agent.
+ */
 import type { Route } from '#libs/docker-api';
 import type { ImageStore, ImageUse } from '#libs/images';
 import {
@@ -62,7 +65,7 @@ export interface EngineOptions extends EnginePlaces {
   network: NodeNetwork;
   predefined: PredefinedIds;
   datagrams: DatagramRelay;
-  /** Folder of the node's network state. */
+  /** The directory of the node's network state. */
   networkDir: string;
   cluster: ClusterAccess;
   notify: Notify;
@@ -75,7 +78,7 @@ export interface EngineOptions extends EnginePlaces {
 
 export interface Engine {
   routes: Route[];
-  /** Further routes, for other nodes alone. */
+  /** Additional routes that only other nodes can call. */
   peerRoutes: Route[];
   local: LocalContainers;
   counts(): NodeCounts;
@@ -88,7 +91,10 @@ export interface Engine {
     containers: ContainerNetworks;
     ofCluster: ClusterNetworks;
   };
-  /** The runtime has started, and neither have images nor the node's network: ports and names are in its first program. */
+  /**
+   * Call it after the runtime has started, but before the image store and the node's network start, so that the first
+   * network program includes the containers' ports and names.
+   */
   startNetworks(): void;
   plugins: Pick<Plugins, 'start' | 'stopAll' | 'namesFor'>;
   servicePlugins: ServicePlugins;
@@ -195,7 +201,7 @@ export function createEngine(options: EngineOptions): Engine {
   const history = new LogHistory({
     root: join(options.stateDir, 'log-history'),
     runtime,
-    // The history also gives way on a node whose image cleanup is turned off.
+    // The log history frees disk space even on a node where image cleanup is off.
     bytesToFree: () => bytesOverThreshold(options.stateDir, Math.min(threshold, 95)),
     nowMs,
     log,
@@ -282,7 +288,8 @@ export function createEngine(options: EngineOptions): Engine {
       containerNetworks.start();
       maker.start();
       clusterNetworks.start();
-      // Docker tells of networks before a container's start, and after its end.
+      // Docker emits network events before a container's `start` event and after its `die` event, so the order of
+      // registration matters.
       stopEvents.push(watchNetworkUse('start', runtime, options.predefined, options.notify));
     },
     start() {
@@ -330,7 +337,7 @@ function logDriverOf({ inspect }: ContainerConfig): string {
   return LogConfig?.Type ?? '';
 }
 
-/** Names by which a container asked for an image: for its root, and for mounts. */
+/** Returns the names by which a container refers to the image, for its root and for image mounts. */
 function referencesTo(id: ImageId, { image, mounts }: ContainerConfig): string[] {
   return [
     ...(image.id === id ? [image.reference] : []),

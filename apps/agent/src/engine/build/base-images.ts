@@ -1,4 +1,4 @@
-/** The images that FROM and `COPY --from` name: those of this node, or pulled. */
+/** Resolves the images that FROM and `COPY --from` name, pulling them if necessary. */
 import {
   copyLayer,
   fitsPlatform,
@@ -18,7 +18,7 @@ import type { BuildDependencies } from './dependencies.js';
 type BaseImageParts = Pick<BuildParts, 'request' | 'client' | 'output' | 'signal' | 'work' | 'onImage'>;
 
 export interface GivenContext {
-  /** Undefined: it has no files (`docker-image://scratch`). */
+  /** Undefined if the context has no files (`docker-image://scratch`). */
   image: Image | undefined;
 }
 
@@ -34,7 +34,7 @@ export class BaseImages {
     this.#parts = parts;
   }
 
-  /** What the client gave under a name. `platformWord`: of FROM. */
+  /** Returns the client's named context with this name, if any. `platformWord` is the value of `FROM --platform`. */
   given(name: string, platformWord?: string): Promise<GivenContext | undefined> {
     const key = `${name} ${platformWord ?? ''}`;
     const known = this.#named.get(key);
@@ -52,7 +52,7 @@ export class BaseImages {
     return asked;
   }
 
-  /** The folder that the client gave under a name; undefined: it gave none, or something else. */
+  /** Returns the client's named context as files. Undefined if there is no such context, or if it is an image. */
   async givenFolder(name: string): Promise<BuildContext | undefined> {
     const context = await this.#contextOf(name);
     return context !== undefined && 'files' in context ? context.files : undefined;
@@ -69,7 +69,7 @@ export class BaseImages {
     };
   }
 
-  /** Files by themselves: an image of one layer, the same one for the same files. */
+  /** Wraps the files in a single-layer image. The same files always produce the same image. */
   async #imageOf(name: string, files: SourceTree): Promise<Image | undefined> {
     const { work } = this.#parts;
     const tar = copyLayer(
@@ -112,18 +112,19 @@ export class BaseImages {
       ...(auth === undefined ? {} : { auth }),
       cluster: this.#deps.cluster,
       platform: asked,
-      // `docker run` of the name goes on running what it did.
+      // Leave the tag where it is, so that `docker run` of this name still runs the same image.
       keepsNames: basesFitTheNode && (isForeign || other !== undefined),
       progress: (line) => output.progress(line),
       signal,
     });
     const image = await pulling.catch((error: unknown) => {
       signal.throwIfAborted();
-      // Nobody has one for this node.
+      // No image for this node's platform could be pulled, so use the local one for another platform.
       if (asked === undefined && other !== undefined) return other;
       throw error;
     });
-    // Of an image that has other variants alone the nearest one was taken.
+    // If the image has only other variants of the architecture, the pull chose the closest, so the variant is not
+    // compared.
     if (asked !== undefined && !fitsPlatform(image, { os: asked.os, architecture: asked.architecture })) {
       throw new EnxameError(
         'not-found',

@@ -1,27 +1,32 @@
-/** Calls of a build to its client: for credentials, secrets, SSH agents and contexts. */
+/** The requests that a build makes to its client: for credentials, secrets, SSH agents and contexts. */
 import type { RegistryAuth, SourceTree } from '#libs/images';
 import type { Duplex } from 'node:stream';
 
-/** The files that a build was given. */
+/** The files of a build context. */
 export interface BuildContext {
-  /** Files among which those are that the path names, if there are any. */
+  /** Returns a tree that includes the files that match the path, if there are any. */
   holding(path: string): Promise<SourceTree>;
 }
 
 export interface BuildClient {
   /** Credentials for a registry, by its domain. */
   credentials(domain: string): Promise<RegistryAuth | undefined>;
-  /** It cannot have any secrets or agents. */
+  /** True if this kind of client cannot provide secrets or SSH agents. */
   hasNone?: boolean;
-  /** Undefined: the client sent no secret of that id. */
+  /** Undefined if the client has no secret with this ID. */
   secret(id: string): Promise<Buffer | undefined>;
-  /** Opens connections to the client's SSH agent of that id; undefined: it lends none. */
+  /**
+   * Returns a function that connects to the client's SSH agent with this ID. Undefined if the client forwards no such
+   * agent.
+   */
   sshAgent(id: string): Promise<(() => Duplex) | undefined>;
-  /** A named context, which takes the place of a stage or an image: another image's name, or files. */
+  /**
+   * Returns a named context, which replaces a stage or an image. It is either another image's name or a set of files.
+   */
   namedContext(name: string): Promise<{ image: string } | { files: BuildContext } | undefined>;
 }
 
-/** A client of the classic builder: its request says all that there is. */
+/** A client of the classic builder. It has no session, so it provides only the credentials in its request. */
 export function classicClient(credentials: ReadonlyMap<string, RegistryAuth>): BuildClient {
   return {
     hasNone: true,

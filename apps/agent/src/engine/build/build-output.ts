@@ -1,28 +1,28 @@
-/** Progress of a build, as it is told to its client. */
+/** Reports a build's progress to its client. */
 import type { Progress, StageInstruction, FromInstruction } from '#libs/images';
 import type { ImageId } from '#libs/model';
 
 export type BuildStep = StageInstruction | FromInstruction;
 
 export interface BuildOutput {
-  /** An instruction begins; the one before it is done. */
+  /** Called when an instruction starts, which also means that the previous one has finished. */
   step(instruction: BuildStep, place: { number: number; total: number }): void;
-  /** A trigger of the base image begins. */
+  /** Called when an ONBUILD trigger of the base image starts. */
   trigger(instruction: BuildStep): void;
-  /** The instruction's result was there already. */
+  /** Called when the instruction's result was found in the cache. */
   cached(): void;
-  /** The image so far, after an instruction. */
+  /** Called after an instruction, with the resulting image. */
   image(id: ImageId | undefined): void;
   /** The builder's own messages: whole lines. */
   note(text: string): void;
-  /** Output of a command, as it comes. */
+  /** Receives a command's output as it arrives. */
   written(text: string, stream: 'stdout' | 'stderr'): void;
-  /** Progress of an image that is pulled. */
+  /** Receives the progress of an image pull. */
   progress(line: Progress): void;
   done(id: ImageId, tags: readonly string[]): void;
 }
 
-/** Lines of Docker's progress stream, in the words of its classic builder. */
+/** Writes Docker's progress stream, with the messages of its classic builder. */
 export class ClassicOutput implements BuildOutput {
   readonly #write: (line: Progress) => void;
   readonly #quiet: boolean;
@@ -38,7 +38,7 @@ export class ClassicOutput implements BuildOutput {
   }
 
   trigger(): void {
-    // All of them are told of at once.
+    // The classic output announces all triggers in a single message.
   }
 
   cached(): void {
@@ -53,7 +53,7 @@ export class ClassicOutput implements BuildOutput {
     if (!this.#quiet) this.#write({ stream: text });
   }
 
-  /** What a command says on stderr is shown in red. */
+  /** Shows stderr in red. */
   written(text: string, stream: 'stdout' | 'stderr'): void {
     this.note(stream === 'stderr' ? `\u001b[91m${text}\u001b[0m` : text);
   }
@@ -62,7 +62,7 @@ export class ClassicOutput implements BuildOutput {
     if (!this.#quiet) this.#write(line);
   }
 
-  /** The id alone is all that is said quietly. */
+  /** In quiet mode, prints only the image ID. */
   done(id: ImageId, tags: readonly string[]): void {
     if (this.#quiet) {
       this.#write({ stream: `${id}\n` });

@@ -1,4 +1,4 @@
-/** What one build is given. */
+/** The inputs of one build. */
 import type { Image, ImageWork } from '#libs/images';
 import type { Digest, ImageId } from '#libs/model';
 import type { BuildClient, BuildContext } from './build-client.js';
@@ -15,27 +15,27 @@ export interface BuildParts {
   output: BuildOutput;
   signal: AbortSignal;
   caches?: GivenCaches;
-  /** Told of each step, for caches that the build writes. */
+  /** Called after each step, so that the step can be exported to a cache. */
   onStep?(step: DoneStep): void;
-  /** The build takes steps from caches elsewhere, or gives its own to them. */
+  /** True if the build imports or exports an external cache. */
   hasCaches?: boolean;
-  /** Told of each image that the build is made of. */
+  /** Called for each image that the build uses as an input. */
   onImage?(name: string, image: Image): void;
-  /** Told of what comes from git and other servers. */
+  /** Called for each source that the build fetches from a git repository or a URL. */
   onSource?(source: FetchedSource): void;
 }
 
-/** Caches from elsewhere. */
+/** The external caches that a build imports. */
 export interface GivenCaches {
-  /** `layers`: how many there are before the step. */
+  /** `layers` is the number of layers before the step. */
   find(key: Digest, layers: number): Promise<SourceStep | undefined>;
-  /** Images among what was named as caches. */
+  /** Returns the cache sources that are images. */
   images(): Promise<readonly string[]>;
 }
 
-/** A step that is done, for caches that the build writes. */
+/** A finished step, for cache exports. */
 export interface DoneStep {
-  /** Stands for the step and all before it, on any node. */
+  /** Identifies the step and all steps before it. The key is the same on every node. */
   key: Digest;
   before: Digest;
   image: ImageId;

@@ -1,4 +1,4 @@
-/** Plan of a build: its Dockerfile, read whole before anything is said or done. */
+/** Plans a build. The whole Dockerfile is parsed before any step runs or any output is sent. */
 import {
   isIgnored,
   neededStages,
@@ -22,11 +22,11 @@ export interface BuildPlan {
   dockerfile: Dockerfile;
   /** Stages up to the target. */
   stages: Stage[];
-  /** Absent: all of them are built. */
+  /** The stages to build. If absent, all stages are built. */
   needed?: ReadonlySet<Stage>;
 }
 
-/** Plans a build whose Dockerfile came with its context, as to the classic builder. */
+/** Plans a build whose Dockerfile is in the uploaded context, as with the classic builder. */
 export async function planOfContext(context: SourceTree, request: BuildRequest): Promise<BuildPlan> {
   const { path, text } = await findDockerfile(context, request.dockerfile);
   const plan = planOf(text, { ...request, dockerfile: path });
@@ -70,12 +70,15 @@ export function planOf(
   return { dockerfile, stages };
 }
 
-/** A word that no variable is replaced in. */
+/** Quotes the text so that no variables are substituted in it. */
 function quoted(text: string): string {
   return `'${text.replaceAll("'", `'"'"'`)}'`;
 }
 
-/** Leaves out the Dockerfile and the ignore file where the latter says so: clients send them all the same. */
+/**
+ * Removes the Dockerfile and the ignore file from the context if the ignore file lists them. Clients send them even
+ * then.
+ */
 async function leaveOut(context: SourceTree, paths: readonly string[]): Promise<void> {
   const rules = readIgnoreFile((await textOf(context, ignoreFile)) ?? '');
   for (const path of paths) if (isIgnored(rules, path)) context.remove(path);

@@ -19,14 +19,14 @@ export interface BuildRequest {
   dockerfile: string;
   /** Familiar names with a tag. */
   tags: string[];
-  /** `http://...` in place of a body. */
+  /** The URL of the context, which replaces the request body. */
   remote: string;
   quiet: boolean;
   noCache: boolean;
   /** Stages that are built without the cache. */
   noCacheStages: readonly string[];
   pull: boolean;
-  /** Platform of the base images; absent: this machine's. */
+  /** Platform of the base images. Undefined means this machine's platform. */
   platform: Platform | undefined;
   removeContainers: boolean;
   forceRemove: boolean;
@@ -34,13 +34,13 @@ export interface BuildRequest {
   labels: Record<string, string>;
   cacheFrom: string[];
   target: string;
-  /** Name that RUN finds the machine by; absent: the container's own. */
+  /** The hostname that RUN commands see. Defaults to the container's own hostname. */
   hostname?: string;
   /** The client allows `RUN --security=insecure`. */
   allowsInsecure?: boolean;
   /** Set by the manager for a build with a deployer's token. */
   confinement?: BuildConfinement;
-  /** Settings of the containers that RUN uses, in the words of Docker's create. */
+  /** Settings of the RUN containers, as a Docker `HostConfig`. */
   hostConfig: Record<string, unknown>;
 }
 
@@ -138,7 +138,7 @@ function numberOf(query: URLSearchParams, name: string): number {
   return value;
 }
 
-/** The limits of a build are those of the containers it runs. */
+/** A build's resource limits are applied to the containers that it runs. */
 function hostConfigOf(query: URLSearchParams): Record<string, unknown> {
   const numbers = {
     Memory: 'memory',
@@ -172,7 +172,7 @@ function hostConfigOf(query: URLSearchParams): Record<string, unknown> {
   return host;
 }
 
-/** Clients write the list as JSON, with commas, or by several fields. */
+/** Clients send the list as JSON, as comma-separated values, or as a repeated parameter. */
 export function extraHostsOf(query: URLSearchParams): string[] {
   return query.getAll('extrahosts').flatMap((text) => {
     if (!text.startsWith('[')) return text.split(',').filter((host) => host !== '');
@@ -180,7 +180,10 @@ export function extraHostsOf(query: URLSearchParams): string[] {
   });
 }
 
-/** `X-Registry-Config`: base64url of `{"registry:5000": {username, password}}`. By registry. */
+/**
+ * Returns the credentials by registry. `X-Registry-Config` is the base64url of `{"registry:5000": {username,
+ * password}}`.
+ */
 export function credentialsOf(headers: IncomingHttpHeaders): Map<string, RegistryAuth> {
   const header = [headers['x-registry-config'] ?? []].flat()[0] ?? '';
   const auths = new Map<string, RegistryAuth>();
@@ -189,7 +192,7 @@ export function credentialsOf(headers: IncomingHttpHeaders): Map<string, Registr
   try {
     document = JSON.parse(Buffer.from(header, 'base64').toString('utf8'));
   } catch {
-    // The parser's words would repeat what may be a password.
+    // The parser's error message could quote a password.
     throw invalidArgument('invalid X-Registry-Config header: not base64-encoded JSON');
   }
   for (const [registry, value] of Object.entries(isRecord(document) ? document : {})) {

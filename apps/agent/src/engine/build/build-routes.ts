@@ -1,4 +1,4 @@
-/** `POST /build` and what belongs to it. */
+/** `POST /build` and related routes. */
 import type { ApiRequest, ApiResponse, Route } from '#libs/docker-api';
 import type { ImageWork, Outbound, Progress, SourceTree } from '#libs/images';
 import { describeError, EnxameError } from '#libs/model';
@@ -13,7 +13,7 @@ import { pruneBuildCache } from './prune.js';
 import { fetchContext } from './remote-context.js';
 import { CommandFailure } from './run-step.js';
 
-/** Answers `POST /build` for a client of BuildKit's, until the signal ends it. */
+/** Handles `POST /build` for a BuildKit client. The signal cancels the build. */
 export type BuildkitAnswer = (
   request: ApiRequest,
   response: ApiResponse,
@@ -90,7 +90,7 @@ async function buildFor(
   { signal, request, response }: RunningBuild,
 ): Promise<void> {
   const files = await readContext(asked, { work, outbound: deps.images.outbound }, request, signal);
-  // Errors of the Dockerfile get a status of their own, which must come before the first output.
+  // Dockerfile errors need their own HTTP status, so they must be detected before the first output.
   const plan = await planOfContext(files, asked);
   const stream = response.stream(200, { 'Content-Type': 'application/json' });
   const send = (line: Progress | object): void => void stream.write(`${JSON.stringify(line)}\r\n`);

@@ -1,34 +1,49 @@
-/** Where BuildKit does what a Dockerfile says otherwise than the classic builder. Each has the rules of its client. */
+/**
+ * The ways in which BuildKit and the classic builder interpret a Dockerfile differently. A build follows the rules that
+ * its client expects.
+ */
 export interface BuildRules {
-  /** ARG counts over an ENV that came before it, and is known in stages that go on from its own. TARGETSTAGE is known. */
+  /**
+   * An ARG overrides an earlier ENV, and is inherited by stages that are based on its stage. TARGETSTAGE is defined.
+   */
   argsFollowTheFile: boolean;
-  /** `--cache-from`: steps that are no part of those images do not count. */
+  /** With `--cache-from`, a locally cached step is used only if it is part of one of those images. */
   cacheFromAlone: boolean;
-  /** COPY and ADD: a pattern may fit nothing, `..` stops at the context's top, several files may have one name in turn. */
+  /**
+   * In COPY and ADD, a pattern may match nothing, `..` stops at the root of the context, and several files may be
+   * copied to one name in turn.
+   */
   copiesFreely: boolean;
-  /** `FROM scratch` by itself is an image. */
+  /** A stage with nothing but `FROM scratch` produces an image. */
   emptyIsAnImage: boolean;
-  /** CMD and ENTRYPOINT without anything: an empty line for the shell, not a command taken back. */
+  /** An empty CMD or ENTRYPOINT passes an empty line to the shell instead of clearing the command. */
   emptyIsALine: boolean;
   /** `RUN []` runs the image's own command. */
   emptyRunIsTheImages: boolean;
-  /** `--chown=USER` without a group: that of the user's line in /etc/passwd, not the one of the same name. */
+  /**
+   * `--chown=USER` without a group uses the user's primary group from /etc/passwd, not the group with the same name.
+   */
   groupOfUser: boolean;
-  /** Images and files may be made for other systems than Linux. */
+  /** Images and files may be built for operating systems other than Linux. */
   knowsSystems: boolean;
-  /** A base without a platform is one for this node, whatever its name leads to here, and names stay where they are. */
+  /**
+   * A base image without a platform must match this node's platform, whichever image its tag refers to locally. Pulling
+   * a base for a different platform does not move the tag.
+   */
   basesFitTheNode: boolean;
-  /** `--build-arg SOURCE_DATE_EPOCH` is the time of what is made. */
+  /** `--build-arg SOURCE_DATE_EPOCH` sets the timestamps of the build's results. */
   knowsEpoch: boolean;
-  /** RUN: a here-document that begins with `#!` is a program of its own. */
+  /** In RUN, a here-document that begins with `#!` is executed as a script. */
   scriptsRunThemselves: boolean;
   /** Stages that the target does not need are not built. */
   skipsUnusedStages: boolean;
-  /** `--chown` with a user or group that the image does not know gives to root instead of failing. */
+  /** `--chown` with a user or group that is not in the image uses root instead of failing. */
   strangersAreRoot: boolean;
-  /** RUN finds volumes mounted where VOLUME says: what it writes there is lost, and none can be a file. */
+  /**
+   * RUN has volumes mounted at the VOLUME paths. Anything written there is lost, and none of those paths can be a file.
+   */
   mountsVolumes: boolean;
-  /** A folder that WORKDIR makes belongs to USER. */
+  /** A directory that WORKDIR creates is owned by USER. */
   workdirOfUser: boolean;
 }
 

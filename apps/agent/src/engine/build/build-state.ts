@@ -1,21 +1,21 @@
-/** Where a stage of a build stands: the image so far, and what its configuration is. */
+/** The state of a build stage: the image so far and its configuration. */
 import { BuildArgs, shellOf, variablesOf, type Image } from '#libs/images';
 import type { Digest, ImageId } from '#libs/model';
 import { createHash } from 'node:crypto';
 
 export interface StageState {
-  /** Absent: nothing yet, `FROM scratch`. */
+  /** Absent after `FROM scratch`, until the first step creates an image. */
   imageId?: ImageId;
   config: Image['config'];
   author: string;
-  /** The system that the image is for. */
+  /** The image's target operating system. */
   os: string;
   args: BuildArgs;
-  /** The stage has had its own CMD. */
+  /** True if this stage has had a CMD instruction. */
   commandSet: boolean;
-  /** A step of the stage was not in the cache: those after it are not looked up any more. */
+  /** True once a step of this stage has missed the cache. Later steps are then not looked up. */
   cacheMissed: boolean;
-  /** Stands for all that was done so far, on any node; see `stepKey`. */
+  /** Identifies all steps so far, and is the same on every node. See `stepKey`. */
   key: Digest;
 }
 
@@ -27,7 +27,7 @@ export function beginStage(
   { args, key, noCache, os }: Pick<StageState, 'args' | 'key' | 'os'> & { noCache: boolean },
 ): StageState {
   const config = { ...image?.config };
-  // The triggers are run now; the image that comes of it does not have them any more.
+  // The ONBUILD triggers run in this stage, so the resulting image does not inherit them.
   delete config.OnBuild;
   if (!variablesOf(config.Env).has('PATH'))
     config.Env = [...(config.Env ?? []), `PATH=${os === 'windows' ? windowsPath : defaultPath}`];
@@ -43,7 +43,10 @@ export function beginStage(
   };
 }
 
-/** Variables that an instruction may refer to: those of the image, and arguments that none of them hides. */
+/**
+ * Returns the variables that an instruction can use: the image's environment, and the build arguments that it does not
+ * override.
+ */
 export function variablesIn(state: StageState): Map<string, string> {
   const env = variablesOf(state.config.Env);
   return new Map([...env, ...state.args.variables(env, { withPredefined: false })]);

@@ -37,15 +37,15 @@ function epochIn({ buildArgs }: BuildRequest): string | undefined {
 
 interface BuiltStage {
   name?: string;
-  /** Absent: it has no files. */
+  /** Undefined if the stage has no files. */
   imageId: ImageId | undefined;
   args?: BuildArgs;
   key?: Digest;
-  /** Not built yet, and only if a step needs it: one that is in no cache, or a trigger of a base image. */
+  /** Set while the stage is deferred. It is built only if an uncached step or a base image's trigger needs it. */
   left?: Stage;
 }
 
-/** A step that a cache may have although its sources are not built. */
+/** A step that may be found in a cache without building the stages that it copies from. */
 interface PlannedStep {
   key: Digest | undefined;
   source?: SourceStep;
@@ -58,15 +58,15 @@ export class Build {
   readonly #args: BuildArgs;
   readonly #bases: BaseImages;
   readonly #cache: StepCache;
-  /** Seconds since 1970 that everything made has for its time, so that the same build comes to the same image. */
+  /** The timestamp, in seconds since 1970, of everything that the build creates. It makes the image reproducible. */
   readonly #epoch: string | undefined;
-  /** Of the stage that is built. */
+  /** The name of the stage being built. */
   #stageName: string | undefined;
   #escape = '\\';
-  /** Its place: it knows the stages before it alone. */
+  /** The index of the stage being built. A stage can refer only to earlier stages. */
   #place = 0;
   #plans: StepPlans | undefined;
-  /** Of all stages of the file. */
+  /** The names of all stages in the Dockerfile. */
   #stageNames = new Set<string | undefined>();
   #step = 0;
   #steps = 0;
@@ -147,7 +147,10 @@ export class Build {
     return last;
   }
 
-  /** The context that the client gave under that name, or else a stage before this one, by name or number. */
+  /**
+   * Returns the client's named context, or else an earlier stage by name or number. Builds that stage if it was
+   * deferred.
+   */
   async #knownImage(name: string, platform?: string): Promise<BuiltStage | undefined> {
     const given = await this.#bases.given(name, platform);
     if (given !== undefined) return { imageId: given.image?.id };
@@ -168,23 +171,29 @@ export class Build {
     return found;
   }
 
-  /** A stage before this one, by name or number. */
+  /** Finds an earlier stage by name or number. */
   #stageCalled(name: string): BuiltStage | undefined {
     const before = this.#built.slice(0, this.#place);
     const named = before.findLast((stage) => stage.name === name.toLowerCase());
     return named ?? (/^\d{1,6}$/.test(name) ? before[Number(name)] : undefined);
   }
 
-  /** Builds what an instruction refers to before it is told of: steps are told of one after the other. */
+  /**
+   * Builds the deferred stages that an instruction refers to before the instruction is reported, because steps are
+   * reported one at a time.
+   */
   async #buildSources(names: readonly string[]): Promise<void> {
     for (const name of names) {
       if (this.#stageCalled(name)?.left === undefined) continue;
-      // Of a client's folder that takes its place only what is needed is fetched.
+      // If a client directory replaces the stage, only the needed files are fetched later.
       if ((await this.#folderFrom(name)) === undefined) await this.#knownImage(name);
     }
   }
 
-  /** An argument's default, which says nothing, not even that something is missing, where a value is given. */
+  /**
+   * Expands an ARG's default. If the user gave a value, the default is not expanded, so it cannot fail on a missing
+   * variable.
+   */
   #defaultOf(
     name: string,
     value: string | undefined,
@@ -255,7 +264,7 @@ export class Build {
     return source?.before === undefined ? { key } : { key, source };
   }
 
-  /** Goes on from a step in a cache, whose own key stands there before that of its plan. */
+  /** Continues from a cached step. The cache stores the step's real key as the predecessor of its planned key. */
   async #takePlanned(
     state: StageState,
     instruction: CopyStep['instruction'],
@@ -336,13 +345,13 @@ export class Build {
     }
   }
 
-  /** The client's folder of that name, or in place of the stage of that number. */
+  /** Returns the client directory that has this name, or that replaces the stage with this number. */
   #folderFrom(name: string): Promise<BuildContext | undefined> {
     const stage = /^\d{1,6}$/.test(name) ? this.#built.slice(0, this.#place)[Number(name)] : undefined;
     return this.#bases.givenFolder(stage?.name ?? name);
   }
 
-  /** Image of `COPY --from`: a stage before this one, or any image. */
+  /** Resolves `COPY --from` to an earlier stage or to any image. */
   async #imageFrom(name: string): Promise<ImageId | undefined> {
     const { rules } = this.#parts.request;
     const stage = await this.#knownImage(name);
@@ -416,15 +425,15 @@ export class Build {
     await this.#commit(state, { createdBy: run.createdBy, told }, layer, run.key);
   }
 
-  /** An image without files, for a container to be made of. */
+  /** Creates an empty image from which a container can be created. */
   async #nothing(config: StageState['config']): Promise<ImageId> {
     return this.#parts.work.addImage({ config, createdAtMs: this.#deps.nowMs(), createdBy: '' });
   }
 
-  /** Takes the step from the cache, or makes its layer, and goes on from there. */
+  /** Takes the step from the cache or creates its layer, then advances the stage's state. */
   async #commit(
     state: StageState,
-    /** `createdBy` tells the step from others; `told` are BuildKit's words for it. */
+    /** `createdBy` identifies the step. `told` is the history text in BuildKit's format. */
     { createdBy, told }: { createdBy: string; told: string },
     layer?: () => Promise<StoredLayer | undefined>,
     more: readonly unknown[] = [],
@@ -460,13 +469,13 @@ export class Build {
       : await this.#cache.elsewhere(parent, state.key, { ...history, createdBy, comment });
     if (source !== undefined) output.cached();
     const made = source === undefined ? await layer?.() : source.layer;
-    // What changes no file is made anew as fast as it is found.
+    // A step that changes no files is as fast to redo as to look up, so it does not count as a miss.
     state.cacheMissed ||= source === undefined && layer !== undefined;
     const createdAtMs = source?.createdAtMs ?? this.#deps.nowMs();
     done(await this.#addImage(state, { ...history, buildKey: buildKeyOfStep }, { layer: made, createdAtMs }));
   }
 
-  /** Keeps builders from taking images that were made by another one's rules. */
+  /** Returns the history comment that stops a build from reusing images built under the other builder's rules. */
   #comment(): string {
     return this.#parts.request.rules === classicRules ? '' : 'buildkit.dockerfile.v0';
   }
@@ -477,7 +486,7 @@ export class Build {
     { layer, createdAtMs }: Pick<SourceStep, 'layer' | 'createdAtMs'>,
   ): Promise<ImageId> {
     const { work, request } = this.#parts;
-    // Steps on an image are for its platform.
+    // A step with a parent image inherits the parent's platform.
     const { architecture, os, variant } = parent === undefined ? (request.platform ?? {}) : {};
     return work.addImage({
       ...(parent === undefined ? {} : { parent }),

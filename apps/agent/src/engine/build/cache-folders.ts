@@ -1,4 +1,4 @@
-/** Folders of `RUN --mount=type=cache`, which one build leaves for the next: a folder of the node for each id. */
+/** The directories of `RUN --mount=type=cache`, which persist between builds. The node has one for each cache ID. */
 import type { RunMount } from '#libs/images';
 import { folderSize } from '#libs/runtime';
 import { execFile } from 'node:child_process';
@@ -13,7 +13,7 @@ const run = promisify(execFile);
 
 type CacheMount = Extract<RunMount, { type: 'cache' }>;
 
-/** Files that a cache has when it is new. Caches of one id with other files are others. */
+/** The initial files of a cache. Caches with the same ID but different initial files are separate. */
 export interface CacheBeginning {
   hash: string;
   folder(): Promise<string>;
@@ -35,9 +35,9 @@ export interface KeptCache {
 }
 
 const filesFolder = 'files';
-/** Written last: a cache without it was never whole. */
+/** Written last, so a cache without this file is incomplete. */
 const idFile = 'id';
-/** Touched at every use: its time is that of the last one. */
+/** Touched at every use, so its modification time is the time of the last use. */
 const usedFile = 'used';
 const leaving = '.removing-';
 
@@ -50,7 +50,10 @@ export class CacheFolders {
     this.#dir = dir;
   }
 
-  /** Waits while a build that uses it alone does; `signal` ends the wait. */
+  /**
+   * Waits while the cache is locked by another build, or is in use and this mount needs a lock. `signal` cancels the
+   * wait.
+   */
   async take(mount: CacheMount, signal: AbortSignal, begins?: CacheBeginning): Promise<TakenFolder> {
     const { id, sharing, mode, uid, gid } = mount;
     const content = begins === undefined ? [] : [begins.hash];
@@ -102,7 +105,7 @@ export class CacheFolders {
     if (idOf(folder) !== undefined) return files;
     await rm(files, { recursive: true, force: true });
     await mkdir(files, { recursive: true });
-    // With owners, links and several names of one file, which Node.js's own copy changes.
+    // `cp -a` preserves owners, symlinks and hard links, which Node.js's own copy does not.
     if (begins !== undefined) await run('cp', ['-a', `${await begins.folder()}/.`, files]);
     await chown(files, uid, gid);
     await chmod(files, mode);
@@ -130,17 +133,17 @@ export class CacheFolders {
     return kept;
   }
 
-  /** False when a build uses it, or it is gone. */
+  /** Returns false if a build is using the cache, or if it does not exist. */
   async remove(name: string): Promise<boolean> {
     if (this.#users.has(name) || !this.#names().includes(name)) return false;
-    // Rename before removing: a build that wants the folder now makes it anew.
+    // Rename before removing, so that a build that needs the directory meanwhile creates a new one.
     renameSync(join(this.#dir, name), join(this.#dir, `${leaving}${name}`));
     for (const each of this.#names().filter((other) => other.startsWith(leaving)))
       await rm(join(this.#dir, each), { recursive: true, force: true });
     return true;
   }
 
-  /** Of the disk that the folders are on, or will be. */
+  /** Returns the free and total space of the disk for the caches, even if their directory does not exist yet. */
   async disk(): Promise<{ freeBytes: number; diskBytes: number }> {
     const { bavail, blocks, bsize } = await statfs(existsSync(this.#dir) ? this.#dir : dirname(this.#dir));
     return { freeBytes: bavail * bsize, diskBytes: blocks * bsize };
@@ -151,7 +154,7 @@ export class CacheFolders {
   }
 }
 
-/** Undefined: it is not there, or was never whole. */
+/** Undefined if the cache is missing or incomplete. */
 function idOf(folder: string): string | undefined {
   const file = join(folder, idFile);
   return existsSync(file) ? readFileSync(file, 'utf8') : undefined;

@@ -1,4 +1,4 @@
-/** Keeps the build cache within the node's limits: shortly after builds, and once in a while at most, as BuildKit does. */
+/** Keeps the build cache within the node's limits. Like BuildKit, it prunes shortly after builds, at a limited rate. */
 import type { BuildCacheLimit } from '#libs/model';
 import { choiceOfLimit } from './prune-choice.js';
 import { pruneBuildCache, type PruneDependencies } from './prune.js';
@@ -22,17 +22,17 @@ export class CacheLimits {
     this.#options = options;
   }
 
-  /** The node may have stopped before it could prune, or may have had no limits so far. */
+  /** Schedules a prune, because the node may have stopped before the last one, or the limits may be new. */
   start(): void {
     this.#keepSoon();
   }
 
-  /** A build has begun. */
+  /** Called when a build starts. */
   building(): void {
     this.#running++;
   }
 
-  /** A build has ended. */
+  /** Called when a build ends. */
   built(): void {
     this.#running--;
     this.#keepSoon();
@@ -49,7 +49,7 @@ export class CacheLimits {
     }, pauseMs).unref();
   }
 
-  /** Keeps to the limits now. A running build may need any step, so pruning waits for the end of the last build. */
+  /** Enforces the limits now. A running build may need any step, so pruning waits until the last build has ended. */
   async keep(): Promise<void> {
     for (const limit of this.#options.limits) {
       const choice = choiceOfLimit(limit, this.#options.nowMs());

@@ -1,11 +1,11 @@
-/** `--cache-from`: images whose history goes on from where a build stands the way its next step would. */
+/** `--cache-from`: finds an image whose history matches the build so far and continues with the build's next step. */
 import type { Image, ImageStore, ImageWork, StoredLayer } from '#libs/images';
 import type { Digest, ImageId } from '#libs/model';
 
-/** A build step as the image's history tells it. */
+/** A build step as it is recorded in an image's history. */
 export interface WantedStep {
   createdBy: string;
-  /** `enxame_step` of steps whose history has other words. */
+  /** The `enxame_step` field, which identifies a step whose history text differs from `createdBy`. */
   mark?: string;
   comment: string;
 }
@@ -13,7 +13,7 @@ export interface WantedStep {
 export interface SourceStep {
   layer: StoredLayer | undefined;
   createdAtMs: number;
-  /** Key of the step that the cache has before this one. */
+  /** The key of the preceding step in the cache. */
   before?: Digest;
 }
 
@@ -59,7 +59,7 @@ function nextStep(
   return { isEmpty: next.empty_layer === true, createdAtMs: Number.isNaN(createdAtMs) ? 0 : createdAtMs };
 }
 
-/** Whether an image is that one, or was built on it. */
+/** Returns whether `image` is `base` or was built on it. */
 export function isMadeOf(
   images: Pick<ImageStore, 'find'>,
   image: ImageId | undefined,

@@ -43,11 +43,11 @@ export interface CopyStep extends FileStep {
 export interface PreparedCopy {
   /** Entry in the image's history: `COPY file:HASH in /to `. */
   comment: string;
-  /** The same in BuildKit's words. */
+  /** The history entry in BuildKit's format. */
   told: string;
   /** Further parts of the step's cache key. */
   key: readonly unknown[];
-  /** Makes the layer; not called when the cache has the step. */
+  /** Creates the layer. Not called if the step is cached. */
   layer(image: ImageId | undefined): Promise<StoredLayer>;
 }
 
@@ -89,7 +89,7 @@ export async function prepareCopy(deps: BuildDependencies, step: CopyStep): Prom
   };
 }
 
-/** `--chown=1 --chmod=2 ` */
+/** Formats the ownership flags, such as `--chown=1 --chmod=2 `. */
 function ownershipIn({ chown, chmod }: CopyInstruction, expand: (text: string) => string): string {
   return [
     chown === undefined ? '' : `--chown=${expand(chown)} `,
@@ -97,14 +97,16 @@ function ownershipIn({ chown, chmod }: CopyInstruction, expand: (text: string) =
   ].join('');
 }
 
-/** An instruction in BuildKit's words for an image's history: `COPY a b /to # buildkit`. */
+/** Formats an instruction as BuildKit does in an image's history: `COPY a b /to # buildkit`. */
 export function describeCopy(instruction: CopyStep['instruction'], expand: (text: string) => string): string {
   const { kind, parents, sources, destination } = instruction;
   const flags = `${parents ? '--parents ' : ''}${ownershipIn(instruction, expand)}`;
   return `${kind} ${flags}${[...sources, destination].map(expand).join(' ')} # buildkit`;
 }
 
-/** Absolute; a slash at the end, or a dot, says that it is a folder. */
+/**
+ * Returns the absolute destination. The result ends with a slash if a trailing slash or `.` marks it as a directory.
+ */
 function destinationOf(workdir: string | undefined, written: string): string {
   const path = workdirOf(workdir, written);
   const isFolder = /(?:^|\/)\.?$/.test(written);
@@ -157,7 +159,7 @@ async function itemsOf(
     if (name === '' && destination.endsWith('/') && !rules.copiesFreely) {
       throw new EnxameError('invalid-argument', `cannot determine filename from url: ${path}`);
     }
-    // To BuildKit the last folder of an address is a name, too.
+    // If the URL ends with a slash, BuildKit uses its last directory as the file name.
     const last = rules.copiesFreely ? decodeURIComponent(posix.basename(new URL(path).pathname)) : name;
     const item = itemOfBytes(last || '__unnamed__', bytes, { mode: 0o600, mtimeSeconds });
     return [(unpack === true ? await extracted(work, item) : undefined) ?? item];
@@ -180,7 +182,7 @@ export function checkSum(bytes: Buffer, wanted: string, url: string): void {
     );
 }
 
-/** A tar archive that ADD finds in the context is unpacked, whatever it is called; undefined for every other file. */
+/** Unpacks the item if it is a tar archive, whatever its name. Returns undefined for any other file. */
 export async function extracted(work: ImageWork, item: CopyItem): Promise<CopyItem | undefined> {
   const [only] = item.entries;
   if (item.isFolder || only === undefined || only.entry.type !== 'file' || only.entry.sizeBytes === 0)
@@ -205,7 +207,7 @@ async function beginsLikeTar(bytes: AsyncGenerator<Buffer>): Promise<boolean> {
       if (length >= headerBytes) break;
     }
   } catch (error) {
-    // Compressed in name only, or in a way that is not known: then it is a file like others.
+    // The data is not validly compressed, or the format is unknown. Treat it as an ordinary file.
     if (error instanceof EnxameError) return false;
     throw error;
   }

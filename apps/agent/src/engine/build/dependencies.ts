@@ -13,10 +13,10 @@ export interface BuildDependencies {
   createContainer(body: unknown, options: { withoutVolumes: boolean }): Promise<ContainerId>;
   /** Removes a container with its anonymous volumes. */
   removeContainer(id: ContainerId): Promise<void>;
-  /** The container of this node that was made of the image. */
+  /** Returns a container on this node that uses the image, if any. */
   inUse(id: ImageId): ImageUse | undefined;
   cluster: Pick<ClusterAccess, 'locateImage' | 'builtImages' | 'neededImages'>;
-  /** Folders that builds keep for each other beside images. */
+  /** The directories of cache mounts. */
   caches: CacheFolders;
   /** Address at which containers reach this node. */
   hostGateway(): string;
@@ -24,7 +24,7 @@ export interface BuildDependencies {
   building(): void;
   /** Called at the end of each build, however it ended. */
   built(hasFailed: boolean): void;
-  /** Every call of a BuildKit client gets a domain. */
+  /** Every call from a BuildKit client runs in its own fault domain. */
   faults: FaultDomains;
   nowMs(): number;
 }

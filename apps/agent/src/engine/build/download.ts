@@ -1,4 +1,4 @@
-/** Files that a build takes from elsewhere: `ADD http://...` and a context by its URL. */
+/** Downloads for builds: `ADD http://...` and contexts that are given as a URL. */
 import { exchange, type Outbound } from '#libs/images';
 import { EnxameError, describeError, type ErrorCode } from '#libs/model';
 import { STATUS_CODES } from 'node:http';
@@ -12,7 +12,7 @@ export interface Download {
 }
 
 const bytesMax = 2 * 1024 ** 3;
-/** Generous, for servers that make their files on request. */
+/** Generous, because some servers generate files on request. */
 const headersTimeoutMs = 10 * 60_000;
 const bodyTimeoutMs = 5 * 60_000;
 
@@ -20,7 +20,7 @@ export function isUrl(text: string): boolean {
   return /^https?:\/\//i.test(text);
 }
 
-/** Rejects with words that name the URL without what may be a secret in it, and with what the server answered. */
+/** Errors include the server's response, and the URL without its credentials and query, which may be secret. */
 export async function download(outbound: Outbound, text: string, signal: AbortSignal): Promise<Download> {
   let url: URL;
   try {
@@ -48,7 +48,7 @@ export async function download(outbound: Outbound, text: string, signal: AbortSi
   }
 }
 
-/** `https://user:password@host/`: for that host alone, wherever it sends us. */
+/** The credentials in `https://user:password@host/` are sent only to that origin, even after a redirect. */
 function credentialsIn({
   username,
   password,
@@ -68,7 +68,7 @@ const refusalCodes: Readonly<Record<number, ErrorCode>> = {
 };
 const refusalBytesMax = 500;
 
-/** Error in Docker's words: the status, and what the server said about it. */
+/** Returns an error in Docker's format, with the status and the start of the response body. */
 async function refusalOf(
   status: number,
   body: AsyncIterable<Uint8Array>,
@@ -103,7 +103,7 @@ async function bounded(body: AsyncIterable<Uint8Array>, shown: string): Promise<
   return Buffer.concat(chunks);
 }
 
-/** Downloads with `download`; a failure says what it was for. */
+/** Calls `download`, and prefixes its error messages with `what`. */
 export async function downloadFor(
   what: string,
   outbound: Outbound,

@@ -11,9 +11,9 @@ export interface FileStep {
   escape: string;
   context: BuildContext;
   work: ImageWork;
-  /** The image that `--from` and `from=` name. */
+  /** Resolves the image that `--from` or `from=` names. */
   imageFrom(name: string): Promise<ImageId | undefined>;
-  /** The folder, if the client gave one under that name: no more of it is fetched than is needed. */
+  /** Returns the client directory with this name, if any. Only the needed files are fetched from it. */
   folderFrom(name: string): Promise<BuildContext | undefined>;
   signal: AbortSignal;
 }
@@ -21,7 +21,7 @@ export interface FileStep {
 export interface FilesWanted {
   /** The instruction, for errors about missing files. */
   verb: string;
-  /** Absent: of the context. */
+  /** Undefined means the build context. */
   from: string | undefined;
   path: string;
 }
@@ -37,7 +37,7 @@ export async function filesOf(
   return itemsOfImage(deps, { ...step, verb }, from, path);
 }
 
-/** Files of `filesOf`, with the folders above them. */
+/** Like `filesOf`, but includes the parent directories. */
 export async function filesWithParents(
   deps: BuildDependencies,
   step: FileStep,

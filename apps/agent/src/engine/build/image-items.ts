@@ -1,4 +1,4 @@
-/** Files of `--from`: from an earlier stage, or any image. */
+/** Selects the files of `--from`, from an earlier stage or any image. */
 import {
   hasWildcard,
   itemOf,
@@ -13,7 +13,7 @@ import type { EnxameError, ImageId } from '#libs/model';
 import { posix } from 'node:path';
 import type { BuildDependencies } from './dependencies.js';
 
-/** Files of images belong to whom they belonged there. */
+/** Files that are copied from an image keep their owner. */
 const itsOwn = { keepsOwner: true };
 
 export interface ImageItemsUse {
@@ -31,7 +31,7 @@ export async function itemsOfImage(
 ): Promise<CopyItem[]> {
   const image = await imageFrom(from);
   const missing = (): EnxameError => new MissingSource(verb, path, '');
-  // A stage that is still as empty as `scratch` has a root all the same.
+  // An empty stage has no layers, but still has a root directory.
   const layers = image === undefined ? [] : await deps.images.rootLayers(image);
   if (!hasWildcard(path)) {
     const target = await work.lookUp(layers, path);
@@ -42,7 +42,7 @@ export async function itemsOfImage(
     const [entry] = tree.children('');
     return [{ ...itemOf(tree, '', entry, itsOwn), name: posix.basename(path) }];
   }
-  // Up to the first part with a wildcard it is one folder of the image.
+  // The components before the first wildcard name a single directory of the image.
   const parts = path.split('/').filter((part) => part !== '');
   const fixed = parts.slice(0, parts.findIndex(hasWildcard));
   const folder = await work.lookUp(layers, `/${fixed.join('/')}`);
@@ -51,7 +51,10 @@ export async function itemsOfImage(
   return selectItems(tree, verb, parts.slice(fixed.length).join('/'), itsOwn);
 }
 
-/** The files at a path, by their names from the image's root; the folders above them are as they are there. */
+/**
+ * Returns the files at a path, named relative to the image's root. Parent directories keep their attributes from the
+ * image.
+ */
 export async function treeOfImage(
   deps: Pick<BuildDependencies, 'images'>,
   { work, imageFrom, verb }: ImageItemsUse,

@@ -1,4 +1,4 @@
-/** `--chown` and USER: names are those of the image that is being made. */
+/** Resolves the user and group names of `--chown` and USER in the image being built. */
 import type { ImageWork } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import { buffer } from 'node:stream/consumers';
@@ -12,7 +12,10 @@ const files = {
   group: { path: '/etc/group', letter: 'gid' },
 } as const;
 
-/** Ids for `anna`, `anna:audio`, `1000:1000`. Without a group it is the one of the same name or number, or the user's own. */
+/**
+ * Resolves `anna`, `anna:audio` or `1000:1000` to IDs. The default group has the user's name or number, or is the
+ * user's primary group if `groupOfUser` is set.
+ */
 export async function ownerOf(
   work: ImageWork,
   layers: readonly string[],
@@ -27,7 +30,7 @@ export async function ownerOf(
   const entryOf = async (kind: 'user' | 'group', name: string): Promise<{ id: number; gid?: number }> => {
     if (name === '') return { id: 0, gid: 0 };
     const entry = await knownEntry(work, layers, kind, name);
-    // Without any image there is nothing that names could be looked up in.
+    // An unknown name is still an error if the image has no layers to look it up in.
     if (entry === undefined && strangersAreRoot && layers.length > 0) return { id: 0 };
     if (entry !== undefined) return entry;
     throw new EnxameError(

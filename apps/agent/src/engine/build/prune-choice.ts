@@ -1,11 +1,11 @@
-/** Options of `docker builder prune` and `docker buildx prune` as a choice among cache records. */
+/** Converts the options of `docker builder prune` and `docker buildx prune` into a selection of cache records. */
 import { parseFilters, untilMsOf } from '#libs/docker-api';
 import { EnxameError, type BuildCacheLimit } from '#libs/model';
 
 export interface CacheRecord {
   id: string;
   parent: string;
-  /** BuildKit's words for it. */
+  /** BuildKit's name for the record type. */
   type: 'regular' | 'exec.cachemount';
   description: string;
   inUse: boolean;
@@ -15,20 +15,22 @@ export interface CacheRecord {
 
 export interface PruneChoice {
   accepts(record: CacheRecord): boolean;
-  /** The longest unused goes first, until no more than this is left; 0: all goes. */
+  /**
+   * Returns how many bytes to keep. The least recently used records are removed first. 0 removes all accepted records.
+   */
   keepBytes(space: CacheSpace): number;
 }
 
 export interface CacheSpace {
   usedBytes: number;
-  /** Free on the disk that has the cache, and all of it. */
+  /** The free and total space of the disk that holds the cache. */
   freeBytes: number;
   diskBytes: number;
 }
 
 type Field = (record: CacheRecord) => string | undefined;
 
-/** Undefined: the record does not have it. Nothing is shared, and the cache has no labels. */
+/** A getter returns undefined if the record lacks the field. Records are never shared and have no labels. */
 const fields: Readonly<Record<string, Field>> = {
   id: ({ id }) => id,
   parent: ({ parent }) => parent || undefined,
@@ -70,7 +72,7 @@ function patternOf(name: string, value: string): RegExp {
 const negated = ['label'];
 const filterNames = [...Object.keys(fields), ...negated.map((name) => `${name}!`), 'until', 'unused-for'];
 
-/** The query of `POST /build/prune`. */
+/** Parses the query of `POST /build/prune`. */
 export function choiceOfQuery(query: URLSearchParams, nowMs: number): PruneChoice {
   return {
     accepts: acceptedBy(parseFilters(query.get('filters'), filterNames), nowMs),
@@ -82,7 +84,7 @@ export function choiceOfQuery(query: URLSearchParams, nowMs: number): PruneChoic
   };
 }
 
-/** Choice for a cache limit of the node's configuration. */
+/** Converts a cache limit from the node's configuration. */
 export function choiceOfLimit({ filters, ...sizes }: BuildCacheLimit, nowMs: number): PruneChoice {
   const given = parseFilters(JSON.stringify(filters), filterNames);
   return { accepts: acceptedBy(given, nowMs), keepBytes: keptBytes(sizes) };
@@ -139,7 +141,7 @@ export interface BuildkitPrune {
   keepBytes: bigint;
 }
 
-/** The choice of a client of BuildKit. */
+/** Converts a BuildKit client's prune request. */
 export function choiceOfBuildkit(asked: BuildkitPrune, nowMs: number): PruneChoice {
   const { filter, keepDurationNano, keepBytes } = asked;
   const alternatives = filter.filter((text) => text.trim() !== '').map(conditionsOf);
@@ -153,7 +155,7 @@ export function choiceOfBuildkit(asked: BuildkitPrune, nowMs: number): PruneChoi
   };
 }
 
-/** The filters of containerd: a field by itself, or with an operator and a value that may stand in quotes. */
+/** Parses containerd's filter syntax: a bare field, or a field with an operator and an optionally quoted value. */
 function conditionsOf(text: string): ((record: CacheRecord) => boolean)[] {
   const one = /([\w.]+)(?:(==|!=|~=)("(?:[^"\\]|\\.)*"|[^,]*))?(?:,|$)/y;
   const found: ((record: CacheRecord) => boolean)[] = [];

@@ -7,7 +7,7 @@ export interface BuildCache {
   images: readonly Image[];
   isInUse(image: Image): boolean;
   mounts: readonly KeptCache[];
-  /** Of the disk that has the cache. */
+  /** The free and total space of the disk that holds the cache. */
   freeBytes: number;
   diskBytes: number;
 }
@@ -26,8 +26,8 @@ export function planPrune(cache: BuildCache, choice: PruneChoice): CacheRecord[]
 }
 
 /**
- * The longest unused first. A step can go when no other image was built on it any more; its size is that of the layers
- * that nothing else has by then.
+ * Yields removable records, least recently used first. A step becomes removable when no remaining image is built on it.
+ * Its size is that of the layers that no other image uses at that point.
  */
 function* removals(
   { images, isInUse, mounts }: BuildCache,
@@ -71,7 +71,7 @@ function takeOldest(
   return oldest < 0 ? undefined : ready.splice(oldest, 1)[0];
 }
 
-/** Images that came from elsewhere have no parent here, and are no cache. */
+/** Pulled and loaded images have no parent on this node, so they are not part of the cache. */
 function isStep({ parent, tags, repoDigests }: Image): boolean {
   return parent !== undefined && tags.length + repoDigests.length === 0;
 }

@@ -1,4 +1,4 @@
-/** Removes what builds left for each other: steps that lead to no image with a name, and cache mounts. */
+/** Prunes the build cache: cache mounts, and steps that no tagged image is built on. */
 import type { Image } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import { neededAmong, type NeededImagesDependencies } from '../../node/needed-images.js';
@@ -27,7 +27,7 @@ export async function readBuildCache({
   };
 }
 
-/** Gives each that went. What somebody began to use meanwhile stays. */
+/** Yields each removed record. Skips records that have come into use meanwhile. */
 export async function* pruneBuildCache(
   deps: PruneDependencies,
   choice: PruneChoice,

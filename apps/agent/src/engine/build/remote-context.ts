@@ -1,4 +1,4 @@
-/** A build context that is somewhere else: a repository, an archive or a Dockerfile by its URL. */
+/** Fetches a build context from a URL: a git repository, an archive or a Dockerfile. */
 import { digestOf, tarOfFile, type ImageWork, type Outbound, type SourceTree } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import { Readable } from 'node:stream';
@@ -15,7 +15,7 @@ export interface RemoteContext {
   isDockerfile: boolean;
 }
 
-/** What a build took from elsewhere, that is no image of a registry. */
+/** A source that a build fetched, other than an image from a registry. */
 export interface FetchedSource {
   uri: string;
   digest: Readonly<Record<string, string>>;
@@ -25,7 +25,7 @@ export interface FetchParts {
   work: ImageWork;
   outbound: Outbound;
   onSource?(source: FetchedSource): void;
-  /** Opens private repositories. */
+  /** Provides the credentials for private repositories. */
   client?: RepositoryKeys;
 }
 

@@ -16,11 +16,11 @@ const outputBytesMax = 16 * 1024 * 1024;
 const defaultRef = 'HEAD';
 
 export interface GitPlace {
-  /** Address in git's form. */
+  /** The URL to pass to git. */
   url: string;
   ref: string;
   folder: string;
-  /** That it must be, by its first digits. */
+  /** The required commit, as a prefix of its hash. */
   commit?: string;
 }
 
@@ -65,15 +65,16 @@ function placeInQuery(query: string): Partial<Pick<GitPlace, 'ref' | 'folder' | 
         `unknown parameter "${name}" in a repository URL: use ref, tag, branch, subdir or checksum`,
       );
   }
-  // A commit by itself is what to take.
+  // If only a commit is given, use it as the ref.
   return place.ref === undefined && place.commit !== undefined ? { ...place, ref: place.commit } : place;
 }
 
 export type RepositoryKeys = Pick<BuildClient, 'secret' | 'sshAgent'>;
 
 /**
- * Settings of git's for a private repository: the client's secrets by BuildKit's names, a host's own first, or its SSH agent.
- * They are in no command line, which others on the node could read.
+ * Returns git's environment for a private repository. It uses the client's SSH agent, or the client's secrets with
+ * BuildKit's names, host-specific ones first. Secrets stay off the command line, which other users of the node could
+ * read.
  */
 async function access(
   url: string,
@@ -99,7 +100,7 @@ async function access(
     if (secret === undefined) continue;
     const token = Buffer.from(`x-access-token:${secret.toString()}`).toString('base64');
     const header = id.startsWith('GIT_AUTH_TOKEN') ? `basic ${token}` : secret.toString();
-    // Submodules are mostly of the same owner there.
+    // On GitHub the header applies to the whole host, because submodules usually have the same owner.
     const [scope = url] = /^https:\/\/(?:www\.)?github\.com\//.exec(url) ?? [];
     const setting = { KEY_0: `http.${scope}.extraheader`, VALUE_0: `Authorization: ${header}`, COUNT: '1' };
     const env = Object.entries(setting).map(([name, value]) => [`GIT_CONFIG_${name}`, value]);
@@ -108,19 +109,19 @@ async function access(
   return none;
 }
 
-/** Fetches that one commit with its submodules. What git itself keeps is no part of the files unless it is asked for. */
+/** Fetches a single commit with its submodules. The `.git` directory is included only with `keepGitDir`. */
 export async function fetchRepository(
   work: ImageWork,
   { url, ref, folder, commit: wanted }: GitPlace,
   options: {
     keepGitDir?: boolean;
-    /** That it must be, by its first digits; empty: any. */
+    /** The required commit, as a prefix of its hash. Empty allows any commit. */
     commit?: string;
     outbound: Outbound;
     signal: AbortSignal;
-    /** Told of the commit that was taken. */
+    /** Called with the commit that was checked out. */
     onCommit?(commit: string): void;
-    /** Opens private repositories. */
+    /** Provides the credentials for private repositories. */
     client?: RepositoryKeys | undefined;
   },
 ): Promise<SourceTree> {
@@ -137,7 +138,7 @@ export async function fetchRepository(
       await git('fetch', '--quiet', '--depth', '1', 'origin', ref);
     } catch (error) {
       if (options.signal.aborted || isWithoutGit(error)) throw error;
-      // Plain web servers cannot cut history off, and few servers give a commit by the start of its digits.
+      // Plain HTTP servers do not support shallow fetches, and few servers accept an abbreviated commit hash.
       await git('fetch', '--quiet', '--tags', 'origin', '+refs/heads/*:refs/remotes/origin/*');
       await git('fetch', '--quiet', 'origin', ref).catch(() => git('update-ref', 'FETCH_HEAD', ref));
     }
@@ -175,8 +176,8 @@ async function runGit(
     HOME: folder,
     // Git must not ask for a password, and a submodule must not name files of this node.
     GIT_TERMINAL_PROMPT: '0',
-    // A host that this node does not know is taken for the one it says it is, as BuildKit does, and not remembered: new keys go to the
-    // first file.
+    // Like BuildKit, accept the key of an unknown host. The key is not saved, because ssh writes new keys to the first
+    // file, /dev/null.
     GIT_SSH_COMMAND:
       "ssh -o BatchMode=yes -o StrictHostKeyChecking=accept-new -o 'UserKnownHostsFile=/dev/null ~/.ssh/known_hosts'",
     GIT_ALLOW_PROTOCOL: 'http:https:git:ssh',

@@ -1,4 +1,4 @@
-/** RUN: what its command is, what tells the step from another one, and how its layer is made. */
+/** Prepares a RUN instruction: its command, its cache key and the function that creates its layer. */
 import { argvOfCommand, heredocOpenedBy, type Instruction, type StoredLayer } from '#libs/images';
 import { EnxameError, type BuildConfinement, type ImageId } from '#libs/model';
 import type { BuildOutput } from './build-output.js';
@@ -17,7 +17,7 @@ export interface RunInstructionStep extends Omit<MountsStep, 'mounts' | 'script'
 export interface PreparedRun {
   /** Entry in the image's history. */
   createdBy: string;
-  /** The same in BuildKit's words. */
+  /** The history entry in BuildKit's format. */
   told: string;
   /** Further parts of the step's cache key. */
   key: readonly unknown[];
@@ -84,14 +84,14 @@ export async function prepareRun(deps: BuildDependencies, step: RunInstructionSt
 }
 
 /**
- * A token decides what its commands download, through proxy arguments and `--add-host`, so nobody else may reuse their results.
- * The stacks count too, because a removed token's name can be given to another stack's token.
+ * A token controls what its commands download, through proxy arguments and `--add-host`, so nobody else may reuse their
+ * results. The owner includes the stacks, because a removed token's name can be given to another stack's token.
  */
 function cacheOwnerOf({ token, scope }: BuildConfinement): string {
   return [token, ...(scope?.own ?? [])].join(' ');
 }
 
-/** The stage's ARGs as the history of BuildKit's builds has them: `|2 a=1 b=`. */
+/** Formats the stage's ARGs as BuildKit does in an image's history: `|2 a=1 b=`. */
 function declaredIn(state: StageState): string[] {
   const variables = variablesIn(state);
   const names = state.args.declared();
@@ -100,7 +100,10 @@ function declaredIn(state: StageState): string[] {
     : [`|${names.length}`, ...names.map((name) => `${name}=${variables.get(name) ?? ''}`)];
 }
 
-/** `name=value` of the arguments that a command sees; those known without an ARG are no part of the history. */
+/**
+ * Returns `name=value` for each build argument that a command sees. Predefined arguments, which need no ARG, are left
+ * out of the history.
+ */
 function argumentsOf(state: StageState, withPredefined: boolean): string[] {
   const env = new Map((state.config.Env ?? []).map((line) => [line.slice(0, line.indexOf('=')), '']));
   return [...state.args.variables(env, { withPredefined })].map(([name, value]) => `${name}=${value}`).sort();

@@ -1,4 +1,4 @@
-/** `RUN --mount`: what a step's command finds mounted, and leaves behind in none of its layers. */
+/** `RUN --mount`: mounts that a step's command sees, and that are not included in its layer. */
 import { sizeOf } from '#libs/docker-api';
 import {
   copyLayer,
@@ -18,7 +18,7 @@ import type { BuildDependencies } from './dependencies.js';
 import { filesOf, type FileStep } from './file-step.js';
 import { openAgentSocket } from './ssh-socket.js';
 
-/** Where BuildKit puts them. */
+/** The same paths as in BuildKit. */
 const agentSocket = '/run/buildkit/ssh_agent.0';
 export const scriptsFolder = '/dev/pipes';
 
@@ -35,13 +35,13 @@ export interface MountsStep extends FileStep {
 export interface OpenedMounts {
   /** Mounts for the container's host configuration. */
   host: { Mounts: object[]; Tmpfs: Record<string, string> };
-  /** Secrets: in memory alone. */
+  /** Secret files, which are kept only in memory. */
   files: ContainerFile[];
-  /** Variables for the command beside its own. */
+  /** Additional environment variables for the command. */
   env: string[];
-  /** Secrets as variables: in no record of the container. */
+  /** Secret environment variables, which are never stored in the container's record. */
   secretEnv: string[];
-  /** Where they are, without a slash in front. */
+  /** The mount targets, without a leading slash. */
   targets: string[];
   close(): void;
 }
@@ -142,7 +142,7 @@ async function openOne(
     }
     case 'bind': {
       if (item === undefined) return;
-      // Files are copied for the step: changes by the command, where it may write, go with the copy.
+      // The step gets a copy of the files, so changes to a writable mount are discarded with the copy.
       const folder = await folderOf(deps, step, target, item);
       return bind(item.isFolder ? folder : join(folder, item.name), mount.readOnly);
     }
@@ -165,7 +165,7 @@ async function openOne(
   }
 }
 
-/** A folder of the step's own with a copy of the files. */
+/** Copies the files into a directory that is private to the step. */
 function folderOf(
   deps: BuildDependencies,
   step: MountsStep,
@@ -177,7 +177,7 @@ function folderOf(
   return step.work.ownFolder(tar, `the files for ${target}`);
 }
 
-/** A command that can do without one is run without it, as by BuildKit. */
+/** Throws if the missing secret or SSH agent is required. Otherwise the command runs without it, as in BuildKit. */
 function refuseMissing(
   { client }: Pick<MountsStep, 'client'>,
   { required }: { required: boolean },

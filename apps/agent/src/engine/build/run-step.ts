@@ -1,4 +1,4 @@
-/** RUN: a container of the image so far, run to its end; what it changed is the step's layer. */
+/** Runs a RUN command in a container of the current image. The container's changes become the step's layer. */
 import {
   fitsPlatform,
   hostPlatform,
@@ -15,12 +15,12 @@ import type { BuildRequest } from './build-request.js';
 import type { BuildDependencies } from './dependencies.js';
 import type { OpenedMounts } from './run-mounts.js';
 
-/** A command that ran and failed; its code is what the build fails with. */
+/** A RUN command exited with a non-zero code. The build fails with the same code. */
 export class CommandFailure extends EnxameError {
   constructor(
     readonly command: readonly string[],
     readonly exitCode: number,
-    /** Continues Docker's message. */
+    /** Appended to Docker's message. */
     readonly explanation = '',
   ) {
     super(
@@ -33,10 +33,10 @@ export class CommandFailure extends EnxameError {
 export interface RunStep {
   image: ImageId;
   argv: readonly string[];
-  /** Arguments of the build that the command sees beside the image's variables. */
+  /** Build arguments that the command sees in addition to the image's environment. */
   env: readonly string[];
   request: BuildRequest;
-  /** Settings of the container, in the words of Docker's create. */
+  /** The container's settings, as a Docker `HostConfig`. */
   hostConfig: Record<string, unknown>;
   mounts: OpenedMounts;
   work: ImageWork;
@@ -64,7 +64,7 @@ async function runLimited(deps: BuildDependencies, step: LimitedStep): Promise<S
   signal.throwIfAborted();
   const body = {
     Image: step.image,
-    // An empty word clears the image's own entrypoint, which is for its users, not for its making.
+    // An empty string clears the image's entrypoint, which must not apply to build steps.
     ...(step.argv.length === 0 ? {} : { Entrypoint: [''], Cmd: step.argv }),
     Env: step.env,
     Healthcheck: { Test: ['NONE'] },
@@ -82,7 +82,8 @@ async function runLimited(deps: BuildDependencies, step: LimitedStep): Promise<S
     succeeded = true;
     return layer;
   } finally {
-    // As with Docker the container of a command that failed stays to be looked at, unless that is not wanted.
+    // As in Docker, a failed command's container is kept for inspection, unless `--force-rm` is set or the build was
+    // cancelled.
     if (succeeded ? request.removeContainers : request.forceRemove || signal.aborted) {
       await deps.removeContainer(id);
       output.note(` ---> Removed intermediate container ${shortId(id)}\n`);
@@ -98,7 +99,7 @@ function hostnameOf({ request: { hostname }, hostConfig, mounts }: RunStep): Rec
   return { Hostname: hostname, HostConfig: { ...HostConfig, ExtraHosts } };
 }
 
-/** The kernel knows no cause but the format: what it means for programs of another platform is said here. */
+/** Adds an explanation to the kernel's "exec format error" if the image is for another platform. */
 function withPlatform(error: unknown, image: Image | undefined): unknown {
   const host = hostPlatform();
   const isForeign = image !== undefined && !fitsPlatform(image, host);
@@ -111,7 +112,10 @@ function withPlatform(error: unknown, image: Image | undefined): unknown {
   );
 }
 
-/** Folders and files that were made for something to be mounted on, and those above them: no change of the image's. */
+/**
+ * Returns the mount points and their parent directories that were created only for mounts. They are excluded from the
+ * layer.
+ */
 async function mountPlaces({ images }: BuildDependencies, step: RunStep): Promise<string[]> {
   if (step.mounts.targets.length === 0) return [];
   const layers = await images.rootLayers(step.image);
@@ -131,7 +135,7 @@ async function runToEnd(deps: BuildDependencies, id: ContainerId, step: LimitedS
   const onAbort = (): void => {
     runtime.kill(id, 'SIGKILL').catch(() => undefined);
   };
-  // Asked before it starts, so that its first byte is not missed.
+  // Attach before starting, so that no output is lost.
   const attaching = runtime.attach(id, { stdin: false, signal });
   attaching.catch(() => undefined);
   signal.addEventListener('abort', onAbort, { once: true });
@@ -161,7 +165,7 @@ async function relay(attachment: ContainerAttachment, output: BuildOutput): Prom
   attachment.close();
 }
 
-/** Text as it comes; a character that is cut between two pieces is put together. */
+/** Forwards output as it arrives, reassembling UTF-8 characters that are split across chunks. */
 async function show(
   attachment: ContainerAttachment,
   stream: 'stdout' | 'stderr',

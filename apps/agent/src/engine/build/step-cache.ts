@@ -1,4 +1,4 @@
-/** Where a step's result may be already: on this node, in a cache that the build was given, or in images that it names. */
+/** Looks for a step's result on this node, in the imported caches, and in the `--cache-from` images. */
 import { digestOf, type ImageWork } from '#libs/images';
 import type { Digest, ImageId } from '#libs/model';
 import type { BaseImages } from './base-images.js';
@@ -7,7 +7,7 @@ import { findInSources, isMadeOf, type SourceStep, type WantedStep } from './cac
 import type { BuildDependencies } from './dependencies.js';
 import type { GivenCaches } from './build-parts.js';
 
-/** Key of a stage's beginning (its image's id), or of a step after another one. */
+/** Computes the key of a stage's start (from its image ID), or of a step (from the previous key and the step). */
 export function stepKey(...parts: readonly string[]): Digest {
   return digestOf(parts.join('\n'));
 }
@@ -30,7 +30,10 @@ export class StepCache {
     this.#bases = bases;
   }
 
-  /** The step's image on this node. With the classic builder's `--cache-from` only what its images were made of counts. */
+  /**
+   * Returns the step's image if it is on this node. With the classic builder's `--cache-from`, the image must be part
+   * of one of those images.
+   */
   present(parent: ImageId | undefined, buildKey: string): ImageId | undefined {
     const { images } = this.#deps;
     const { request, work } = this.#parts;
@@ -50,13 +53,13 @@ export class StepCache {
     return given ?? findInSources(this.#deps.images, this.#parts.work, await this.#sources(), parent, wanted);
   }
 
-  /** In the caches that the build was given. */
+  /** Looks the step up in the imported caches. */
   async given(parent: ImageId | undefined, key: Digest): Promise<SourceStep | undefined> {
     const layers = parent === undefined ? 0 : (this.#deps.images.find(parent)?.layers.length ?? 0);
     return this.#parts.caches?.find(key, layers);
   }
 
-  /** Images of a registry are pulled when a step is missed for the first time; a failed pull only loses its cache. */
+  /** Cache images are pulled at the first cache miss. A failed pull only makes that cache unavailable. */
   #sources(): Promise<readonly string[]> {
     const { caches, request } = this.#parts;
     if (request.rules.cacheFromAlone) return Promise.resolve(request.cacheFrom);

@@ -1,6 +1,7 @@
 /**
- * What steps are made of, without making them: a stage that files are only copied from need not run where a cache has what was
- * copied. A plan may tell two steps apart that come to the same; it never takes two different ones for the same.
+ * Computes the keys of steps from their inputs, without running them. A stage that is only copied from need not run if
+ * a cache has the result of the copy. Equivalent steps may get different keys, but different steps never get the same
+ * key.
  */
 import {
   BuildArgs,
@@ -31,7 +32,7 @@ export interface StepPlanParts {
   bases: Pick<BaseImages, 'given' | 'givenFolder' | 'find'>;
 }
 
-/** Thrown where only making the step tells what it is made of. */
+/** Thrown if a step's inputs cannot be known without running it. */
 class Unplanned extends Error {}
 
 export class StepPlans {
@@ -42,7 +43,10 @@ export class StepPlans {
     this.#parts = parts;
   }
 
-  /** Key of a step that takes files from elsewhere, after what `before` stands for; undefined: it has to be made. */
+  /**
+   * Returns the key of a `COPY --from` step that follows the key `before`. Undefined if the step cannot be planned and
+   * must run.
+   */
   async keyOf(
     instruction: StageInstruction,
     { stage, before, known }: { stage: number; before: Digest; known: unknown },
@@ -51,7 +55,7 @@ export class StepPlans {
     try {
       return stepKey('planned', before, JSON.stringify(known), await this.#instruction(instruction, stage));
     } catch (error) {
-      // What is wrong with a step is told when it is made.
+      // Errors in the step are reported when it runs.
       if (error instanceof Unplanned || error instanceof EnxameError) return undefined;
       throw error;
     }
@@ -78,7 +82,7 @@ export class StepPlans {
     return stepKey(...parts);
   }
 
-  /** A context of that name, a stage before that one, or an image. */
+  /** Returns the key of a named context, an earlier stage or an image. */
   async #named(name: string, place: number, platform?: string): Promise<string> {
     const { stages, bases } = this.#parts;
     const word = name.toLowerCase();
@@ -92,7 +96,7 @@ export class StepPlans {
     }
     if (before[found] !== undefined) return this.#stage(found);
     const image = await bases.find(name, platform);
-    // Triggers may name stages themselves.
+    // ONBUILD triggers may refer to other stages.
     if ((image?.config.OnBuild ?? []).length > 0) throw new Unplanned();
     return image?.id ?? 'scratch';
   }
@@ -115,13 +119,15 @@ export class StepPlans {
     return stepKey(...parts);
   }
 
-  /** Text without variables: their values are known only when the step is made. */
+  /** Throws `Unplanned` if the text has variables, because their values are known only when the step runs. */
   #plain(text: string): string {
     if (text.includes('$')) throw new Unplanned();
     return substitute(text, new Map(), this.#parts.escape);
   }
 
-  /** Of the context. Where a variable says which ones, all that it may name count. */
+  /**
+   * Hashes the source files in the context. If the path has a variable, hashes every file that the path could match.
+   */
   async #files(source: string, verb: string): Promise<string> {
     if (heredocOpenedBy(source) !== undefined) return '';
     if (verb === 'ADD' && (isUrl(source) || gitPlaceOf(source) !== undefined || source.startsWith('$')))

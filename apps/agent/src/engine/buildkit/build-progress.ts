@@ -1,6 +1,6 @@
 /**
- * Progress of a build for its client: steps ("vertexes") with their beginning, end and logs. Kept whole until the build
- * ends, for a client may ask for it late.
+ * A build's progress for its client: steps ("vertexes") with their start, end and logs. All of it is kept until the
+ * build ends, because a client may ask for it late.
  */
 import { buildkit } from '#libs/rpc';
 import { createHash } from 'node:crypto';
@@ -47,7 +47,7 @@ export class BuildProgress {
     this.#news.emit('news');
   }
 
-  /** Progress from the beginning until the build ends. */
+  /** Streams all progress from the start of the build until it ends. */
   async *follow(signal: AbortSignal): AsyncGenerator<StatusResponse> {
     for (let at = 0; ; at++) {
       while (at === this.#told.length) {
@@ -109,7 +109,7 @@ export class ProgressStep {
     this.#progress.tell({ logs: [{ vertex: this.#vertex.digest, timestamp, stream: number, msg }] });
   }
 
-  /** Reports how far a part of the step is. Without `isDone` it goes on. */
+  /** Reports the progress of a part of the step. The part is shown as running until `isDone` is set. */
   status(id: string, at: { current?: number; total?: number; isDone?: boolean } = {}): void {
     const timestamp = this.#progress.now();
     const before = this.#statuses.get(id);
@@ -136,7 +136,7 @@ export class ProgressStep {
     this.#tell();
   }
 
-  /** Runs what the step is; its error is the step's. */
+  /** Runs `work`, then ends the step, with the error if `work` throws. */
   async during<Result>(work: () => Promise<Result>): Promise<Result> {
     try {
       const result = await work();

@@ -1,4 +1,4 @@
-/** BuildKit's control API and gateway on a connection of a building client's. */
+/** Serves BuildKit's control and gateway APIs on a client's connection. */
 import { hostPlatform, type SourceEntry, type SourceTree } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import { buildkit } from '#libs/rpc';
@@ -32,21 +32,21 @@ const { ControlService, UsageRecord } = buildkit.control;
 type UsageRecord = buildkit.control.UsageRecord;
 const { LLBBridgeService } = buildkit.gateway;
 
-/** Metadata of the gateway's calls that names the build. */
+/** The metadata key that identifies the build in gateway calls. */
 const buildHeader = 'buildkit-controlapi-buildid';
 const messageBytesMax = 16 * 1024 * 1024;
 
 function workerLabelsOf({ hostGateway }: Pick<BuildDependencies, 'hostGateway'>): Record<string, string> {
   const prefix = 'org.mobyproject.buildkit.worker';
   return {
-    // Without it the docker CLI takes the node for one that has images for its containers alone, and refuses by itself what
-    // dockerd has only with containerd's image store: caches, other outputs.
+    // Without this label, the docker CLI assumes Docker's classic image store and refuses the features that dockerd
+    // supports only with containerd's store, such as cache exports and other outputs.
     [`${prefix}.snapshotter`]: 'overlayfs',
-    // What `--add-host NAME:host-gateway` stands for.
+    // The address that `--add-host NAME:host-gateway` resolves to.
     [`${prefix}.moby.host-gateway-ip`]: hostGateway(),
   };
 }
-/** Clients leave out caches of these types, without a word, unless they are told to send them. */
+/** Clients silently omit these cache types unless the server advertises them. */
 const graphCapabilities = [
   ...graphFeatures,
   'source.local',
@@ -56,7 +56,7 @@ const graphCapabilities = [
   'exporter.multiple',
 ];
 
-/** Capabilities of the gateway that clients may use; they keep to older ways for those that are missing. */
+/** The gateway capabilities that clients may use. For any other capability, clients fall back to older calls. */
 const gatewayCapabilities = [
   'solve.base',
   'return',
@@ -69,7 +69,7 @@ const gatewayCapabilities = [
   'statfile',
 ];
 
-/** A build that passed over them would take what they forbid. */
+/** Returns an error if there are source policies, because a build that ignored them would use forbidden sources. */
 function noPolicies(policies: readonly Buffer[]): EnxameError | undefined {
   return policies.some(({ length }) => length > 0)
     ? new EnxameError('not-implemented', 'source policies are not available in this version')
@@ -185,7 +185,7 @@ export function createBuilderServices(
     solve: unary(async (request, call) => {
       const { ref, session, frontend, exporter, exporterAttrs, frontendAttrs: options, cache } = request;
       const { entitlements, sourcePolicy } = request;
-      // Without a frontend and a graph the client steers the build itself.
+      // With neither a frontend nor a graph, the client drives the build through the gateway.
       const graph = frontend === '' ? request.definition : undefined;
       const refusal = noPolicies([sourcePolicy]) ?? (graph?.length ? noGraphs() : undefined);
       const build = builds.at(ref);

@@ -30,14 +30,14 @@ export function duplexOf(call: MessageStream<BytesMessage, BytesMessage>): Duple
   });
 }
 
-/** The same for a call that the node answers. */
+/** Like `duplexOf`, for a call in which this node is the server. */
 export function duplexOfAnswered(call: ServerDuplexStream<BytesMessage, BytesMessage>): Duplex {
   const connection = new Duplex({
     read() {
       call.resume();
     },
     write(data: Buffer, _encoding, callback) {
-      // Whoever writes may use the bytes' memory again once the callback was called.
+      // The writer may reuse the buffer once the callback has been called.
       call.write({ data }, callback);
     },
     final(callback) {
@@ -54,7 +54,7 @@ export function duplexOfAnswered(call: ServerDuplexStream<BytesMessage, BytesMes
   });
   call.on('end', () => {
     connection.push(null);
-    // A client that says no more waits for the call's end, also before anything was asked of it.
+    // A client that has closed its side waits for the call to end, even if it has received no request.
     connection.end();
   });
   call.on('cancelled', () => connection.destroy());

@@ -1,4 +1,4 @@
-/** `--cache-to`: a build's steps for other nodes, in a registry or a folder of the client's. */
+/** `--cache-to`: exports a build's steps to a registry or a client directory, for use on other nodes. */
 import {
   digestOf,
   cacheConfigOf,
@@ -21,7 +21,7 @@ import type { CacheEntry, CacheParts } from './cache-imports.js';
 import { isOn } from './frontend-options.js';
 import type { BuildResult, BuiltImage } from './image-content.js';
 
-/** What clients are told of a cache in their folder, which they note in its `index.json`. */
+/** The response field that describes a local cache. The client records it in the directory's `index.json`. */
 const manifestField = 'cache.manifest';
 
 const titles: Readonly<Record<string, string>> = {
@@ -30,7 +30,7 @@ const titles: Readonly<Record<string, string>> = {
   inline: '',
 };
 
-/** Refuses before anything is built what cannot be written after it. */
+/** Throws if the cache export is invalid, so that the build fails before it runs. */
 export function checkCacheExport(entry: CacheEntry): void {
   const { type, attrs } = entry;
   if (isForgiving(entry)) return;
@@ -45,15 +45,15 @@ export function checkCacheExport(entry: CacheEntry): void {
   compressionOf(attrs);
 }
 
-/** `ignore-error`: a build without its cache is better than none. */
+/** With `ignore-error`, a failed cache export does not fail the build. */
 function isForgiving({ attrs }: CacheEntry): boolean {
   return isOn(attrs['ignore-error']);
 }
 
 export interface CacheExportParts extends CacheParts {
-  /** All that the build did. */
+  /** All steps of the build. */
   steps: readonly DoneStep[];
-  /** What it came to. */
+  /** The resulting images. */
   results: readonly ImageId[];
 }
 
@@ -77,7 +77,7 @@ export async function exportCache(
   });
 }
 
-/** `type=inline`: the result's images with the steps that they were made of. */
+/** `type=inline`: returns the result with each image's steps embedded in its config. */
 export async function withStepsInside(
   { images, work }: Pick<CacheParts, 'images' | 'work'>,
   result: BuildResult,
@@ -95,7 +95,7 @@ export async function withStepsInside(
   return { ...result, images: built };
 }
 
-/** Those that the results were made of; the others are of stages that files were only copied from. */
+/** Returns the steps in the results' ancestry. This excludes stages that files were only copied from. */
 function stepsOf(
   images: Pick<ImageStore, 'find'>,
   steps: readonly DoneStep[],
@@ -168,7 +168,7 @@ class CacheWriter {
       : {};
   }
 
-  /** None for an image that is gone meanwhile. */
+  /** Returns an empty list if the image has been removed meanwhile. */
   async #stepOf({ key, before, image }: DoneStep, compression: Compression): Promise<CachedStep[]> {
     const { images, work } = this.#parts;
     const found = images.find(image);

@@ -1,4 +1,4 @@
-/** `--cache-from`: caches in a registry or a folder of the client's, opened when a step is missed for the first time. */
+/** `--cache-from`: caches in a registry or a client directory. They are opened at the first cache miss. */
 import {
   choosePlatform,
   digestOf,
@@ -43,7 +43,7 @@ interface OpenedCache {
 
 const configBytesMax = 64 * 1024 * 1024;
 
-/** An image whose steps are not in it: its history says what its layers are. */
+/** An image without an inline cache. Its layers are matched by their history instead. */
 interface CacheImage {
   image: string;
 }
@@ -53,13 +53,13 @@ export class CacheImports implements GivenCaches {
   readonly #entries: readonly CacheEntry[];
   #opened: Promise<(OpenedCache | CacheImage | undefined)[]> | undefined;
 
-  /** `platforms`: those that are built. */
+  /** `platforms` are the platforms being built. */
   constructor(parts: CacheParts & { platforms: readonly Platform[] }, entries: readonly CacheEntry[]) {
     this.#parts = parts;
     this.#entries = entries;
   }
 
-  /** A cache that cannot be had is told of, and no reason to fail. */
+  /** An unavailable cache is reported in the progress, but does not fail the build. */
   #open(): Promise<(OpenedCache | CacheImage | undefined)[]> {
     const { progress, signal, images, platforms } = this.#parts;
     this.#opened ??= Promise.all(
@@ -83,7 +83,7 @@ export class CacheImports implements GivenCaches {
     return this.#opened;
   }
 
-  /** An image of this node's. */
+  /** Opens a local image as a cache. */
   async #openOwn(name: string): Promise<OpenedCache | CacheImage> {
     const { images, work, platforms } = this.#parts;
     const steps = new Map<Digest, FoundStep>();
@@ -124,7 +124,7 @@ export class CacheImports implements GivenCaches {
     return steps.size === 0 ? { image: ref } : { source, steps };
   }
 
-  /** What a registry's images of the platforms that are built have of their steps. */
+  /** Reads the inline caches of a registry image, for the platforms being built. */
   async #stepsInside(source: ContentSource, document: Buffer): Promise<Map<Digest, FoundStep>> {
     const root = parseManifest(document);
     const chosen =
@@ -169,7 +169,7 @@ export class CacheImports implements GivenCaches {
       } catch (error) {
         signal.throwIfAborted();
         if (!(error instanceof EnxameError)) throw error;
-        // A layer that is gone or damaged there is made again here.
+        // If the cached layer is missing or damaged, the step is built locally.
       }
     }
     return undefined;

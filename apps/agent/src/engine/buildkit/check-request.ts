@@ -1,4 +1,7 @@
-/** Answers `frontend.lint`, which clients ask for `docker build --check`: as data, and as text for those that do not know it. */
+/**
+ * Answers `frontend.lint`, the request behind `docker build --check`. The answer has structured data, and text for
+ * clients that do not know the format.
+ */
 import {
   checkDockerfile,
   checkRules,
@@ -13,7 +16,7 @@ import type { FrontendOptions } from './frontend-options.js';
 export const checkRequest = 'frontend.lint';
 const version = '1.0.0';
 
-/** What the checks of a build know beside its Dockerfile. */
+/** Returns the inputs that the checks need besides the Dockerfile. */
 export function checkedWith(
   images: Pick<ImageStore, 'find'>,
   options: FrontendOptions,
@@ -56,7 +59,7 @@ export function answerCheck(file: string, text: string, given: CheckedWith = {})
   };
 }
 
-/** As the progress of a build has it; `vertex` is the step that it belongs to. */
+/** Converts a warning for the build's progress stream. `vertex` is the step that it belongs to. */
 export function warningOf(
   { rule, detail, line }: CheckWarning,
   vertex: string,

@@ -1,6 +1,6 @@
 /**
- * Builds by their references. A client asks for the build, follows it and steers it by calls of their own, which come in any
- * order.
+ * Tracks builds by their references. A client starts a build, follows its progress and drives it in separate calls,
+ * which may arrive in any order.
  */
 import { EnxameError, describeError, type Digest } from '#libs/model';
 import {
@@ -27,15 +27,15 @@ import type { BuildResult } from './image-content.js';
 import { referenceOf } from './image-graph.js';
 
 export interface BuildOrder {
-  /** Empty: the client has none. */
+  /** Empty if the client has no session. */
   session: string;
-  /** Absent: the client steers the build itself, and ends it with `finish`. */
+  /** If absent, the client drives the build itself and ends it with `finish`. */
   frontend?: { name: string; input: FrontendInput };
   exporters: readonly Exporter[];
   cacheExports?: readonly CacheEntry[];
   signal: AbortSignal;
   context?: AsyncIterable<Buffer>;
-  /** What the client allows the build: `security.insecure`. */
+  /** The privileges that the client grants the build, such as `security.insecure`. */
   entitlements?: readonly string[];
 }
 
@@ -44,14 +44,14 @@ type Begun = Pick<BuildOrder, 'session' | 'signal' | 'context' | 'entitlements'>
   keepsSteps: boolean;
 };
 
-/** The client's result of a build that it steers: images, nothing, or an error. */
+/** The outcome of a build that the client drives: images, nothing, or an error. */
 type Verdict = { result: BuildResult | undefined } | { error: Error };
 
 const configMetadata = 'containerimage.config';
 
-/** Ends a build that a client follows and never asks for. */
+/** A build that a client follows but never starts is ended after this time. */
 const idleMs = 15_000;
-/** A client may ask how its build goes when that is over already; BuildKit keeps it as long. */
+/** A client may ask for progress after the build has ended. BuildKit keeps ended builds for the same time. */
 const endedKeptMs = 10_000;
 
 export class ClientBuilds {
@@ -64,7 +64,7 @@ export class ClientBuilds {
     this.#sessions = sessions;
   }
 
-  /** The build of that reference, whether it has begun or not. */
+  /** Returns the build with this reference, creating it if it is not known yet. */
   at(reference: string): ClientBuild {
     if (reference === '') throw new EnxameError('invalid-argument', 'the request has no build ID (Ref)');
     const present = this.#builds.get(reference);
@@ -81,16 +81,16 @@ export class ClientBuild {
   readonly #forget: () => void;
   readonly progress: BuildProgress;
   readonly #results = new Map<string, BuildResult>();
-  /** What graphs of the client's came to. */
+  /** The files that the client's graphs produced. */
   readonly #files = new Map<string, SourceTree>();
   readonly #steps: DoneStep[] = [];
-  /** Frontends at work: what they use must outlast them. */
+  /** The solves in progress. The resources that they use must not be released before they finish. */
   readonly #solving = new Set<Promise<unknown>>();
   #isAsked = false;
   readonly #begun = new Deferred<Begun>();
   readonly #verdict = new Deferred<Verdict>();
   readonly #idle: NodeJS.Timeout;
-  /** Error of the frontend, whose words are better than the client's own. */
+  /** The frontend's error, whose message is better than the client's. */
   #failure: Error | undefined;
 
   constructor(deps: BuildDependencies, sessions: ClientSessions, forget: () => void) {
@@ -104,20 +104,20 @@ export class ClientBuild {
 
   #end(): void {
     clearTimeout(this.#idle);
-    // Rejecting changes nothing where the build has begun.
+    // Has no effect if the build has already started.
     this.#begun.reject(new EnxameError('not-found', 'the client never started the requested build'));
     this.progress.end();
     setTimeout(this.#forget, endedKeptMs).unref();
   }
 
-  /** Ends a build that is not done, also for those who follow it. */
+  /** Rejects the build without running it, and ends the progress stream for its followers. */
   refuse(error: EnxameError): never {
     this.#isAsked = true;
     this.#end();
     throw error;
   }
 
-  /** Lasts until all is exported. Returns what the client is told of the result. */
+  /** Resolves when all exports are done, with the exporter response for the client. */
   async run(order: BuildOrder): Promise<Record<string, string>> {
     const { session, frontend, exporters, cacheExports = [], signal, context, entitlements = [] } = order;
     if (this.#isAsked)
@@ -168,12 +168,12 @@ export class ClientBuild {
     }
   }
 
-  /** Runs a frontend; `finish` takes the result by `referenceOf` it. */
+  /** Runs a frontend. `finish` identifies the result by `referenceOf(result)`. */
   solve(frontend: string, input: FrontendInput): Promise<BuildResult> {
     return this.#during(this.#solve(frontend, input));
   }
 
-  /** Fetches the files that a graph names; returns what `filesAt` and `finish` know them by. */
+  /** Fetches the files that a graph describes. Returns a reference for `filesAt` and `finish`. */
   async solveGraph(graph: Buffer): Promise<string> {
     const { session, work, signal } = await this.#begun.promise;
     const client = await this.#sessions.find(session, signal);
@@ -202,7 +202,7 @@ export class ClientBuild {
     }
   }
 
-  /** The images' configurations, as clients that go on from a result look for them. */
+  /** Returns the images' configs, under the metadata keys at which clients look for them. */
   async configsOf({ images, isIndex }: BuildResult): Promise<Record<string, Buffer>> {
     const { work } = await this.#begun.promise;
     const configs: Record<string, Buffer> = {};
@@ -213,7 +213,7 @@ export class ClientBuild {
     return configs;
   }
 
-  /** Answers a request of a frontend's that builds nothing. */
+  /** Answers a frontend subrequest, which builds nothing. */
   async answer(input: FrontendInput): Promise<Record<string, string>> {
     const { session, work, signal } = await this.#begun.promise;
     const client = await this.#sessions.find(session, signal);
@@ -241,7 +241,7 @@ export class ClientBuild {
     }
   }
 
-  /** Ends a build that the client steers. */
+  /** Ends a build that the client drives. */
   async finish(result: { reference: string } | { error: string }): Promise<void> {
     if ('error' in result) {
       this.#verdict.resolve({ error: new EnxameError('failed-precondition', result.error) });
@@ -265,7 +265,7 @@ export class ClientBuild {
   }
 }
 
-/** A promise that others settle. */
+/** A promise that is settled from outside. */
 class Deferred<Value> {
   resolve!: (value: Value) => void;
   reject!: (error: Error) => void;

@@ -1,4 +1,4 @@
-/** A folder of a client's where blobs are kept by their digest: `--cache-to type=local`, `--output type=oci,tar=false`. */
+/** A client directory that stores blobs by digest, for `--cache-to type=local` and `--output type=oci,tar=false`. */
 import { digestOf, type ContentDescriptor, type ContentSource, type ContentTarget } from '#libs/images';
 import { EnxameError, type Digest } from '#libs/model';
 import { buildkit, type CallMetadata, type ConnectionCalls } from '#libs/rpc';
@@ -7,7 +7,7 @@ const { ContentService, WriteAction } = buildkit.content;
 type WriteContentRequest = buildkit.content.WriteContentRequest;
 
 const storeHeader = 'buildkit-attachable-store-id';
-/** Clients take messages of 4 MB. */
+/** Clients accept messages of up to 4 MB. */
 const messageBytesMax = 1024 * 1024;
 const documentBytesMax = 16 * 1024 * 1024;
 
@@ -16,10 +16,10 @@ export class ClientContent implements ContentSource, ContentTarget {
   readonly #metadata: CallMetadata;
   readonly #signal: AbortSignal;
 
-  /** `store`: `local:` and the folder as the client wrote it. */
+  /** `store` is `local:` followed by the directory as the client wrote it. */
   constructor(calls: ConnectionCalls, store: string, signal: AbortSignal) {
     this.#calls = calls;
-    // Headers are bytes: a folder's name is sent as it is.
+    // Header values are bytes, so send the name's UTF-8 bytes unchanged.
     this.#metadata = { [storeHeader]: Buffer.from(store).toString('latin1') };
     this.#signal = signal;
   }
@@ -79,7 +79,7 @@ export class ClientContent implements ContentSource, ContentTarget {
       return value.offset;
     };
     const nothing = Buffer.alloc(0);
-    // What an earlier attempt has left is written over.
+    // Any data from an earlier attempt is overwritten.
     await send({ action: WriteAction.STAT, offset: 0, data: nothing });
     let offset = 0;
     for await (const chunk of read()) {

@@ -1,14 +1,14 @@
-/** A folder of the client's, whose files are fetched when a step needs them. */
+/** A client directory whose files are fetched when a step needs them. */
 import { readIgnoreFile, type SourceTree } from '#libs/images';
 import type { BuildContext } from '../build/build-client.js';
 import { ignoreFile, textOf } from '../build/build-plan.js';
 import type { FolderRequest } from './client-sessions.js';
 
-/** Fetches files, as a step of that name; `what` says what is under way. */
+/** Fetches files in a progress step called `name`. `what` labels the transfer. */
 export type LoadFolder = (name: string, what: string, request: FolderRequest) => Promise<SourceTree>;
 
 export interface FolderWords {
-  /** The steps that fetch its ignore file, and its files. */
+  /** The names of the steps that fetch the ignore file and the files. */
   ignoring: string;
   loading: string;
   transferring: string;
@@ -18,10 +18,10 @@ export class ClientFolder implements BuildContext {
   readonly #load: LoadFolder;
   readonly #folder: string;
   readonly #words: FolderWords;
-  /** Paths whose files are here already. */
+  /** The paths that have already been requested. */
   readonly #trees: { path: string; tree: Promise<SourceTree> }[] = [];
   #excludes: Promise<string[]> | undefined;
-  /** Text of an ignore file that goes before the folder's own. */
+  /** The text of an ignore file that takes precedence over the directory's own. */
   ownIgnore: string | undefined;
 
   constructor(load: LoadFolder, folder: string, words: FolderWords) {
@@ -53,7 +53,7 @@ export class ClientFolder implements BuildContext {
   }
 }
 
-/** Empty: the whole folder. */
+/** Normalizes the path. An empty result means the whole directory. */
 function cleaned(path: string): string {
   const parts = path.split('/').filter((part) => part !== '' && part !== '.');
   return parts.includes('..') ? '' : parts.join('/');

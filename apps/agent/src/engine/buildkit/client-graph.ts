@@ -1,6 +1,7 @@
 /**
- * A client's own build graph (BuildKit's LLB) as far as it names files: what git or a web server has, parts of that, and new
- * files. `docker buildx bake URL` reads its file by one, and gives the folders beside it as contexts.
+ * Supports the part of BuildKit's build graph (LLB) that describes files: git and HTTP sources, parts of them, and new
+ * files. `docker buildx bake URL` uses such graphs to read its bake file and to pass the neighbouring directories as
+ * contexts.
  */
 import {
   copyLayer,
@@ -22,10 +23,10 @@ import { fetchRepository, gitPlaceOf } from '../build/repository.js';
 const { Definition, Op } = buildkit.graph;
 type Op = buildkit.graph.Op;
 
-/** Input of an action that begins from nothing. */
+/** The input index of an action that starts from an empty file system. */
 const nothing = -1;
 
-/** What clients may put into their graphs. */
+/** The features that clients may use in their graphs. */
 export const graphFeatures = [
   'constraints',
   'platform',
@@ -46,7 +47,7 @@ export function noGraphs(): EnxameError {
   );
 }
 
-/** The files that a graph comes to. */
+/** Evaluates a graph and returns the resulting files. */
 export function filesOfGraph(
   parts: FetchParts & { signal: AbortSignal },
   graph: Buffer,
@@ -75,7 +76,7 @@ export function filesOfGraph(
     const { path, data, mode } = mkfile;
     return treeOf(parts, [itemOfBytes(path, data, { mode, mtimeSeconds: 0 })], path);
   };
-  // The last one only names the one whose files they are.
+  // The last operation only points to the operation that produces the result.
   return filesOf(operations.get(digestOf(def.at(-1) ?? Buffer.alloc(0)))?.inputs[0]?.digest);
 }
 
@@ -100,7 +101,7 @@ async function fetched(
   return work.sourceTree(Readable.from([tar]));
 }
 
-/** A folder's content, or a file, in a new root. */
+/** Copies a file, or a directory's content, into a new root. */
 async function copied(
   parts: Pick<FetchParts, 'work'>,
   from: SourceTree,

@@ -1,4 +1,4 @@
-/** `--build-context NAME=oci-layout://FOLDER`: an image in a folder of the client's. */
+/** `--build-context NAME=oci-layout://FOLDER`: an image in a client directory. */
 import {
   choosePlatform,
   parseImageConfig,
@@ -11,14 +11,14 @@ import {
 } from '#libs/images';
 import { EnxameError, type Digest, type ImageId } from '#libs/model';
 
-/** Where clients have their folders, and the image in it: `oci-layout://STORE:TAG@DIGEST`. */
+/** Parses `oci-layout://STORE:TAG@DIGEST` into the client's content store and the image's digest. */
 export function clientImageAt(place: string): { store: string; digest: Digest } | undefined {
   const [, store, digest] =
     /^oci-layout:(?:\/\/)?([^:@]+)(?::[^@]*)?@(sha256:[0-9a-f]{64})$/.exec(place) ?? [];
   return store === undefined ? undefined : { store: `oci:${store}`, digest: digest as Digest };
 }
 
-/** Takes the image for that platform over, with the layers that are not here yet. */
+/** Imports the image for the platform, fetching only the layers that this node lacks. */
 export async function takeClientImage(
   work: ImageWork,
   source: Pick<ContentSource, 'blob' | 'document'>,

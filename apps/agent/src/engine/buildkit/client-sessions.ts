@@ -1,6 +1,6 @@
 /**
- * Sessions of building clients: `POST /session` turns a connection around, and the node calls the client on it. Headers and
- * metadata are those of moby/buildkit session.
+ * BuildKit client sessions. `POST /session` reverses a connection, so that the node can call the client on it. The
+ * headers and metadata follow moby/buildkit's session package.
  */
 import type { ApiRequest } from '#libs/docker-api';
 import type { RegistryAuth } from '#libs/images';
@@ -21,14 +21,14 @@ const header = {
   sharedKey: 'x-docker-expose-session-sharedkey',
 } as const;
 const outputHeader = 'buildkit-attachable-exporter-id';
-/** A client opens its session while it asks for the build. */
+/** A client opens its session concurrently with its build request, so the session may arrive later. */
 const arrivalWaitMs = 15_000;
 
 export class ClientSessions {
   readonly #sessions = new Map<string, ClientSession>();
   readonly #arrivals = new EventEmitter().setMaxListeners(0);
 
-  /** `connection`: after the head of the answer was sent on it. */
+  /** The response head must already have been sent on `connection`. */
   accept(request: Pick<ApiRequest, 'headers'>, connection: Duplex): void {
     const id = idOf(request.headers);
     const session = new ClientSession(
@@ -44,14 +44,14 @@ export class ClientSessions {
     this.#arrivals.emit(id);
   }
 
-  /** Throws `invalid-argument` before the connection is taken. */
+  /** Throws `invalid-argument` for a missing or duplicate session ID. Call it before taking over the connection. */
   check(request: Pick<ApiRequest, 'headers'>): void {
     if (this.#sessions.has(idOf(request.headers))) {
       throw new EnxameError('invalid-argument', `session ${idOf(request.headers)} already exists`);
     }
   }
 
-  /** Without an id a session that has nothing to give. */
+  /** Waits for the session to arrive. An empty ID returns a session that provides nothing. */
   async find(id: string, signal: AbortSignal): Promise<ClientSession> {
     if (id === '') return new ClientSession(undefined, new Set(), '');
     const present = this.#sessions.get(id);
@@ -81,9 +81,9 @@ function methodsOf(headers: IncomingHttpHeaders): Set<string> {
   return new Set(text.split(',').map((method) => method.trim().toLowerCase()));
 }
 
-/** Which files of a client's folder are wanted. */
+/** Selects files from a client directory. */
 export interface FolderRequest {
-  /** Name of the client's folder: `context`, `dockerfile`. */
+  /** The name of the client directory, such as `context` or `dockerfile`. */
   name: string;
   /** Only these paths and the targets of their links; all files when it is empty. */
   followPaths?: readonly string[];
@@ -93,7 +93,7 @@ export interface FolderRequest {
 
 export interface OutputPlace {
   signal: AbortSignal;
-  /** Number of the output among those that the client asked for. */
+  /** The index of the output among those that the client requested. */
   output: number;
 }
 
@@ -104,7 +104,7 @@ export class ClientSession {
   constructor(
     connection: ConnectionCalls | undefined,
     methods: ReadonlySet<string>,
-    /** The same for all builds of one folder of one client's; empty: it does not say. */
+    /** Identifies the client's directory across builds. Empty if the client sent no key. */
     readonly sharedKey: string,
   ) {
     this.#connection = connection;
@@ -134,11 +134,12 @@ export class ClientSession {
     return this.#calls.stream(FileSyncService.diffCopy, encoded(metadata), signal);
   }
 
-  /** The stream that the client was given in place of a folder: `http://buildkit-session/ID`. */
+  /** Reads the stream that the client was given instead of a directory: `http://buildkit-session/ID`. */
   async *upload(url: URL, signal: AbortSignal): AsyncGenerator<Buffer> {
     const { pull } = buildkit.upload.UploadService;
     const call = this.#calls.stream(pull, { urlpath: url.pathname, urlhost: url.host }, signal);
-    // A client that has sent all resets a call that is still open, and its last words are lost.
+    // Close our side first. Otherwise the client resets the call when it has sent everything, and its last messages are
+    // lost.
     call.end();
     for await (const { data } of call) yield data;
   }
@@ -150,17 +151,17 @@ export class ClientSession {
     return username === '' ? { identitytoken: secret } : { username, password: secret };
   }
 
-  /** As `credentials`, by the domain of an image's name: clients know Docker Hub by the host that serves it. */
+  /** Like `credentials`, but takes the domain of an image name. Clients know Docker Hub as `registry-1.docker.io`. */
   credentialsFor(domain: string): Promise<RegistryAuth | undefined> {
     return this.credentials(domain === 'docker.io' ? 'registry-1.docker.io' : domain);
   }
 
-  /** A folder of the client's with blobs by their digest. */
+  /** Returns a client directory that stores blobs by digest. */
   content(store: string, signal: AbortSignal): ClientContent {
     return new ClientContent(this.#calls, store, signal);
   }
 
-  /** Undefined when the client has none of that id. */
+  /** Undefined if the client has no secret with this ID. */
   async secret(id: string): Promise<Buffer | undefined> {
     const { getSecret } = buildkit.secrets.SecretsService;
     if (!this.#serves(getSecret.path)) return undefined;
@@ -172,7 +173,10 @@ export class ClientSession {
     }
   }
 
-  /** Opens connections to the SSH agent that the client lends under that id; undefined when it lends none. */
+  /**
+   * Returns a function that connects to the client's SSH agent with this ID. Undefined if the client forwards no such
+   * agent.
+   */
   async sshAgent(id: string): Promise<(() => Duplex) | undefined> {
     const { checkAgent, forwardAgent } = buildkit.sshforward.SSHService;
     if (!this.#serves(forwardAgent.path)) return undefined;
@@ -185,7 +189,7 @@ export class ClientSession {
     return () => duplexOf(this.#calls.stream(forwardAgent, { 'buildkit.ssh.id': id }));
   }
 
-  /** Writes the one file that the client takes for the output of that number. */
+  /** Sends an output that is a single file to the client. */
   async sendFile(bytes: AsyncIterable<Buffer>, { signal, output }: OutputPlace): Promise<void> {
     const call = this.#calls.stream(FileSendService.diffCopy, { [outputHeader]: String(output) }, signal);
     for await (const data of bytes) await call.send({ data });
@@ -193,7 +197,7 @@ export class ClientSession {
     for await (const _answer of call) continue;
   }
 
-  /** The client's folder for the output of that number. */
+  /** Opens the stream to the client's directory for an output. */
   outputFolder({ signal, output }: OutputPlace): MessageStream<Packet, Packet> {
     return this.#calls.stream(
       { ...FileSyncService.diffCopy, path: FileSendService.diffCopy.path },
@@ -207,7 +211,7 @@ export class ClientSession {
   }
 }
 
-/** Text that no header may hold is sent the way that a URL's query is. */
+/** Percent-encodes the values that are not valid in a header. */
 function encoded(metadata: Readonly<Record<string, readonly string[]>>): CallMetadata {
   const headers: Record<string, string | string[]> = {};
   for (const [name, values] of Object.entries(metadata)) {

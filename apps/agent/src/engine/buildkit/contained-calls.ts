@@ -29,7 +29,7 @@ export function containCalls<Handlers extends object>(faults: FaultDomains, hand
         const faulted = (error: unknown): void => {
           if (hasFaulted) return;
           hasFaulted = true;
-          // Not `failureOf`: the fault may have come from there.
+          // Avoid `failureOf`, because it may have caused the fault.
           const failure = toServiceError(error);
           if (respond === undefined) call.emit('error', failure);
           else respond(failure);

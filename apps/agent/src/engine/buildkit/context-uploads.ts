@@ -1,4 +1,4 @@
-/** Contexts that come as the body of a request of their own: its build and it find each other by the build's id. */
+/** Build contexts that are uploaded in a separate request. The upload and its build are matched by the build ID. */
 import { EventEmitter, once } from 'node:events';
 import type { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
@@ -7,7 +7,7 @@ export class ContextUploads {
   readonly #bodies = new Map<string, Readable>();
   readonly #arrivals = new EventEmitter().setMaxListeners(0);
 
-  /** Lasts until the build has read it all, or the signal ends it. */
+  /** Resolves when the build has read the whole body. Rejects if the signal aborts first. */
   async give(build: string, body: Readable, signal: AbortSignal): Promise<void> {
     this.#bodies.set(build, body);
     this.#arrivals.emit(build);

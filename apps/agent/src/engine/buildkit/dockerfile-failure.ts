@@ -1,4 +1,4 @@
-/** A build's failure with its place in the Dockerfile, which clients of BuildKit's show with the lines around it. */
+/** A build failure with its location in the Dockerfile, which BuildKit clients show with the surrounding lines. */
 import { DockerfileError, readLines } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import { buildkit } from '#libs/rpc';
@@ -26,7 +26,7 @@ const sourceType = 'github.com/moby/buildkit/errdefs.Source+json';
 /** Trailers must fit an HTTP/2 header block. */
 const textBytesMax = 4096;
 
-/** The lines of the instruction that begins there. */
+/** Returns the line numbers of the instruction that starts at line `first`. */
 function linesOf(text: string, first: number): number[] {
   return Array.from({ length: lastLineOf(text, first) - first + 1 }, (_, more) => first + more);
 }
@@ -46,7 +46,7 @@ export function addPlace(metadata: Metadata, code: number, error: unknown): void
   const { file, text, line } = error.place;
   if (Buffer.byteLength(text) > textBytesMax || error.message.length > textBytesMax) return;
   const source = {
-    // The graph that says where the file came from is one that the node does not have; programs expect some.
+    // The node has no graph that says where the file came from, but clients expect `definition` to be present.
     info: {
       filename: file,
       data: Buffer.from(text).toString('base64'),

@@ -1,6 +1,6 @@
 /**
- * `POST /build?version=2`: how docker CLIs without buildx ask for a build by BuildKit. The files come by a session as
- * buildx has it; progress and result go back in the answer's stream.
+ * `POST /build?version=2`: how docker CLIs without buildx request a BuildKit build. Files arrive through a session, as
+ * with buildx. The progress and the result are streamed in the response.
  */
 import { queryFlag, type ApiRequest, type ApiResponse } from '#libs/docker-api';
 import { describeError, EnxameError } from '#libs/model';
@@ -80,7 +80,7 @@ async function tellProgress(
   }
 }
 
-/** The query in the words of BuildKit's frontend. Throws `invalid-argument`. */
+/** Converts the query to options of BuildKit's frontend. Throws `invalid-argument`. */
 export function frontendOptionsOf(query: URLSearchParams): FrontendOptions {
   const options: Record<string, string> = {};
   const put = (name: string, value: string | null): void => {

@@ -1,4 +1,4 @@
-/** What every exporter is given. */
+/** The inputs that all exporters share. */
 import type { ImageStore, ImageWork } from '#libs/images';
 import type { BuildProgress } from './build-progress.js';
 import type { ClientSession } from './client-sessions.js';
@@ -12,6 +12,6 @@ export interface ExportParts {
   progress: BuildProgress;
   signal: AbortSignal;
   nowMs(): number;
-  /** Number of the output among those that the client asked for. */
+  /** The index of the output among those that the client requested. */
   output: number;
 }

@@ -1,4 +1,4 @@
-/** Where a built image goes: into this node's store, a registry, or files to the client. */
+/** Exports a built image to this node's store, to a registry, or as files to the client. */
 import {
   canonicalString,
   compressionOf,
@@ -26,7 +26,7 @@ import type { Exporter } from './image-content.js';
 
 type Export = (parts: ExportParts, exporter: Exporter) => Promise<Record<string, string>>;
 
-/** `moby` is what docker's own driver calls the node's store. */
+/** `moby` is the docker driver's name for the node's image store. */
 const exporters: Readonly<Record<string, Export>> = {
   moby: toStore,
   image: toStore,
@@ -36,7 +36,7 @@ const exporters: Readonly<Record<string, Export>> = {
   docker: toImageArchive,
 };
 
-/** Refuses before anything is built what cannot be written after it. */
+/** Throws if the exporter is invalid, so that the build fails before it runs. */
 export function checkExporter({ type, attrs }: Exporter): void {
   if (!Object.hasOwn(exporters, type)) {
     throw new EnxameError(
@@ -47,7 +47,7 @@ export function checkExporter({ type, attrs }: Exporter): void {
   compressionOf(attrs);
 }
 
-/** Returns what the client is told of it. */
+/** Returns the exporter response for the client. */
 export async function exportResult(parts: ExportParts, exporter: Exporter): Promise<Record<string, string>> {
   checkExporter(exporter);
   return (exporters[exporter.type] as Export)(parts, exporter);
@@ -60,7 +60,8 @@ function toStore(parts: ExportParts, { attrs }: Exporter): Promise<Record<string
     const names = tagsOf(attrs['name'] ?? '');
     const pushes = isOn(attrs['push']);
     const { image } = ownImage(result);
-    // A claim that nobody asked for is made for registries: here it would only cost time.
+    // Provenance that was not explicitly requested is generated only for pushes. In the local store it would only cost
+    // time.
     const isAsked = result.images.some(({ provenance }) => provenance?.inlineOnly === false);
     const withProvenance = pushes || isAsked;
     const isPlain = !needsIndex(result, withProvenance) && !hasAnnotations(attrs) && !wantsDockerTypes(attrs);
@@ -129,7 +130,7 @@ function toArchive(parts: ExportParts, { attrs }: Exporter): Promise<Record<stri
   });
 }
 
-/** `docker` is for one image alone: what reads such archives knows no others. */
+/** The `docker` format holds a single image, because its readers do not support an index. */
 function toImageArchive(parts: ExportParts, { type, attrs }: Exporter): Promise<Record<string, string>> {
   const { progress, session, signal, result, work, nowMs } = parts;
   const isDocker = type === 'docker';

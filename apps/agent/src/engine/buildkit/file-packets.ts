@@ -1,6 +1,6 @@
 /**
- * Folders on the wire, as tonistiigi/fsutil sends them: first every file's attributes, then the content of those that the
- * receiver asks for.
+ * Transfers directories with the protocol of tonistiigi/fsutil: first the attributes of every file, then the content of
+ * the files that the receiver requests.
  */
 import type { SourceMember, SourceTree } from '#libs/images';
 import { EnxameError } from '#libs/model';
@@ -19,7 +19,7 @@ const packetOf = (fields: Partial<Packet>): Packet => ({
 });
 
 const filesMax = 4_000_000;
-/** Small files are asked for together: one after the other, each would wait for the way there and back. */
+/** Small files are requested in batches, to avoid a round trip for each. */
 const askedBytesMax = 4 * 1024 * 1024;
 const sentBytes = 32 * 1024;
 const nanosecondsPerSecond = 1_000_000_000n;
@@ -62,22 +62,25 @@ export function permissionsOf(mode: number): number {
   return special + (mode % 0o1000);
 }
 
-/** A file whose content was asked for. */
+/** A file whose content has been requested. */
 interface Asked {
   waiting: Buffer[];
   ended: boolean;
 }
 
 export interface ReceiveOptions {
-  /** Told of the files' content as it comes. */
+  /** Called with the byte count as file content arrives. */
   onBytes?: (count: number) => void;
-  /** Asked once how many bytes there are: finds content that is here already, so that such files are not asked for. */
+  /**
+   * Called once with the total size. Returns a lookup for content that this node already has, so that those files are
+   * not requested.
+   */
   kept?: (sizeBytes: number) => Promise<FindContent | undefined>;
 }
 
 export type FindContent = (stat: Stat) => AsyncGenerator<Buffer> | undefined;
 
-/** The files of a folder that the other side sends, in its order. */
+/** Yields the files of the directory that the peer sends, in the peer's order. */
 export async function* receiveFolder(
   packets: PacketStream,
   { onBytes = () => undefined, kept }: ReceiveOptions = {},
@@ -179,7 +182,7 @@ const typeBits: Readonly<Record<string, number>> = {
   fifo: goMode.fifo,
 };
 
-/** Sends a tree into a folder of the other side's, which takes what it wants of it. */
+/** Sends a tree to the peer's directory. The peer requests the files that it needs. */
 export async function sendFolder(packets: PacketStream, tree: SourceTree): Promise<void> {
   const entries = [...tree.walk('')].filter(({ path }) => path !== '');
   const sending = (async () => {

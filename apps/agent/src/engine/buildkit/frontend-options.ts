@@ -7,17 +7,17 @@ import type { CacheEntry } from './cache-imports.js';
 
 export type FrontendOptions = Readonly<Record<string, string>>;
 
-/** Where the client has what a build is made of. */
+/** Where the inputs of a build come from. */
 export interface BuildSources {
-  /** Name of a client's folder, or the address of a repository or an archive. */
+  /** The name of a client directory, or the URL of a repository or an archive. */
   context: { folder: string } | { address: string; subfolder?: string };
-  /** The client's folder with the Dockerfile; undefined: it is in the context. */
+  /** The client directory with the Dockerfile. Undefined if the Dockerfile is in the context. */
   dockerfileFolder: string | undefined;
   /** Addresses of named contexts, by the name in the Dockerfile. */
   named: ReadonlyMap<string, string>;
 }
 
-/** The same for all builds, whose results may have it in them. */
+/** Fixed for all builds, because the hostname can end up in their results. */
 const defaultHostname = 'buildkitsandbox';
 const buildArgument = 'build-arg:';
 const label = 'label:';
@@ -29,7 +29,7 @@ function withPrefix(options: FrontendOptions, prefix: string): [string, string][
     .map(([name, value]) => [name.slice(prefix.length), value]);
 }
 
-/** Throws `invalid-argument` or `not-implemented` for what cannot be done, with its name. */
+/** Throws `invalid-argument` or `not-implemented`, naming the invalid or unsupported option. */
 export function buildRequestFrom(options: FrontendOptions): BuildRequest {
   refuseMissing(options);
   const hostConfig: Record<string, unknown> = {};
@@ -68,13 +68,13 @@ export function buildRequestFrom(options: FrontendOptions): BuildRequest {
   };
 }
 
-/** `linux/arm` by itself is the seventh variant, to the Dockerfile and in names of outputs, too. */
+/** Plain `linux/arm` means `linux/arm/v7`, both in the Dockerfile's variables and in output names. */
 function targetOf(text: string): BuildRequest['platform'] {
   const platform = platformOf(text, { ofAnySystem: true });
   return platform?.architecture === 'arm' ? { variant: 'v7', ...platform } : platform;
 }
 
-/** What is to be built: one request a platform. */
+/** Returns one build request for each platform. */
 export function platformsOf(options: FrontendOptions): { requests: BuildRequest[]; isIndex: boolean } {
   const platforms = listOf(options['platform']);
   const requests = (platforms.length === 0 ? [''] : platforms).map((platform) =>
@@ -85,7 +85,7 @@ export function platformsOf(options: FrontendOptions): { requests: BuildRequest[
 
 export const inputScheme = 'input:';
 
-/** `inputs`: names of the graphs that the client gave. */
+/** `inputs` are the names of the graphs that the client sent. */
 export function sourcesOf(options: FrontendOptions, inputs: readonly string[] = []): BuildSources {
   const context = options['context'] || (inputs.includes('context') ? `${inputScheme}context` : '');
   const isRemote = context !== '';
@@ -99,7 +99,10 @@ export function sourcesOf(options: FrontendOptions, inputs: readonly string[] = 
   };
 }
 
-/** What `--cache-from` names: clients say it beside the options, as JSON in one of them, or as names of images. */
+/**
+ * Collects the `--cache-from` entries. Clients send them as a separate list, as JSON in one option, or as image names
+ * in another.
+ */
 export function cacheImportsOf(
   options: FrontendOptions,
   imports: readonly CacheEntry[] = [],
@@ -117,14 +120,14 @@ export function cacheImportsOf(
   return [...new Map(all.map((entry) => [keyOf(entry), entry])).values()];
 }
 
-/** Programs look for proxies under either spelling. */
+/** Programs look for proxy variables in either upper or lower case. */
 function spellingsOf(name: string): string[] {
   return /^(?:https?|ftp|no|all)_proxy$/i.test(name) ? [name.toUpperCase(), name.toLowerCase()] : [name];
 }
 
 function refuseMissing(options: FrontendOptions): void {
   const asked = options['requestid'] ?? '';
-  // Clients look for these words.
+  // Clients match this exact message.
   if (asked !== '') throw new EnxameError('not-implemented', `unsupported request ${asked}`);
 }
 
@@ -141,12 +144,12 @@ function ulimitsOf(text: string | undefined): { Name: string; Soft: number; Hard
   });
 }
 
-/** A switch among the attributes of an output or a cache, as Go reads it. */
+/** Parses a boolean attribute of an output or a cache, as Go does. */
 export function isOn(value = ''): boolean {
   return /^(?:1|t|true)$/i.test(value);
 }
 
-/** The names of an exporter's `name` attribute, familiar and with a tag. */
+/** Parses an exporter's `name` attribute into familiar names with tags. */
 export function tagsOf(names: string): string[] {
   return listOf(names).map((name) => familiarString(withDefaultTag(parseReference(name))));
 }

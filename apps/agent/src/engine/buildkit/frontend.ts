@@ -1,4 +1,4 @@
-/** BuildKit's Dockerfile frontend, played by our builder: takes what a client has, and makes an image of it. */
+/** Implements BuildKit's Dockerfile frontend with our builder: it builds an image from a client's files. */
 import {
   checkDockerfile,
   DockerfileError,
@@ -55,7 +55,7 @@ import { stepNames } from './step-names.js';
 import { StepOutput } from './step-output.js';
 
 const nothing = Buffer.alloc(0);
-/** Address of the context that came with the request for the build. */
+/** The pseudo-URL of a context that was uploaded with the build request. */
 export const uploadedContext = 'http://uploaded/';
 
 export interface FrontendParts {
@@ -64,10 +64,10 @@ export interface FrontendParts {
   progress: BuildProgress;
   signal: AbortSignal;
   entitlements?: readonly string[];
-  /** An archive: the files at `uploadedContext`. */
+  /** The archive that `uploadedContext` refers to. */
   context?: AsyncIterable<Buffer>;
   onStep(step: DoneStep): void;
-  /** The client wants the build's steps for other nodes. */
+  /** True if the client exports the build's steps to a cache. */
   keepsSteps?: boolean;
 }
 
@@ -78,7 +78,7 @@ export interface FrontendInput {
   cacheImports?: readonly CacheEntry[];
 }
 
-/** Rejects with what a client of BuildKit's is told of a build that fails. */
+/** Rejects with an error in the form that BuildKit clients expect. */
 export async function buildDockerfile(
   deps: BuildDependencies,
   parts: FrontendParts,
@@ -144,7 +144,7 @@ interface PlannedBuild {
   plan: BuildPlan;
   file: string;
   text: string;
-  /** One platform alone is built. */
+  /** True if only one platform is being built. */
   isOne: boolean;
 }
 
@@ -279,12 +279,12 @@ class GivenFiles implements BuildContext {
   readonly #sources: BuildSources;
   readonly #loader: LoadFolder = (...given) => this.#load(...given);
   #remote: Promise<RemoteContext> | undefined;
-  /** Its part that is the context. */
+  /** The subdirectory of the remote source that is the context. */
   #below: SourceTree | undefined;
   readonly fetched: FetchedSource[] = [];
   readonly onSource = (source: FetchedSource): void => void this.fetched.push(source);
   #context: ClientFolder | undefined;
-  /** The step that brought the Dockerfile: the first one. */
+  /** The first step, which loaded the Dockerfile. */
   #definitionStep: string | undefined;
 
   constructor(parts: GivenParts, sources: BuildSources) {
@@ -292,7 +292,7 @@ class GivenFiles implements BuildContext {
     this.#sources = sources;
   }
 
-  /** Tells what the checks say of the Dockerfile. */
+  /** Reports the warnings of the Dockerfile checks to the client. */
   warn(warnings: readonly CheckWarning[]): void {
     if (warnings.length === 0) return;
     const step = this.#definitionStep ?? '';
@@ -305,7 +305,7 @@ class GivenFiles implements BuildContext {
       dockerfileFolder === undefined &&
       'address' in context &&
       (await this.#remoteContext(context.address)).isDockerfile;
-    // An address may be that of a Dockerfile, whatever it is called.
+    // A URL may point directly to a Dockerfile, under any name.
     const wanted = isAlone ? 'Dockerfile' : asked;
     const ownIgnoreFile = `${wanted}${ignoreFile}`;
     const files =
@@ -315,7 +315,7 @@ class GivenFiles implements BuildContext {
             name: dockerfileFolder,
             followPaths: [wanted, wanted.toLowerCase(), ownIgnoreFile],
           });
-    // It goes before the ignore file of the context.
+    // The Dockerfile's own ignore file takes precedence over the context's.
     if ('folder' in context) this.#folder(context.folder).ownIgnore = await textOf(files, ownIgnoreFile);
     return findDockerfile(files, wanted);
   }
@@ -337,7 +337,7 @@ class GivenFiles implements BuildContext {
     return this.#folder(context.folder).holding(path);
   }
 
-  /** The client's folder with the context. */
+  /** Returns the client directory with the context. */
   #folder(folder: string): ClientFolder {
     this.#context ??= new ClientFolder(this.#loader, folder, {
       ignoring: `[internal] load ${ignoreFile}`,
@@ -383,7 +383,10 @@ class GivenFiles implements BuildContext {
     });
   }
 
-  /** Reuses files of the last build. `sharedKey` names the client's folder; without it nobody knows whether it is the same. */
+  /**
+   * Reuses files from the previous build. This needs the session's `sharedKey`, which identifies the client's
+   * directory.
+   */
   async #withKept(
     { name, followPaths = [] }: FolderRequest,
     receive: (kept?: ReceiveOptions['kept']) => Promise<SourceTree>,

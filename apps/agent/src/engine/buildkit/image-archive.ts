@@ -1,4 +1,4 @@
-/** A build's result in one archive: an OCI layout, or also what `docker load` has always read. */
+/** Writes a build's result as an archive: an OCI layout, optionally with the legacy files that `docker load` reads. */
 import {
   canonicalString,
   familiarString,
@@ -17,7 +17,7 @@ const pathOf = (digest: Digest): string => `blobs/sha256/${digest.slice('sha256:
 export interface ArchiveOptions {
   /** Familiar names with a tag. */
   names: readonly string[];
-  /** With the list of images that Docker's own archives have. */
+  /** Adds the image list of Docker's archive format. */
   isDocker: boolean;
   createdAtMs: number;
 }

@@ -1,4 +1,7 @@
-/** A build's result as registries and archives have it: layers, manifests, and an index where there are several of them. */
+/**
+ * A build's result in the form that registries and archives use: layers, manifests, and an index if there are several
+ * manifests.
+ */
 import {
   attestationManifestOf,
   compressionOf,
@@ -20,15 +23,18 @@ import { packageUrl } from './provenance.js';
 
 export interface BuiltImage {
   image: ImageId;
-  /** That it was built for. */
+  /** The platform that the image was built for. */
   platform: Platform;
-  /** What is claimed about it; a claim that nobody asked for stays with images. */
+  /**
+   * The provenance attestation. With `inlineOnly` it was not explicitly requested, and is attached only to image
+   * outputs.
+   */
   provenance?: { statement: Statement; inlineOnly: boolean };
 }
 
 export interface BuildResult {
   images: readonly BuiltImage[];
-  /** Several platforms were asked for, if only one of them by name. */
+  /** True for a multi-platform build, even if it lists only one platform. */
   isIndex: boolean;
 }
 
@@ -36,13 +42,13 @@ export interface ImageContent {
   root: ContentDocument;
   /** Manifests below the root. */
   manifests: ContentDocument[];
-  /** Layers, configurations and claims. */
+  /** Layers, configs and attestations. */
   blobs: ContentDescriptor[];
-  /** The image that this node takes of it. */
+  /** The image that this node stores. See `ownImage`. */
   own: { image: ImageId; manifest: ContentDescriptor; layers: ContentDescriptor[] };
 }
 
-/** The one for this node's platform, or else the first. */
+/** Returns the image for this node's platform, or else the first image. */
 export function ownImage({ images }: BuildResult): BuiltImage {
   const host = hostPlatform();
   return images.find(({ platform }) => fitsPlatform(platform, host)) ?? (images[0] as BuiltImage);
@@ -61,7 +67,7 @@ export async function contentOf(
   const { attrs, names, withProvenance } = options;
   const compression = compressionOf(attrs);
   const hasClaims = withProvenance && result.images.some(({ provenance }) => provenance !== undefined);
-  // Docker's types know no claims, annotations and zstd.
+  // Docker's media types do not support attestations, annotations or zstd.
   const isDocker =
     wantsDockerTypes(attrs) && !hasClaims && !hasAnnotations(attrs) && compression.type !== 'zstd';
   const typeOf = isDocker ? dockerTypeOf : undefined;
@@ -128,7 +134,10 @@ export async function contentOf(
   };
 }
 
-/** `annotation.KEY`, `annotation-index.KEY`, `annotation-manifest[linux/arm64].KEY`: by what they are about. */
+/**
+ * Parses `annotation.KEY`, `annotation-index.KEY` and `annotation-manifest[linux/arm64].KEY`. Returns a lookup by
+ * target and platform.
+ */
 function annotationsIn(attrs: Exporter['attrs']): (of: string, platform?: string) => Record<string, string> {
   const found = Object.entries(attrs).flatMap(([name, value]) => {
     const match = /^annotation(?:-([a-z-]+))?(?:\[([^\]]*)\])?\.(.+)$/.exec(name);
@@ -144,7 +153,7 @@ function annotationsIn(attrs: Exporter['attrs']): (of: string, platform?: string
     );
 }
 
-/** `oci-mediatypes=false` */
+/** Returns true for `oci-mediatypes=false`. */
 export function wantsDockerTypes(attrs: Exporter['attrs']): boolean {
   return attrs['oci-mediatypes'] !== undefined && !isOn(attrs['oci-mediatypes']);
 }

@@ -1,4 +1,4 @@
-/** Images of this node as a graph of BuildKit's, for a client to hand on to its next build. Pure. */
+/** Encodes local images as a BuildKit graph, which a client can pass to its next build. Pure. */
 import { digestOf } from '#libs/images';
 import type { ImageId } from '#libs/model';
 import { buildkit } from '#libs/rpc';
@@ -7,7 +7,7 @@ import type { BuildResult } from './image-content.js';
 const { Definition, Op } = buildkit.graph;
 const scheme = 'enxame-image://';
 
-/** Names a result in its build. */
+/** Identifies a result within its build. */
 export function referenceOf({ images }: Pick<BuildResult, 'images'>): string {
   return images.map(({ image }) => image).join(',');
 }
@@ -22,7 +22,7 @@ export function graphOf(result: Pick<BuildResult, 'images'>): Buffer {
   return Buffer.from(Definition.encode(graph).finish());
 }
 
-/** One for each platform; none for a graph that did not come from here. */
+/** Returns one image for each platform, or none if `graphOf` did not create the graph. */
 export function imagesIn(graph: Buffer): ImageId[] {
   const [first] = Definition.decode(graph).def;
   const identifier = first === undefined ? '' : (Op.decode(first).source?.identifier ?? '');

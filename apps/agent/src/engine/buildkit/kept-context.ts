@@ -1,6 +1,6 @@
 /**
- * Files of a client's folder from its last build. Only what has changed since is sent again: a file of the same size, mode and
- * time, to the nanosecond, is taken for the same, as by BuildKit.
+ * Keeps the files of a client directory from its last build, so that only changed files are sent again. As in BuildKit,
+ * a file counts as unchanged if its size, mode and modification time, to the nanosecond, are the same.
  */
 import type { SourceTree } from '#libs/images';
 import type { buildkit } from '#libs/rpc';
@@ -20,12 +20,12 @@ interface KeptFile {
 }
 
 interface Index {
-  /** Name of the file with their content. */
+  /** The name of the file that holds the content of all the files. */
   content: string;
   files: [path: string, file: KeptFile][];
 }
 
-/** Less is sent as quickly as it is read from the disk. */
+/** Smaller contexts are sent as quickly as they can be read from disk. */
 export const keptBytesMin = 16 * 1024 * 1024;
 const indexFile = 'index.json';
 const readBytes = 256 * 1024;
@@ -54,7 +54,7 @@ export class KeptContext {
     this.#release = release;
   }
 
-  /** `key` tells the folder from all others. Until `close` no other build has it. */
+  /** `key` identifies the client directory. The caller has exclusive use of the copy until `close`. */
   static async take(caches: CacheFolders, key: string, signal: AbortSignal): Promise<KeptContext> {
     const id = `context ${createHash('sha256').update(key).digest('hex').slice(0, 12)}`;
     const mount = { type: 'cache', source: '/', target: '', readOnly: false, sharing: 'private' } as const;
@@ -63,12 +63,12 @@ export class KeptContext {
       const index = JSON.parse(await readFile(join(path, indexFile), 'utf8')) as Index;
       return new KeptContext(path, new Map(index.files), await open(join(path, index.content)), release);
     } catch {
-      // The first time, or what is there was cut off: all is sent, and kept anew.
+      // This is the first build, or the stored data is incomplete. All files are sent and stored again.
       return new KeptContext(path, new Map(), undefined, release);
     }
   }
 
-  /** The content that a file had the last time; undefined when it is another one now. */
+  /** Returns the file's content from the last build. Undefined if the file is new or has changed. */
   contentOf(stat: Stat): AsyncGenerator<Buffer> | undefined {
     const version = versionOf(stat);
     this.#seen.set(stat.path, version);
@@ -78,12 +78,17 @@ export class KeptContext {
     return read(this.#content, file);
   }
 
-  /** Whether what was read here is what was written: a power cut may have left it half on the disk. */
+  /**
+   * Returns whether the reused files still have their recorded hashes. A power cut may have left them partly written.
+   */
   isFaithful(tree: Pick<SourceTree, 'get'>): boolean {
     return [...this.#reused].every(([path, contentHash]) => tree.get(path)?.contentHash === contentHash);
   }
 
-  /** Keeps the tree's files for the next time. Without room for them they are sent anew then: no reason for a build to fail. */
+  /**
+   * Stores the tree's files for the next build. A failure, such as a full disk, does not fail the build: the files are
+   * just sent again next time.
+   */
   async keep(tree: Pick<SourceTree, 'get' | 'keepContent'>): Promise<void> {
     const content = `content-${randomUUID()}`;
     try {
@@ -119,7 +124,7 @@ async function* read(content: FileHandle, { offset, sizeBytes }: KeptFile): Asyn
   for (let done = 0; done < sizeBytes; ) {
     const chunk = Buffer.alloc(Math.min(readBytes, sizeBytes - done));
     const { bytesRead } = await content.read(chunk, 0, chunk.length, offset + done);
-    // Cut short, its hash is another one.
+    // The content is truncated. `isFaithful` detects this by the hash.
     if (bytesRead === 0) return;
     done += bytesRead;
     yield chunk.subarray(0, bytesRead);

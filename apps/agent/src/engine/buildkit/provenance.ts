@@ -1,4 +1,7 @@
-/** `--provenance`: what an image was made of and how, as moby/buildkit says it (SLSA provenance 0.2 and 1). Pure. */
+/**
+ * `--provenance`: describes how and from what an image was built, in moby/buildkit's format (SLSA provenance 0.2 and
+ * 1). Pure.
+ */
 import {
   familiarName,
   hostPlatform,
@@ -22,9 +25,11 @@ type ProvenanceVersion = (typeof versions)[number];
 
 export interface ProvenanceWish {
   mode: 'min' | 'max';
-  /** Of SLSA's predicate. */
+  /** The version of the SLSA predicate. */
   version: ProvenanceVersion;
-  /** Nobody asked for it: it goes where it is an image's own, and into no other output. */
+  /**
+   * True if provenance was not explicitly requested. It is then attached to images, but not written to other outputs.
+   */
   inlineOnly: boolean;
   builderId: string;
   reproducible: boolean;
@@ -32,7 +37,7 @@ export interface ProvenanceWish {
 
 const provenanceOption = 'attest:provenance';
 
-/** Undefined: none is wanted. Throws for attestations that there are not. */
+/** Undefined if provenance is off. Throws for unsupported attestation types. */
 export function provenanceWishOf(options: FrontendOptions): ProvenanceWish | undefined {
   const other = Object.keys(options).find(
     (name) => name.startsWith('attest:') && name !== provenanceOption && !isOff(options[name]),
@@ -84,22 +89,22 @@ export interface Material {
 export interface BuildFacts {
   options: FrontendOptions;
   dockerfile: { path: string; text: string };
-  /** Of the node. */
+  /** The node's platform. */
   host: Platform;
   materials: readonly Material[];
-  /** From git, other servers and the client's own images. */
+  /** Sources from git, from other servers and from the client's own images. */
   fetched?: readonly FetchedSource[];
-  /** What the commands of the build may have asked for. */
+  /** The IDs of the secrets and SSH agents that the build's commands may have requested. */
   secrets: readonly string[];
   agents: readonly string[];
-  /** Some command could reach a network. */
+  /** True if any command had network access. */
   hasNetwork?: boolean;
   startedAtMs: number;
   finishedAtMs: number;
   invocation: string;
 }
 
-/** Collects what a build is made of while it runs. */
+/** Records a build's inputs while it runs. */
 export class BuildRecord {
   readonly #facts: Omit<BuildFacts, 'finishedAtMs' | 'materials'>;
   readonly #materials: Material[] = [];
@@ -124,7 +129,7 @@ export class BuildRecord {
     };
   }
 
-  /** An image that is named by its id was made here, or is the client's own. */
+  /** Skips images that are named by ID, which were built here or supplied by the client. */
   readonly onImage = (name: string, image: Image): void => {
     if (name !== image.id) this.#materials.push({ name, image });
   };

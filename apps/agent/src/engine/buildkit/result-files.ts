@@ -1,4 +1,7 @@
-/** A build's result as files: of several platforms a folder for each, and what is claimed about them beside them. */
+/**
+ * Converts a build's result to files, with a directory for each platform if there are several, and with any
+ * attestations next to the files.
+ */
 import {
   copyLayer,
   itemOf,

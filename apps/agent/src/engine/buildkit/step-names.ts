@@ -1,4 +1,4 @@
-/** Steps as BuildKit calls them: `[build 2/5] RUN make`. Instructions that change no file have no name. Pure. */
+/** Names steps as BuildKit does: `[build 2/5] RUN make`. Instructions that change no files get no name. Pure. */
 import { canonicalString, parseReference, withDefaultTag } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import type { BuildPlan } from '../build/build-plan.js';
@@ -10,13 +10,13 @@ export function isShown({ kind }: BuildStep): boolean {
   return shown.includes(kind);
 }
 
-/** `platform`: of several that are built. */
+/** `platform` is set only in multi-platform builds. */
 export function stepNames({ stages }: BuildPlan, platform = ''): Map<BuildStep, string> {
   const names = new Map<BuildStep, string>();
   const isOne = stages.length === 1;
   const stageNames = new Set<string>();
   for (const [number, { from, instructions }] of stages.entries()) {
-    // A stage before this one has been told of itself, and nothing is nothing to tell.
+    // FROM is not shown for `scratch`, or for an earlier stage, which has its own steps.
     const isTold = from.image !== 'scratch' && !stageNames.has(from.image.toLowerCase());
     const steps = [...(isTold ? [from] : []), ...instructions].filter(isShown);
     const words = [platform, isOne ? '' : (from.stageName ?? `stage-${number}`)];
@@ -30,7 +30,10 @@ export function stepNames({ stages }: BuildPlan, platform = ''): Map<BuildStep, 
   return names;
 }
 
-/** `busybox` is `docker.io/library/busybox:latest`. What is no reference stays as it is written: variables, ids. */
+/**
+ * Expands `busybox` to `docker.io/library/busybox:latest`. Text that is not a reference, such as a variable or an ID,
+ * is returned unchanged.
+ */
 function wholeName(image: string): string {
   try {
     return canonicalString(withDefaultTag(parseReference(image)));

@@ -1,4 +1,4 @@
-/** A build's steps as a client of BuildKit's sees them. */
+/** Reports a build's steps to a BuildKit client. */
 import type { Progress } from '#libs/images';
 import type { BuildOutput, BuildStep } from '../build/build-output.js';
 import type { BuildProgress, ProgressStep } from './build-progress.js';
@@ -8,7 +8,7 @@ export class StepOutput implements BuildOutput {
   readonly #steps: BuildProgress;
   readonly #names: ReadonlyMap<BuildStep, string>;
   #current: ProgressStep | undefined;
-  /** Line of the instruction that is under way. */
+  /** The line number of the current instruction. */
   line = 0;
 
   constructor(steps: BuildProgress, names: ReadonlyMap<BuildStep, string>) {
@@ -45,11 +45,11 @@ export class StepOutput implements BuildOutput {
   }
 
   image(): void {
-    // Steps are known by their instructions here.
+    // BuildKit's progress does not show intermediate images.
   }
 
   note(): void {
-    // The classic builder's words.
+    // Only the classic builder shows these messages.
   }
 
   done(): void {

@@ -1,4 +1,7 @@
-/** `POST /containers/:id/attach` and its web socket: the container's own streams, from the first byte when in time. */
+/**
+ * `POST /containers/:id/attach` and its WebSocket variant. A client that attaches before the start gets the output from
+ * the first byte.
+ */
 import { exchangeOf, queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
 import { EnxameError, isEnxameError } from '#libs/model';
 import type { ContainerConfig } from '#libs/runtime';
@@ -26,7 +29,8 @@ export function attachRoutes(deps: ContainerRouteDependencies): Route[] {
           config = attachable(deps, request);
         } catch (error) {
           if (!isEnxameError(error)) throw error;
-          // Clients read the answer as a raw stream, never as JSON: without a length it would have those of its chunks.
+          // Clients read the response as a raw stream, never as JSON. Without a Content-Length, the chunk sizes would
+          // appear in the message.
           const words = `${error.message}\r\n`;
           const length = String(Buffer.byteLength(words));
           const headers = { 'Content-Type': rawStream, 'Content-Length': length, Connection: 'close' };
@@ -95,7 +99,7 @@ async function attach(
   const stdout = queryFlag(query, 'stdout');
   const stderr = queryFlag(query, 'stderr');
   const tty = config.tty || options.raw;
-  // Asked before the client can go on, so that a start right behind it finds this waiting.
+  // Attach before responding, so that the attachment is already waiting if the client starts the container at once.
   const attaching = queryFlag(query, 'stream')
     ? runtime.attach(config.id, { stdin, signal: request.signal })
     : undefined;
@@ -106,7 +110,7 @@ async function attach(
   connection.on('error', () => connection.destroy());
   notify('attach');
   if (queryFlag(query, 'logs')) {
-    // Who wants nothing but the log can wait, also on a busy machine.
+    // A client that wants only the log can wait longer, which matters on a busy machine.
     await delayFirstOutput(request, attaching === undefined ? logWaitMs : undefined);
     const state = runtime.get(config.id);
     if (attaching === undefined && state !== undefined) await awaitFirstOutput(deps, state, request.signal);
@@ -126,7 +130,7 @@ async function attach(
       framed: !tty,
       detachable: tty,
       stdin,
-      // A terminal is all standard output.
+      // A terminal sends all its output as stdout.
       stdout,
       stderr,
       detachKeys: query.get('detachKeys') ?? '',
@@ -134,7 +138,7 @@ async function attach(
     attachment.close();
     if (outcome === 'left') notify('detach');
   } catch (error) {
-    // The head is out: all that is left to say is that there is nothing more.
+    // The response head has been sent, so the only way to report the error is to close the connection.
     connection.destroy();
     if (!isEnxameError(error)) throw error;
   }

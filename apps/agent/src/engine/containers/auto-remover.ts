@@ -1,4 +1,6 @@
-/** Removes containers made with `--rm` once they have ended, also those that ended while no agent ran. */
+/**
+ * Removes containers created with `--rm` once they have exited, including those that exited while the agent was down.
+ */
 import { isEnxameError, type ContainerId } from '#libs/model';
 import type { ContainerConfig, ContainerRuntime, VolumeStore } from '#libs/runtime';
 
@@ -8,14 +10,14 @@ export interface AutoRemoverOptions {
   runtime: Pick<ContainerRuntime, 'watch' | 'list' | 'get' | 'remove'>;
   volumes: Pick<VolumeStore, 'get' | 'remove'>;
   notify: Notify;
-  /** Resolves when a log driver has the last lines of a container, or does not take them. */
+  /** Resolves when the log driver has received a container's last lines, or is not accepting them. */
   logSent?(id: ContainerId): Promise<void>;
   log(error: unknown, what: string): void;
 }
 
 export class AutoRemover {
   readonly #options: AutoRemoverOptions;
-  /** Containers whose end is one part of a restart. */
+  /** Containers that are being restarted, so that their exit must not remove them. */
   readonly #restarting = new Set<ContainerId>();
   #stopWatching: (() => void) | undefined;
 
@@ -35,7 +37,10 @@ export class AutoRemover {
     this.#stopWatching?.();
   }
 
-  /** While `work` restarts it, its end does not remove it; unless it is down in the end. */
+  /**
+   * Suspends auto-removal while `work` restarts the container. The container is still removed if it has exited when
+   * `work` ends.
+   */
   async spare(id: ContainerId, work: () => Promise<void>): Promise<void> {
     this.#restarting.add(id);
     try {

@@ -39,7 +39,7 @@ export function changeRoutes(deps: ContainerRouteDependencies): Route[] {
         const raw = await request.json();
         const { config } = existingContainer(runtime, request.params['id']);
         const body = validateBody(ContainerUpdateDto, raw ?? {});
-        // Clients of before it had a meaning send it all the same.
+        // Clients older than API 1.40 send this field although it has no meaning for them.
         if (request.version[1] < 40) body.PidsLimit = null;
         await runtime.update(config.id, changeOf(config, body));
         response.json(200, { Warnings: warningsOf(body) });
@@ -82,7 +82,7 @@ export function changeRoutes(deps: ContainerRouteDependencies): Route[] {
   ];
 }
 
-/** What an update changes of a container's HostConfig, as Docker has it; the rest says nothing there. */
+/** The HostConfig fields that an update can change, as in Docker. Other fields are ignored. */
 const changeable: readonly string[] = [
   'BlkioWeight',
   'CpuShares',
@@ -99,7 +99,7 @@ const changeable: readonly string[] = [
   'PidsLimit',
 ];
 
-/** A value of zero changes nothing: `docker update` sends them all. */
+/** A value of zero changes nothing, because `docker update` always sends all fields. */
 function changeOf(config: ContainerConfig, body: ContainerUpdateDto): ContainerChange {
   const host = (config.inspect?.hostConfig ?? olderHostConfig(config)) as Shown;
   const { RestartPolicy: policy } = body;

@@ -33,16 +33,19 @@ export interface SelectOptions {
   filters: Filters;
   showAll: boolean;
   limit: number;
-  /** Ids of an image and of all that were built on it. */
+  /** Returns the IDs of an image and of all images built on it. */
   imageFamily(reference: string): ReadonlySet<string>;
-  /** Ports of the node that lead to it: `8080/tcp` */
+  /** Returns the container's published host ports, such as `8080/tcp`. */
   published(state: ContainerState): readonly string[];
-  /** `80/tcp` */
+  /** Returns the container's exposed ports, such as `80/tcp`. */
   exposed(state: ContainerState): readonly string[];
   unnamed: UnnamedNetworks;
 }
 
-/** Newest first. `limit` counts from the newest, and like a status filter shows also what does not run. */
+/**
+ * Returns the newest first. `limit` counts from the newest and, like a status filter, includes containers that are not
+ * running.
+ */
 export function selectContainers(all: readonly ContainerState[], options: SelectOptions): ContainerState[] {
   const { filters, limit } = options;
   for (const health of filters.get('health') ?? []) {
@@ -142,7 +145,7 @@ function trimmed(path: string): string {
   return path.length > 1 ? path.replace(/\/+$/, '') : path;
 }
 
-/** Docker takes the text for a regular expression; an invalid one is taken word for word. */
+/** As in Docker, the pattern is a regular expression. An invalid one is matched literally. */
 function nameMatches(name: string, pattern: string): boolean {
   return patternMatches(name, pattern.replace(/^(\^?)\//, '$1'));
 }
@@ -158,7 +161,7 @@ function patternMatches(text: string, pattern: string): boolean {
 
 function isOfImage(image: { id: string; reference: string }, wanted: string): boolean {
   const [name = ''] = image.reference.split('@');
-  // Without a tag the latest is meant.
+  // A name without a tag means `latest`.
   const [made, meant] = [name, wanted].map((each) => (/:[^/]*$/.test(each) ? each : `${each}:latest`));
   const shortId = image.id.replace(/^sha256:/, '');
   return (

@@ -1,4 +1,4 @@
-/** Names for containers that were given none. */
+/** Generates names for unnamed containers. */
 const adjectives =
   'able amber bold brave bright brisk calm clever crisp daring eager fair fleet gentle glad golden keen kind lively lucid merry noble proud quick quiet rapid sharp silver steady sunny swift warm wise witty'.split(
     ' ',
@@ -8,7 +8,10 @@ const animals =
     ' ',
   );
 
-/** `swift_heron`; from the `attempt`-th on with a number. `fraction` gives numbers in [0, 1). */
+/**
+ * Returns a name such as `swift_heron`, with a number appended if `attempt` is above 0. `fraction` returns numbers in
+ * [0, 1).
+ */
 export function randomContainerName(fraction: () => number, attempt: number): string {
   const pick = (words: readonly string[]): string => words[Math.floor(fraction() * words.length)] ?? '';
   const name = `${pick(adjectives)}_${pick(animals)}`;

@@ -34,8 +34,8 @@ const idBytes = 32;
 const nameAttemptsMax = 8;
 
 /**
- * Between the steps of a create, each of which takes a moment where a container has all ports of a node. A client is
- * accepted in one turn of the event loop, and read in the next.
+ * Lets other clients be served between the steps of a create, which are slow for a container that publishes every port.
+ * It waits for two turns of the event loop: one to accept a client, and one to read its request.
  */
 async function othersAreAnswered(): Promise<void> {
   await nextTurn();
@@ -65,22 +65,27 @@ function isEmptyConfig(raw: unknown): boolean {
 }
 
 export interface CreateOptions {
-  /** Absent: a random one. */
+  /** Defaults to a random name. */
   name?: string | undefined;
   platform?: string;
-  /** Id for callers that must find the container again after a restart. Absent: a random one. */
+  /** For callers that must find the container again after a restart. Defaults to a random ID. */
   id?: ContainerId;
-  /** A step of a build is created as the build wants it, without the node's defaults for users' containers. */
+  /** A build step is created without the node's defaults for users' containers. */
   isBuildStep?: boolean;
-  /** Places on networks, given by the cluster. Absent: those that the body asks for. */
+  /**
+   * The container's networks and addresses, as assigned by the cluster. Defaults to the networks in the request body.
+   */
   places?: TaskPlaces;
-  /** Keeps the image's files at its VOLUMEs in sight; changes there go to the container's own layer. */
+  /**
+   * Mounts no volumes at the image's VOLUME paths. The image's files stay visible there, and changes go to the
+   * container's own layer.
+   */
   withoutVolumes?: boolean;
   /** By mount target: existing volumes to use instead of new anonymous ones. */
   inheritedVolumes?: ReadonlyMap<string, string>;
 }
 
-/** The request as far as it can be judged before there is an image. */
+/** Runs the checks that do not need the image, and returns the validated body. */
 export function checkedRequest(places: EnginePlaces, raw: unknown): ContainerCreateDto {
   if (raw === undefined || raw === null || isEmptyConfig(raw))
     throw new EnxameError('invalid-argument', 'config cannot be empty in order to create a container');
@@ -100,7 +105,7 @@ function applyNetworkDisabled(body: ContainerCreateDto): ContainerCreateDto {
   return { ...body, NetworkingConfig: {}, HostConfig: { ...body.HostConfig, NetworkMode: 'none' } };
 }
 
-/** Makes a container as the body of Docker's create asks. */
+/** Creates a container from the body of Docker's create request. */
 export async function createContainer(
   deps: ContainerRouteDependencies,
   raw: unknown,
@@ -188,7 +193,7 @@ export async function createContainer(
   return { id, warnings };
 }
 
-/** A name of the node's own choice may be taken: another one is tried then. */
+/** Retries with another name if a generated name is already taken. */
 async function createNamed(
   { runtime }: ContainerRouteDependencies,
   given: string | undefined,
@@ -205,7 +210,7 @@ async function createNamed(
   }
 }
 
-/** Anonymous volumes of a container that was not made after all. */
+/** Removes the anonymous volumes of a container whose creation failed. */
 async function dropVolumes(
   { volumes, log }: ContainerRouteDependencies,
   mounts: readonly ContainerMount[],

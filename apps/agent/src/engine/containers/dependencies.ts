@@ -11,13 +11,13 @@ import type { NodeDefaults } from './request/node-defaults.js';
 /** Dependencies of the container, exec and volume routes of a node. */
 export interface ContainerRouteDependencies extends EnginePlaces {
   runtime: ContainerRuntime;
-  /** The node's configuration, as far as containers go by it. */
+  /** The parts of the node's configuration that apply to containers. */
   node?: NodeDefaults;
   images: Pick<ImageStore, 'childrenOf' | 'find' | 'rootLayers' | 'list' | 'work' | 'tag'>;
   volumes: VolumeStore;
   plugins: Pick<NodePlugins, 'logs'>;
   execs: ExecTable;
-  /** Where `docker run` puts a container. Absent: only the networks `none` and `host` are there. */
+  /** Connects containers to networks. If absent, only the networks `none` and `host` are available. */
   networks?: ContainerNetworks;
   /** Tells prunes what the cluster's services still need. */
   cluster?: Pick<ClusterAccess, 'runs' | 'neededVolumes'>;

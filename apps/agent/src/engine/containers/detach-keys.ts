@@ -1,10 +1,10 @@
-/** The key sequence that leaves a terminal without ending its program: `ctrl-p,ctrl-q` unless the client says else. */
+/** The key sequence that detaches from a terminal without ending its program. The default is `ctrl-p,ctrl-q`. */
 import { EnxameError } from '#libs/model';
 
 const keysDefault = 'ctrl-p,ctrl-q';
 const controlKeys: Readonly<Record<string, number>> = { '@': 0, '[': 27, '\\': 28, ']': 29, '^': 30, _: 31 };
 
-/** Throws `invalid-argument` for what is no list of keys. */
+/** Throws `invalid-argument` if the text is not a valid list of keys. */
 export function parseDetachKeys(text: string): Buffer {
   const codes = (text === '' ? keysDefault : text).split(',').map((key) => {
     if (key.length === 1) return key.charCodeAt(0);
@@ -26,7 +26,7 @@ export class DetachKeys {
     this.#keys = parseDetachKeys(text);
   }
 
-  /** Input for the program. The beginning of a sequence is held back until it is clear that it is none. */
+  /** Returns the input to pass to the program. A partial match of the sequence is held back until the match fails. */
   filter(chunk: Buffer): { data: Buffer; detach: boolean } {
     const passed: number[] = [];
     for (const byte of chunk) {

@@ -1,4 +1,4 @@
-/** `docker exec`: made, started, resized and looked at by id. */
+/** `docker exec`: routes that create, start, resize and inspect execs. */
 import { multiplexFrame, validateBody, type Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import { StartFailure, type ExecSession } from '#libs/runtime';
@@ -66,7 +66,8 @@ export function execRoutes(deps: ContainerRouteDependencies): Route[] {
         const entry = execs.get(request.params['id'] ?? '');
         const body = validateBody(ExecStartDto, raw ?? {});
         const { tty } = entry.config;
-        // `Tty` of the create decides how the exec runs; `Tty` of the start, how the client reads the stream.
+        // `Tty` in the create request decides how the exec runs. `Tty` in the start request decides how the client
+        // reads the stream.
         const framed = body.Tty !== true;
         const [rows, columns] = body.ConsoleSize ?? [0, 0];
         const options = !framed && rows > 0 && columns > 0 ? { size: { rows, columns } } : {};
@@ -80,7 +81,8 @@ export function execRoutes(deps: ContainerRouteDependencies): Route[] {
           session.stderr.resume();
           return response.empty(200);
         }
-        // As in Docker the head goes first, and later errors go into the stream. Compose relies on a 200 for a second start.
+        // As in Docker, the response head is sent first, and later errors go into the stream. Compose relies on a 200
+        // for a second start.
         const connection = response.hijack(
           framed ? 'application/vnd.docker.multiplexed-stream' : 'application/vnd.docker.raw-stream',
         );
@@ -136,7 +138,7 @@ export function execRoutes(deps: ContainerRouteDependencies): Route[] {
   ];
 }
 
-/** Refuses early: once the head is out, a failure can have no status of its own. */
+/** Checks early, because the HTTP status cannot change once the response head has been sent. */
 function requireRunning({ runtime }: ContainerRouteDependencies, entry: ExecEntry): void {
   const state = runtime.get(entry.containerId);
   if (state === undefined) throw new EnxameError('not-found', `No such container: ${entry.containerId}`);
@@ -151,8 +153,8 @@ function requireRunning({ runtime }: ContainerRouteDependencies, entry: ExecEntr
 }
 
 /**
- * A program that cannot be run is no error of the request: clients read why from the stream, and the exit code as
- * they would of any other.
+ * Returns the error message if the program cannot be started. That is not an HTTP error: clients read the reason from
+ * the stream, and get the exit code as usual.
  */
 async function startOrExplain(
   { execs, runtime }: ContainerRouteDependencies,
@@ -163,7 +165,7 @@ async function startOrExplain(
     return await execs.start(entry, runtime, options);
   } catch (error) {
     if (error instanceof StartFailure) return `exec failed: ${error.message}`;
-    // A user or group the container does not have.
+    // The user or group does not exist in the container.
     if (error instanceof EnxameError) return error.message;
     throw error;
   }

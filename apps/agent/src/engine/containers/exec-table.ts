@@ -1,4 +1,4 @@
-/** The execs that clients have made: they start, look at and resize them by id. */
+/** The execs that clients have created, which they start, inspect and resize by ID. */
 import { EnxameError, type ContainerId } from '#libs/model';
 import { StartFailure, type ContainerRuntime, type ExecConfig, type ExecSession } from '#libs/runtime';
 import { randomBytes } from 'node:crypto';
@@ -25,7 +25,7 @@ const idBytes = 32;
 const startMsMax = 10_000;
 /** Exit code of an exec that was refused before anything ran. */
 const unknownFailure = 126;
-/** Older ones that have ended are forgotten first. */
+/** When the table is full, the oldest exited exec is removed first. */
 const entriesMax = 2_000;
 
 export class ExecTable {
@@ -101,7 +101,10 @@ export class ExecTable {
     }
   }
 
-  /** Clients know of an exec before it runs. Throws `conflict` when it has ended, or does not come to run in time. */
+  /**
+   * Waits for the exec to start, because clients may use its ID before it runs. Throws `conflict` if it has exited or
+   * does not start in time.
+   */
   async session(entry: ExecEntry): Promise<ExecSession> {
     if (entry.session !== undefined) return entry.session;
     if (entry.phase === 'exited') throw new EnxameError('conflict', `exec ${entry.id} is not running`);
@@ -123,14 +126,14 @@ export class ExecTable {
     delete entry.session;
   }
 
-  /** The container has ended: its waiting execs must not run after a restart. */
+  /** Called when the container exits. Execs that were never started must not run after a restart. */
   dropUnstarted(id: ContainerId): void {
     for (const entry of this.#entries.values()) {
       if (entry.containerId === id && entry.phase === 'created') this.#entries.delete(entry.id);
     }
   }
 
-  /** The container is gone: so are its execs. */
+  /** Called when the container is removed. */
   forget(id: ContainerId): void {
     for (const entry of this.#entries.values()) {
       if (entry.containerId === id && entry.phase !== 'running') this.#entries.delete(entry.id);

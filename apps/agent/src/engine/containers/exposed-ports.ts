@@ -8,6 +8,6 @@ export function exposedPorts(
 ): string[] {
   const shown = inspect?.config as { ExposedPorts?: object } | undefined;
   const ports = Object.keys(shown?.ExposedPorts ?? images.find(image.id)?.config.ExposedPorts ?? {});
-  // Compose says `80` for what the image calls `80/tcp`.
+  // Compose writes `80` where the image has `80/tcp`.
   return [...new Set(ports.map((port) => (port.includes('/') ? port : `${port}/tcp`)))].sort();
 }

@@ -1,6 +1,7 @@
 /**
- * Docker needs longer to start a program than most programs to say something, and clients count on that: they ask for the
- * log right after the start. So a log that is read once waits for a young container's first line, or its end.
+ * Docker takes longer to start a program than most programs take to print something. Clients rely on that, and ask for
+ * the log right after the start. So a log request without `follow` briefly waits for a new container's first line or
+ * its exit.
  */
 import type { ContainerState } from '#libs/runtime';
 import type { ContainerRouteDependencies } from './dependencies.js';

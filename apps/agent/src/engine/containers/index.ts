@@ -21,18 +21,17 @@ import { watchVolumeUse } from '../volumes/volume-events.js';
 
 export interface ContainerEngine {
   routes: Route[];
-  /** Refuses a body that `create` would refuse with any image. */
+  /** Throws if `create` would reject this body whatever the image. */
   check(body: unknown): void;
   /**
-   * Creates a container as `POST /containers/create` with this body does; for the node's own callers: tasks, steps of
-   * builds.
+   * Creates a container as `POST /containers/create` does. For callers within the agent, such as tasks and build steps.
    */
   create(body: unknown, options?: CreateOptions): Promise<ContainerId>;
   /** Removes a container as `DELETE /containers/:id?force=1&v=1` does. */
   remove(id: ContainerId): Promise<void>;
-  /** Whether a reference in a path is this node's. */
+  /** Checks whether a container or exec in a request path is on this node. */
   local: { hasContainer(reference: string): boolean; hasExec(id: string): boolean };
-  /** Takes up the removal of containers made with `--rm`. To be called once the runtime has started. */
+  /** Starts removing exited `--rm` containers. Call it after the runtime has started. */
   start(): void;
   stop(): void;
 }
@@ -52,7 +51,7 @@ export function createContainerEngine(options: Omit<ContainerRouteDependencies, 
         try {
           return findContainer(options.runtime, reference) !== undefined;
         } catch {
-          // More than one: the route says so in its own words.
+          // The reference is ambiguous. The local route reports that error.
           return true;
         }
       },

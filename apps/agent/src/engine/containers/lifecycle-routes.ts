@@ -111,7 +111,8 @@ export function lifecycleRoutes(deps: ContainerRouteDependencies, remover: AutoR
         const { config } = existingContainer(runtime, request.params['id']);
         const condition = conditionOf(request.query.get('condition'));
         const waiting = waitFor(runtime, config.id, condition, request.signal);
-        // Clients wait before they start: they go on once they have seen this head.
+        // Clients send the wait request before the start, and start the container once they have received this response
+        // head.
         const output = response.stream(200, { 'Content-Type': 'application/json' });
         const exit = await waiting;
         if (exit === undefined) return;
@@ -149,7 +150,7 @@ export function lifecycleRoutes(deps: ContainerRouteDependencies, remover: AutoR
   ];
 }
 
-/** Starts a container. False when it runs already. */
+/** Starts a container. Returns false if it is already running. */
 async function startOnce(
   deps: ContainerRouteDependencies,
   remover: AutoRemover,
@@ -171,7 +172,10 @@ async function startOnce(
   return true;
 }
 
-/** Prepares namespaces and addresses of other containers that this one uses. A failure shows in its state. */
+/**
+ * Prepares the namespaces and addresses of other containers that this one uses. A failure is recorded in this
+ * container's state.
+ */
 async function prepareOthers(
   { runtime, networks, volumes }: ContainerRouteDependencies,
   state: ContainerState,
@@ -188,7 +192,7 @@ async function prepareOthers(
   }
 }
 
-/** `docker rm --link web/db`: `web` forgets what it calls `db`, from its next start on. */
+/** `docker rm --link web/db`: removes the alias `db` from `web`, effective at its next start. */
 async function removeLink(runtime: ContainerRuntime, owner: string, alias: string): Promise<void> {
   const { config } = existingContainer(runtime, owner);
   const { links = [] } = config.network;
@@ -208,7 +212,10 @@ async function removeLink(runtime: ContainerRuntime, owner: string, alias: strin
   });
 }
 
-/** Checks the IPC mode of a joined container at the start: it may be gone by then, or a new one. */
+/**
+ * Throws if the container whose IPC namespace is joined does not share it. This is checked at the start, because that
+ * container may have been removed or replaced since the create.
+ */
 function refusePrivateIpc(runtime: ContainerRuntime, config: ContainerConfig): void {
   const mode = config.namespaces?.ipc;
   if (mode === undefined || typeof mode === 'string') return;
@@ -241,10 +248,10 @@ async function endAndRemove(
     await runtime.remove(config.id);
   } catch (error) {
     if (!force || !isEnxameError(error)) throw error;
-    // The container had `--rm`, and the auto-remover was quicker.
+    // The container had `--rm`, and the auto-remover removed it first.
     if (error.code === 'not-found') return;
     const now = runtime.get(config.id);
-    // The container was being started, and runs by now.
+    // Retry if the container was starting and is now running.
     if (error.code !== 'conflict' || phase === 'running' || now === undefined || !isUp(now)) throw error;
     await endAndRemove(runtime, now, force);
   }
@@ -261,7 +268,7 @@ async function endByForce(runtime: ContainerRuntime, id: ContainerId): Promise<v
   }
 }
 
-/** True also between two runs of a restart policy. */
+/** Also true while the container waits to be restarted by its restart policy. */
 export function isUp({ phase, restarting }: Pick<ContainerState, 'phase' | 'restarting'>): boolean {
   return phase === 'running' || restarting === true;
 }
@@ -286,7 +293,9 @@ function conditionOf(text: string | null): Condition {
   }
 }
 
-/** Undefined when the client is gone first. Listens from the moment it is called. */
+/**
+ * Resolves with undefined if the client disconnects first. Starts watching synchronously, so no later event is missed.
+ */
 function waitFor(
   runtime: ContainerRuntime,
   id: ContainerId,
@@ -307,9 +316,9 @@ function waitFor(
       if (event.id !== id) return;
       if (event.type === 'die') last = event.exit;
       if (event.type === 'die' && condition !== 'removed') finish(event.exit);
-      // The user's stop between two runs is the end of the one before.
+      // A stop between two runs of a restart policy reports the previous run's exit.
       if (event.type === 'stop' && condition !== 'removed') finish(last ?? noExit);
-      // A start that failed leaves no event but its record.
+      // A container that failed to start emits no `die` event, so its removal must also end the wait.
       if (event.type === 'destroy') finish(last ?? noExit);
     });
     signal.addEventListener('abort', () => finish(undefined), { once: true });
@@ -327,7 +336,7 @@ function secondsOf(text: string | null): number | undefined {
 
 const terminalSideMax = 65_535;
 
-/** `h` and `w` of a terminal. */
+/** Parses a terminal size from the `h` and `w` parameters. */
 export function sizeOf(query: URLSearchParams): { rows: number; columns: number } {
   const side = (name: string): number => {
     const value = Number(query.get(name) || Number.NaN);

@@ -95,7 +95,7 @@ export function listRoutes(deps: ContainerRouteDependencies): Route[] {
   ];
 }
 
-/** An image and all that were built on it. */
+/** Returns the IDs of an image and of all images built on it. */
 function familyOf(images: ContainerRouteDependencies['images'], reference: string): ReadonlySet<ImageId> {
   const first = images.find(reference);
   const family = new Set(first === undefined ? [] : [first.id]);
@@ -104,7 +104,7 @@ function familyOf(images: ContainerRouteDependencies['images'], reference: strin
   return family;
 }
 
-/** Names of containers by the links of others: `/web/db`. */
+/** Returns, by container ID, the names that links from other containers give it, such as `/web/db`. */
 function linkedNamesOf(all: readonly ContainerState[]): Map<string, string[]> {
   const names = new Map<string, string[]>();
   for (const { config } of all) {
@@ -114,7 +114,10 @@ function linkedNamesOf(all: readonly ContainerState[]): Map<string, string[]> {
   return names;
 }
 
-/** The name it was made of, as long as that name still means the same image. */
+/**
+ * Returns the image name that the container was created from, or the image ID if that name no longer refers to the same
+ * image.
+ */
 function imageShown({ images }: ContainerRouteDependencies, { config }: ContainerState): string {
   const { id, reference } = config.image;
   const found = images.find(reference);

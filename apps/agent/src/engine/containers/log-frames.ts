@@ -1,4 +1,4 @@
-/** Lines of a log as a client gets them: many at once, because a write for each would cost more than all the rest. */
+/** Encodes log lines for a client in batches, because one write per line would dominate the cost. */
 import type { LogLine } from '#libs/runtime';
 import type { Writable } from 'node:stream';
 
@@ -6,7 +6,9 @@ const frameHeaderBytes = 8;
 
 export type LinePrefix = (line: LogLine) => string;
 
-/** Prefix of a line for `timestamps` and `details`; undefined: none. Always ASCII. */
+/**
+ * Returns the line prefix for `timestamps` and `details`, or undefined if neither is set. The prefix is always ASCII.
+ */
 export function linePrefix(options: {
   timestamps: boolean;
   details: boolean;
@@ -32,8 +34,9 @@ export interface Framing {
   /** Raw, without frames. */
   tty: boolean;
   /**
-   * Lines of one stream that follow each other share a frame: a client writes a million lines a thousand times instead
-   * of a million times. Without it each line has its own as from Docker, which those rely on who read lines as they come.
+   * Puts consecutive lines of one stream in a single frame, so that a client needs about a thousand writes for a
+   * million lines. Otherwise each line has its own frame, as in Docker. Clients that process lines as they arrive rely
+   * on that.
    */
   joined?: boolean;
   prefix?: LinePrefix | undefined;

@@ -30,7 +30,7 @@ export function logRoute(deps: ContainerRouteDependencies): Route {
       if (!follow) await awaitFirstOutput(deps, state, request.signal);
       const batches = runtime.logs(state.config.id, {
         follow,
-        // Parameter of our own: managers that follow the logs of tasks set it.
+        // Not a Docker parameter. Managers set it when they follow the logs of tasks.
         awaitStart: queryFlag(query, 'awaitStart'),
         stdout,
         stderr,
@@ -60,6 +60,6 @@ export function logRoute(deps: ContainerRouteDependencies): Route {
 function tailOf(text: string | null): number | undefined {
   if (text === null || text === '' || text === 'all') return undefined;
   const lines = Number(text);
-  // Docker takes anything that is no number, and negative ones, for all.
+  // Docker treats a negative or non-numeric value as "all".
   return Number.isInteger(lines) && lines >= 0 ? lines : undefined;
 }

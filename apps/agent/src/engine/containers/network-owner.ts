@@ -1,12 +1,15 @@
 /**
- * `--network container:NAME`: a container that did not exist when its sharer was made is looked for at the start.
- * Containers that share a network have the owner's hostname there, which /etc/hosts knows.
+ * `--network container:NAME`. If the network's owner did not exist when the joining container was created, it is looked
+ * up at the start. The joining container gets the owner's hostname, which is the one in /etc/hosts.
  */
 import { EnxameError } from '#libs/model';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 import { existingContainer } from '../events/container-lookup.js';
 
-/** Finds the container whose network another one joins, at its start. Throws `not-found` while it is still not there. */
+/**
+ * Called at a container's start, to resolve the container whose network it joins. Throws `not-found` if that container
+ * still does not exist.
+ */
 export async function settleNetworkOwner(
   runtime: Pick<ContainerRuntime, 'get' | 'list' | 'update'>,
   { config }: ContainerState,

@@ -1,6 +1,7 @@
 /**
- * Clients in Python read the head of an answer through a buffer and then the bare socket: output that comes in one
- * piece with the head stays in the buffer and is lost. Docker needs longer to start a program than they to read a head.
+ * Python clients read the response head through a buffer, and then read from the raw socket. Output that arrives
+ * together with the head stays in the buffer and is lost. Docker hides this by being slow to start programs, so we
+ * delay the first output for these clients.
  */
 import type { ApiRequest } from '#libs/docker-api';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -17,12 +18,12 @@ export async function delayFirstOutput(
   await delay(waitMsAt(waitMs, (loadavg()[0] ?? 0) / availableParallelism()));
 }
 
-/** Ansible's modules have a copy of the SDK for Python, under a name of their own. */
+/** Ansible's modules bundle the Python SDK under their own user agent. */
 export function losesEarlyOutput(userAgent: string): boolean {
   return /python|docker-py|docker-compose\/1\.|ansible/i.test(userAgent);
 }
 
-/** Where several programs want each processor, a client waits for its turn as well. */
+/** Scales the delay with the load, because on a busy machine the client has to wait for a CPU too. */
 export function waitMsAt(idleMs: number, loadPerProcessor: number): number {
   return Math.min(waitMsMax, Math.round(idleMs * Math.max(1, loadPerProcessor)));
 }

@@ -12,7 +12,7 @@ const intervalMs = 1_000;
 
 interface Sample {
   stats: ContainerStats;
-  /** Time of all processors since the node started, in nanoseconds. */
+  /** The total time of all CPUs since boot, in nanoseconds. */
   systemNanoseconds: number;
 }
 
@@ -28,7 +28,7 @@ export function statsRoute({ runtime }: ContainerRouteDependencies): Route {
       let before = oneShot ? undefined : await sample(runtime, config.id);
       const output = response.stream(200, { 'Content-Type': 'application/json' });
       for (let isFirst = true; !signal.aborted; isFirst = false) {
-        // The first line of a stream comes at once: it has nothing to be compared with.
+        // Send the first line of a stream at once, without a previous sample to compare with.
         if (!oneShot && !(streams && isFirst)) await pause(signal);
         const state = runtime.get(config.id);
         if (state === undefined || signal.aborted) break;
@@ -52,7 +52,7 @@ async function pause(signal: AbortSignal): Promise<void> {
   }
 }
 
-/** Undefined for a container that does not run. */
+/** Undefined if the container is not running. */
 async function sample(runtime: ContainerRuntime, id: ContainerId): Promise<Sample | undefined> {
   try {
     const [stats, machine] = await Promise.all([runtime.stats(id), readFile('/proc/stat', 'utf8')]);
@@ -141,7 +141,7 @@ function presentCpu(sampled: Sample | undefined): Record<string, unknown> {
   };
 }
 
-/** Clients take the inactive file pages off what they show, under the name of either cgroup version. */
+/** Clients subtract the inactive file pages from the usage. They look for the field under its cgroup v1 or v2 name. */
 function presentMemory(stats: ContainerStats): Record<string, unknown> {
   const { detail } = stats;
   return {

@@ -1,4 +1,7 @@
-/** Joins a taken-over connection and a process: frames or raw bytes out, stdin and the detach keys in. */
+/**
+ * Connects a hijacked connection to a process. Output is sent framed or raw, and input carries stdin and the detach
+ * keys.
+ */
 import { multiplexFrame } from '#libs/docker-api';
 import type { Duplex, Readable, Writable } from 'node:stream';
 import { DetachKeys } from './detach-keys.js';
@@ -14,9 +17,9 @@ export interface BridgedProcess {
 export interface BridgeOptions {
   connection: Duplex;
   process: BridgedProcess;
-  /** Stdout and stderr in frames of one stream; else raw, as a terminal is. */
+  /** True to multiplex stdout and stderr in frames. False to send raw bytes, as for a terminal. */
   framed: boolean;
-  /** The detach keys mean something: there is a terminal. */
+  /** True if the detach keys apply, which needs a terminal. */
   detachable: boolean;
   stdin: boolean;
   stdout: boolean;
@@ -24,13 +27,13 @@ export interface BridgeOptions {
   detachKeys: string;
 }
 
-/** Resolves when the process has ended, or the client has left: by hanging up, or by the detach keys. */
+/** Resolves when the process has ended, or when the client disconnects or sends the detach keys. */
 export async function bridge(options: BridgeOptions): Promise<'ended' | 'left'> {
   const { connection, process } = options;
   const stops: (() => void)[] = [];
   const left = new Promise<'left'>((resolve) => {
     connection.once('close', () => resolve('left'));
-    // A reset connection closes as well; what it says beside that is of no use to anybody.
+    // A connection error just means that the client has left, so the error is not reported.
     connection.on('error', () => resolve('left'));
     // The connection may have closed while the process was prepared, and emits `close` only once.
     if (connection.destroyed && !connection.writableFinished) resolve('left');
@@ -71,11 +74,11 @@ function readInput(options: BridgeOptions, leave: () => void): () => void {
   const onEnd = (): void => {
     if (stdin) process.stdin.end();
   };
-  // A program that closed its stdin is no reason to stop showing its output.
+  // Keep showing the output even if the program has closed its stdin.
   process.stdin.on('error', () => connection.resume());
   connection.on('data', onData);
   connection.once('end', onEnd);
-  // A client may have ended its side before anybody listened.
+  // The client may have closed its side before these listeners were added.
   if (connection.readableEnded) onEnd();
   return () => {
     connection.off('data', onData);

@@ -1,4 +1,4 @@
-/** `GET /containers/:id/top`: the node's `ps`, kept to the container's processes. */
+/** `GET /containers/:id/top`: the output of the node's `ps`, filtered to the container's processes. */
 import type { Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import { execFile } from 'node:child_process';

@@ -1,4 +1,6 @@
-/** The server's half of a web socket as a stream: the client's input comes out, and writes become binary messages. */
+/**
+ * Wraps the server side of a WebSocket in a stream. Reads return the client's input, and writes become binary messages.
+ */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { createWebSocketStream, WebSocket, WebSocketServer } from 'ws';
@@ -10,7 +12,10 @@ const normalClosure = 1000;
 class TerminalSocket extends WebSocket {
   connection: Duplex | undefined;
 
-  /** Without a code a browser would take the end for an unclean one. A client that never answers it is not waited for. */
+  /**
+   * Always sends a close code, because browsers otherwise treat the close as unclean. Does not wait for the client's
+   * reply.
+   */
   override close(code = normalClosure, reason?: string | Buffer): void {
     super.close(code, reason);
     this.connection?.end();
@@ -24,12 +29,12 @@ const server = new WebSocketServer({
   WebSocket: TerminalSocket,
 });
 
-/** A request that is no web socket's is refused on its connection, which then ends. */
+/** If the request is not a valid WebSocket upgrade, an error is sent and the connection is closed. */
 export function openWebSocket(request: IncomingMessage, connection: Duplex): Duplex {
   let stream = connection;
   server.handleUpgrade(request, connection, Buffer.alloc(0), (socket) => {
     socket.connection = connection;
-    // A web socket has no half that stays open (RFC 6455, 5.5.1).
+    // A WebSocket cannot be half-open (RFC 6455, 5.5.1).
     stream = createWebSocketStream(socket, { allowHalfOpen: false });
   });
   return stream;

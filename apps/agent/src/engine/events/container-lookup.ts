@@ -1,4 +1,4 @@
-/** Finds the container a client means: by full id, name, or the unique beginning of an id, in this order. */
+/** Finds a container by full ID, name or unique ID prefix, in that order. */
 import { EnxameError, type ContainerId } from '#libs/model';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 
@@ -8,7 +8,7 @@ export function findContainer(
   runtime: Pick<ContainerRuntime, 'get' | 'list'>,
   reference: string,
 ): ContainerState | undefined {
-  // Most clients have the whole id, and there may be thousands of containers.
+  // Fast path: most clients send the full ID, and there may be thousands of containers.
   const known = runtime.get(reference as ContainerId);
   if (known !== undefined) return known;
   const name = reference.startsWith('/') ? reference.slice(1) : reference;
@@ -22,7 +22,7 @@ export function findContainer(
   return matches[0];
 }
 
-/** `web/db`: the container that `web` calls `db` by its links. Throws `not-found`. */
+/** Resolves `web/db` to the container that `web` links to with the alias `db`. Throws `not-found`. */
 export function linkedContainer(
   runtime: Pick<ContainerRuntime, 'get' | 'list'>,
   owner: string,
@@ -35,7 +35,7 @@ export function linkedContainer(
   );
 }
 
-/** Throws `not-found` in the words clients know. */
+/** Throws `not-found` with Docker's message. */
 export function existingContainer(
   runtime: Pick<ContainerRuntime, 'get' | 'list'>,
   reference: string | undefined,

@@ -1,4 +1,4 @@
-/** `GET /events`: of the whole cluster where this node has a manager, of this node elsewhere. */
+/** `GET /events`: the whole cluster's events on a manager node, and this node's events on any other. */
 import { exchangeOf, proxyTo, streamEvents, type Route } from '#libs/docker-api';
 import { isEnxameError, type NodeConfig } from '#libs/model';
 import type { Telemetry } from '#libs/telemetry';

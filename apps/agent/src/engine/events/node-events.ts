@@ -1,4 +1,4 @@
-/** Turns what happens to this node's containers and images into Docker's events, for this node's API and the cluster. */
+/** Converts this node's container and image changes into Docker events, for this node's API and for the cluster. */
 import type { ImageEvent, ImageStore } from '#libs/images';
 import type { ClusterEvent, NodeId } from '#libs/model';
 import { signalNumber, type ContainerRuntime, type ContainerState, type RuntimeEvent } from '#libs/runtime';
@@ -9,7 +9,7 @@ export interface NodeEventsOptions {
   nodeId(): NodeId | undefined;
   runtime: Pick<ContainerRuntime, 'watch' | 'get' | 'list'>;
   images: Pick<ImageStore, 'watch'>;
-  /** Keeps what has happened lately. */
+  /** Stores recent events. */
   telemetry: Telemetry;
   nowMs(): number;
 }
@@ -17,7 +17,7 @@ export interface NodeEventsOptions {
 export class NodeEvents {
   readonly #options: NodeEventsOptions;
   readonly #listeners = new Set<(event: ClusterEvent) => void>();
-  /** Attributes by container id: a removed container can not be asked any more. */
+  /** Event attributes by container ID, cached because a removed container can no longer be looked up. */
   readonly #attributes = new Map<string, Record<string, string>>();
   #stops: (() => void)[] = [];
 
@@ -37,7 +37,7 @@ export class NodeEvents {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  /** Hands every event of this node to `listener`, as it happens. Returns the way to stop. */
+  /** Calls `listener` for each event of this node. Returns a function that unsubscribes. */
   watch(listener: (event: ClusterEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -64,7 +64,7 @@ export class NodeEvents {
   }
 
   #onContainer(event: RuntimeEvent): void {
-    // Routes that change a container's networks tell of each network by themselves.
+    // Routes that change a container's networks emit their own event for each network.
     if (event.type === 'networks' || event.type === 'probe') return;
     const state = this.#options.runtime.get(event.id);
     if (state !== undefined) this.#remember(state);

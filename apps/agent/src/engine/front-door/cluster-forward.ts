@@ -1,4 +1,4 @@
-/** Which requests are the cluster's business, and their way to the manager process of this node. */
+/** Decides which requests concern the cluster, and forwards them to this node's manager process. */
 import { type Exchange, forEarlierNode, proxyTo, requireJsonSize } from '#libs/docker-api';
 import {
   EnxameError,
@@ -33,7 +33,7 @@ export interface LocalContainers {
   hasExec(id: string): boolean;
 }
 
-/** True for what only a manager can answer, wherever its client asked. */
+/** True for paths that only a manager can answer. */
 export function isClusterPath(path: string): boolean {
   return clusterPath.test(path);
 }
@@ -51,7 +51,7 @@ function decode(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
-    // The router answers malformed escapes in its own words.
+    // The router reports malformed escapes itself.
     return text;
   }
 }
@@ -72,11 +72,12 @@ export class ClusterForward {
   }
 
   /**
-   * Hands the exchange to the manager of this node or, while that one does not answer, to another manager of the
-   * cluster: any of them can answer, and a client need not know which of them is up.
+   * Forwards the exchange to this node's manager or, if that is not responding, to another manager. Any manager can
+   * answer, so a client need not know which ones are up.
    */
   async pass(exchange: Exchange): Promise<void> {
-    // Refuse too large a body here: the manager would hang up in the middle of it, which looks as if it were away.
+    // Reject an oversized body here. The manager would close the connection partway through it, which looks as if the
+    // manager were down.
     requireJsonSize(exchange.request.headers['content-length']);
     return this.#pass(exchange, {}, () => this.#forwardToOthers(exchange));
   }
@@ -86,7 +87,7 @@ export class ClusterForward {
     return this.#pass(exchange, { path }, () => Promise.resolve(false));
   }
 
-  /** A manager that was killed is back soon: it gets a moment before its absence is told. */
+  /** Retries briefly before reporting an error, because a killed manager is restarted quickly. */
   async #pass(
     exchange: Exchange,
     options: { path?: string },
@@ -106,7 +107,7 @@ export class ClusterForward {
     }
   }
 
-  /** False when nothing was done: no other manager could be reached. */
+  /** Returns false if no other manager could be reached, in which case the request has had no effect. */
   async #forwardToOthers(exchange: Exchange): Promise<boolean> {
     const identity = this.#identity();
     const { nodeId, managers } = this.#status();
@@ -127,7 +128,10 @@ export class ClusterForward {
     return false;
   }
 
-  /** Reads a JSON answer of the manager of this node; one that is just starting gets some of the time. */
+  /**
+   * Sends a GET to this node's manager and returns its JSON response. Retries for part of `waitMs` while the manager is
+   * starting.
+   */
   read(path: string, waitMs: number): Promise<{ status: number; body: unknown }> {
     return this.call('GET', path, waitMs);
   }
@@ -185,7 +189,7 @@ export class ClusterForward {
     if (!isEnxameError(error) || error.code !== 'unavailable') return error;
     const failure = this.#failure();
     if (failure) {
-      // Damaged data stays damaged; everything else may pass, and the manager is started again.
+      // Damaged data is permanent. Any other failure may be temporary, and the manager will be restarted.
       const code = failure.code === 'data-damaged' ? failure.code : 'not-manager';
       return new EnxameError(code, `this node's manager cannot start: ${failure.message}`);
     }
@@ -199,7 +203,7 @@ export class ClusterForward {
   }
 }
 
-/** No manager took the request: it can be made again. */
+/** True if no manager received the request, so that it is safe to retry. */
 function isAway(error: unknown, exchange: Exchange): boolean {
   return isEnxameError(error) && error.code === 'unavailable' && !exchange.body.readableDidRead;
 }

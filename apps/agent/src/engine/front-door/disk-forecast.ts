@@ -25,11 +25,11 @@ export class DiskForecast {
     if (spanMs < window.minMs) return undefined;
     const startOf = (part: number): Sample =>
       samples.find(({ atMs }) => atMs >= samples[0]!.atMs + (spanMs * part) / window.parts) ?? now;
-    // The slowest part of the window counts, so that one large download is not taken for a trend.
+    // Use the lowest rate of the window's parts, so that one large download is not taken for a trend.
     const rate = Math.min(
       ...Array.from({ length: window.parts }, (_, part) => bytesPerMs(startOf(part), startOf(part + 1))),
     );
-    // The warning ends only at two days, so that it does not come and go around one.
+    // The warning starts at one day and ends only at two, so that it does not flap.
     this.#isFilling = rate > 0 && now.freeBytes / rate < (this.#isFilling ? 2 : 1) * dayMs;
     return this.#isFilling ? Math.round(now.freeBytes / rate) : undefined;
   }

@@ -1,6 +1,6 @@
 /**
- * Every node's way in: the Docker API on a unix socket for the machine, and the engine routes on a port with mutual
- * TLS for the other nodes. What the cluster keeps goes on to the manager of this node.
+ * The entry point of every node: the Docker API on a unix socket for local clients, and the engine routes on a mutual
+ * TLS port for other nodes. Requests for cluster state are forwarded to this node's manager.
  */
 import {
   apiVersion,
@@ -49,7 +49,7 @@ export interface FrontDoorOptions {
   config: NodeConfig;
   /** This node's engine: containers, exec, images, volumes, private routes. */
   routes: Route[];
-  /** Wraps all routes of the engine, for metrics. Absent: nobody measures. */
+  /** Wraps all engine routes to record metrics. If absent, nothing is measured. */
   timing?(routes: Route[]): Route[];
   /** Further routes for other nodes: `/v2/` of the image store. */
   peerRoutes: Route[];
@@ -64,11 +64,11 @@ export interface FrontDoorOptions {
   counts(): NodeCounts;
   /** Warnings of `docker info`, a line each. */
   warnings(): string[];
-  /** Encrypted part of the traffic with other nodes, in words; undefined: none. */
+  /** Describes which traffic with other nodes is encrypted. Undefined if none is. */
   encrypted(): string | undefined;
   /** Names of enabled plugins that the node runs, by capability. */
   pluginsFor(capability: string): string[];
-  /** The node's own networks, and the way to the cluster's. */
+  /** Returns the routes for local networks, which forward requests for cluster networks to the manager. */
   networkRoutes(forward: ClusterForward): Route[];
   /** This node's own events. */
   telemetry: Telemetry;
@@ -82,19 +82,21 @@ export interface FrontDoor {
   start(): Promise<void>;
   /** Opens the engine port, or changes its certificate when it is open. */
   useIdentity(identity: EngineIdentity): Promise<void>;
-  /** Cuts the open connections of nodes that are no longer managers. Call it when the roster has changed. */
+  /** Closes the open connections of nodes that are no longer managers. Call it when the roster has changed. */
   closeFormerManagers(): void;
-  /** Closes the engine port and cuts what is open there. */
+  /** Closes the engine port and its open connections. */
   closeEnginePort(): Promise<void>;
   close(): Promise<void>;
 }
 
 const clusterInfoWaitMs = 2_000;
-/** A half-open connection that stops inside its handshake would else stay for two minutes. */
+/** Without this limit, a connection that stalls during the TLS handshake would stay open for two minutes. */
 const handshakeWaitMs = 10_000;
 const apiSocketMode = 0o660;
 
-/** Socket with the same API in a folder of its own, for containers that bind `/var/run/docker.sock`. */
+/**
+ * Returns the path of the API socket for containers that bind-mount `/var/run/docker.sock`. It has its own directory.
+ */
 export function socketOfContainers({ runDir }: Pick<NodeConfig, 'runDir'>): string {
   return `${runDir}/api/docker.sock`;
 }
@@ -121,7 +123,7 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
   let identity: EngineIdentity | undefined;
   const peerAt = (connection: Duplex): Peer =>
     peerOf(connection, identity?.clusterId ?? '', options.managers().roster);
-  /** Open connections that have been used with a manager's rights, and whose they are. */
+  /** Open connections that have been used with a manager's rights, with the manager's node ID. */
   const managerConnections = new Map<Duplex, string>();
   const peerApi: ApiServer = createApiServer({
     routes: [...engine, ...options.peerRoutes],
@@ -145,12 +147,12 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
     },
   });
 
-  /** Sends on what this node cannot answer. Never for another node: what it asks for is here or nowhere. */
+  /** Forwards local requests that this node cannot answer. Requests from other nodes never come through here. */
   async function passToCluster(exchange: Exchange): Promise<boolean> {
     const isOwnVerb = /^\/swarm\/(init|join|leave|unlock)$/.test(exchange.path);
     const elsewhere = forward.hasManager() && isElsewhere(exchange.path, options.local);
     if (!elsewhere && (isOwnVerb || !isClusterPath(exchange.path))) return false;
-    // Refuse an invalid body before anybody looks for the container, as for containers of this node.
+    // Reject an invalid body before the container is looked up, as for local containers.
     await forward.pass(takesJson(exchange) ? (await peekJsonOf(exchange)).exchange : exchange);
     return true;
   }
@@ -179,7 +181,7 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
     await new Promise<void>((resolve) => {
       server.close(() => resolve());
       server.closeAllConnections();
-      // Sockets that ended before their handshake are no connections of HTTP, and would keep the server from closing.
+      // Sockets that never finished the TLS handshake are not HTTP connections, and would keep the server from closing.
       for (const socket of sockets) socket.destroy();
     });
   }
@@ -191,7 +193,7 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
         if (listener.kind === 'tcp') await open(listener);
         else await openShared(listener);
       }
-      // Last, so that whoever waits for this socket finds the others open.
+      // Open the main socket last, so that a client that waits for it finds the others open too.
       await open({ kind: 'unix', path: config.apiSocket });
     },
     async useIdentity(current) {
@@ -209,7 +211,7 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
         ...material,
         requestCert: true,
         rejectUnauthorized: true,
-        // A client without input closes its side at once and still reads.
+        // A client with no input closes its side at once, but keeps reading.
         allowHalfOpen: true,
         handshakeTimeout: handshakeWaitMs,
         noDelay: true,
@@ -279,7 +281,7 @@ async function readClusterInfo(forward: ClusterForward): Promise<ClusterInfo | u
     const { status, body } = await forward.read('/_enxame/info', clusterInfoWaitMs);
     return status === 200 ? (body as ClusterInfo) : undefined;
   } catch (error) {
-    // `docker info` tells about the node also while its manager is away.
+    // `docker info` still describes the node while its manager is down.
     if (error instanceof EnxameError) return undefined;
     throw error;
   }

@@ -18,12 +18,12 @@ import type { ClusterForward } from './cluster-forward.js';
 import { DiskForecast } from './disk-forecast.js';
 import type { ContainerHealth } from '../../node/container-health.js';
 
-/** Leaves time for the manager, which waits for silent nodes. */
+/** Leaves time for the manager to wait for unresponsive nodes. */
 const gatheringWaitMs = 60_000;
 const loopsWaitMs = 5_000;
 
 export interface LinkTrials {
-  /** The last report, or a new one with `isAnew`. Undefined before the first try. */
+  /** Returns the last report, or runs a new check if `isAnew` is set. Undefined before the first check. */
   look(isAnew: boolean): Promise<LinkReport | undefined>;
   heard(): Promise<NodeId[]>;
 }
@@ -32,7 +32,7 @@ export function healthRoutes(options: {
   config: Pick<NodeConfig, 'stateDir'>;
   forward: Pick<ClusterForward, 'read'>;
   links: LinkTrials;
-  /** Starts a container of nothing; throws with the node's reason. */
+  /** Starts a minimal test container. Throws with the reason if the node cannot. */
   probeStart(): Promise<void>;
   portConflicts(): Promise<PortConflict[]>;
   warnings(): string[];

@@ -1,11 +1,11 @@
-/** The ways to a node's Docker API that its configuration names beside the socket: `hosts` of daemon.json. */
+/** Additional listeners for the node's Docker API, from `hosts` in daemon.json. */
 import { listenSharedUnix, listenUnix, type SocketAccess } from '#libs/files';
 import { describeError, EnxameError, type ApiListener, type ApiTls } from '#libs/model';
 import { readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 
-/** Opens one, whose requests go where `attach` leads them. */
+/** Opens a listener. `attach` installs the request handlers on its server. */
 export async function openListener(
   listener: ApiListener & { isShared?: boolean },
   access: SocketAccess,
@@ -40,7 +40,7 @@ function tlsOptionsOf({ certificate, key, clientAuthority }: ApiTls): Parameters
       ? {}
       : { ca: pemOf('tlscacert', clientAuthority), requestCert: true, rejectUnauthorized: true }),
     minVersion: 'TLSv1.2',
-    // A client without input closes its side at once and still reads.
+    // A client with no input closes its side at once, but keeps reading.
     allowHalfOpen: true,
   } as Parameters<typeof createTlsServer>[0];
 }

@@ -29,7 +29,7 @@ export interface EngineIdentity {
 /** What this node knows of its cluster's managers. */
 export interface KnownRoster {
   roster: ManagerRoster;
-  /** False while the node has no session: it may have missed promotions. */
+  /** False while the node has no session, because it may then have missed promotions. */
   isUpToDate: boolean;
 }
 
@@ -40,7 +40,7 @@ export interface Peer {
   asManager?: ManagerVerdict;
 }
 
-/** Reads a verified certificate; `unauthorized` when it is not one of this cluster's nodes. */
+/** Identifies the peer by its verified certificate. Throws `unauthorized` if the peer is not a node of this cluster. */
 export function peerOf(connection: Duplex, clusterId: string, roster: ManagerRoster): Peer {
   if (!(connection instanceof TLSSocket) || !connection.authorized) {
     throw new EnxameError('unauthorized', "a certificate issued by this cluster's CA is required");
@@ -73,7 +73,7 @@ export function requirePeerAccess(peer: Peer, path: string, { isUpToDate }: Know
   const isDistribution = path === '/v2' || path.startsWith('/v2/') || path.startsWith(`${volumeCopies}/`);
   const isPrivate = path.startsWith('/_enxame/') && !forManagers.has(path) && !isManagerApi(path);
   if (isDistribution || (peer.asManager === 'current' && !isPrivate)) return;
-  // All managers may have been replaced while this node was off: the new leader must be able to call it back.
+  // All managers may have been replaced while this node was down, and the new leader must be able to contact it.
   if (peer.asManager === 'unknown' && !isUpToDate && path === leaderOfNode) return;
   if (peer.asManager !== undefined && peer.asManager !== 'current') {
     throw new EnxameError('forbidden', `node ${peer.nodeId} is not a manager of this cluster`);

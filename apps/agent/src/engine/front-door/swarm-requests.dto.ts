@@ -14,7 +14,7 @@ import {
 
 const availabilities = ['', 'active', 'pause', 'drain'];
 const dataPathPort = { first: 1024, last: 49_151 };
-/** Networks get blocks of a pool: smaller ones than /29 have no room for a gateway and tasks. */
+/** Each network gets a subnet of a pool. A subnet smaller than /29 has no room for a gateway and tasks. */
 const subnetSizes = { first: 8, last: 29 };
 
 abstract class AddressesDto {

@@ -1,13 +1,15 @@
-/** Coming to a cluster and leaving it are the node's own business, also where it has no manager. */
+/**
+ * Routes that create, join and leave a cluster. The agent handles them itself, because the node may have no manager.
+ */
 import { queryFlag, validateBody, type Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import { SwarmInitDto, SwarmJoinDto } from './swarm-requests.dto.js';
 import type { ClusterForward } from './cluster-forward.js';
 
-/** Docker waits as long. */
+/** The same timeout as Docker's. */
 const unlockWaitMsMax = 20_000;
 
-/** The verbs, each as the node carries it out. */
+/** The node's implementations of `swarm init`, `join` and `leave`. */
 export interface SwarmVerbs {
   /** Resolves with the id of this node. */
   init(request: SwarmInitDto): Promise<string>;

@@ -1,4 +1,4 @@
-/** What the leader asks a node when it backs up the images that no registry has. */
+/** The route that the leader calls on each node when it backs up the images that are in no registry. */
 import type { Route } from '#libs/docker-api';
 import type { ImageStore } from '#libs/images';
 import { heldImagesPath, invalidArgument, type HeldImage } from '#libs/model';

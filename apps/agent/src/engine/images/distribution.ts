@@ -1,4 +1,4 @@
-/** The read half of the OCI distribution protocol over this node's own images, for the other nodes. */
+/** Serves this node's images to other nodes, with the pull side of the OCI distribution protocol. */
 import type { ApiRequest, ApiResponse, Route } from '#libs/docker-api';
 import { isDigest, originHeader, privateHeader, type ImageStore } from '#libs/images';
 import { EnxameError, type Digest } from '#libs/model';
@@ -35,8 +35,8 @@ export function distributionRoutes(deps: DistributionDependencies): Route[] {
 }
 
 /**
- * A certificate outlives its node's membership, so the leader is asked about every caller but a manager. Throws for a node
- * that was removed. False for a private image that no task of the caller uses.
+ * A certificate outlives its node's membership, so the leader is asked about every caller except a manager. Throws for
+ * a removed node. Returns false for a private image that no task of the caller uses.
  */
 async function mayFetch(
   { cluster }: DistributionDependencies,
@@ -62,7 +62,7 @@ async function sendManifest(
   response: ApiResponse,
 ): Promise<void> {
   const reference = request.params['reference'] ?? '';
-  // `ns` says which registry the name is of, as containerd tells its mirrors.
+  // `ns` names the image's registry, as in containerd's requests to mirrors.
   const repository = `${request.query.get('ns') ?? defaultDomain}/${request.params['name'] ?? ''}`;
   const named = deps.images.resolve(`${repository}${isDigest(reference) ? '@' : ':'}${reference}`);
   const digest = named?.digest ?? (isDigest(reference) ? reference : undefined);
@@ -78,7 +78,7 @@ async function send(
 ): Promise<void> {
   const from = rangeStartOf(request);
   const privateNames = digest && deps.images.privateNamesOf(digest);
-  // A refusal looks like a missing image, which sends the caller on to the registry.
+  // A denial looks like a missing image, so that the caller falls back to the registry.
   const isAllowed = await mayFetch(deps, request, privateNames);
   const blob = digest === undefined || !isAllowed ? undefined : deps.images.readBlob(digest, from);
   if (
@@ -117,7 +117,7 @@ async function send(
   try {
     await pipeline(blob.stream, response.stream(from > 0 ? 206 : 200, headers), { signal: request.signal });
   } catch (error) {
-    // The head is sent, so a shorter body is all the answer there can be; the reader checks digest and length.
+    // The response head has been sent, so an error can only truncate the body. The reader checks the digest and length.
     if (!request.signal.aborted) throw error;
   }
 }

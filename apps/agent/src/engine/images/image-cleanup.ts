@@ -12,7 +12,7 @@ export interface ImageCleanupOptions {
   /** Percent of the disk. */
   threshold: number;
   usedPercent(): Promise<number>;
-  /** Old logs go before any image does. */
+  /** Old logs are removed before any image is. */
   trimLogs(): Promise<void>;
   log: Log;
 }
@@ -29,7 +29,7 @@ export async function usedPercentOf(directory: string): Promise<number> {
   return (100 * (blocks - bfree)) / (blocks - bfree + bavail);
 }
 
-/** How much a cleanup should free: 0 while the disk's use is within the threshold. */
+/** Returns how many bytes a cleanup should free, or 0 if disk usage is within the threshold. */
 export async function bytesOverThreshold(directory: string, threshold: number): Promise<number> {
   const { blocks, bfree, bavail, bsize } = await statfs(directory);
   const used = blocks - bfree;

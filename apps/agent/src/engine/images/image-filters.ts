@@ -1,4 +1,4 @@
-/** Which images `docker images` and `docker image prune` mean. */
+/** The filters of `docker images` and `docker image prune`. */
 import { labelsMatch, pruneFilterNames as commonNames, untilMsOf, type Filters } from '#libs/docker-api';
 import { familiarName, matchesPattern, parseReference, type Image, type ImageStore } from '#libs/images';
 import { EnxameError } from '#libs/model';
@@ -16,7 +16,7 @@ export function flagOf(filters: Filters, name: string, absent: boolean | undefin
   throw new EnxameError('invalid-argument', `invalid filter '${name}=[${value}]'`);
 }
 
-/** A pattern may leave out the tag, and a part of the name in front. */
+/** Matches the patterns against the name, and against its familiar form without the tag. */
 function isNamed(name: string, patterns: readonly string[]): boolean {
   const short = familiarName(parseReference(name));
   return patterns.some((pattern) => matchesPattern(pattern, name) || matchesPattern(pattern, short));
@@ -32,7 +32,7 @@ export function selectImages(store: ImageStore, filters: Filters, nowMs: number)
   const dangling = flagOf(filters, 'dangling', undefined);
   const before = filters.get('before')?.map((name) => createdAtMsOf(store, name));
   const since = filters.get('since')?.map((name) => createdAtMsOf(store, name));
-  // A list takes several, of which the earliest counts; pruning takes one.
+  // Listing accepts several `until` values, of which the earliest applies. Pruning accepts only one.
   const until = filters.get('until')?.map((each) => untilMsOf(new Map([['until', [each]]]), nowMs) ?? 0);
   const patterns = filters.get('reference');
   const chosen = store.list().filter((image) => {
@@ -44,7 +44,7 @@ export function selectImages(store: ImageStore, filters: Filters, nowMs: number)
     return labelsMatch(filters, 'label', image.config.Labels);
   });
   if (patterns === undefined) return chosen;
-  // An image is shown under the names that were asked for alone.
+  // Show only the names of an image that match the filter.
   return chosen.flatMap((image) => {
     const tags = image.tags.filter((name) => isNamed(name, patterns));
     const repoDigests = image.repoDigests.filter((name) => isNamed(name, patterns));

@@ -1,4 +1,4 @@
-/** Docker's image routes over the node's image store. Everything here is about this node alone. */
+/** Docker's image routes, which operate only on this node's image store. */
 import {
   parseFilters,
   parseRegistryAuth,
@@ -42,7 +42,7 @@ import { streamProgress, type ProgressStream } from './progress-stream.js';
 
 export interface ImageRouteDependencies {
   images: ImageStore;
-  /** The container of this node that was made of the image; a running one before others. */
+  /** Returns a container on this node that uses the image, preferring a running one. */
   inUse(id: ImageId): ImageUse | undefined;
   /** The image of each container of this node. */
   imagesOfContainers(): ImageId[];
@@ -65,7 +65,7 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
         const filters = parseFilters(request.query.get('filters'), listFilterNames);
         const further = images.furtherPlatforms();
         const chosen = selectImages(images, filters, deps.nowMs()).filter(
-          // Steps of builds that others were built on, and further platforms of a name, are shown on request only.
+          // Intermediate build images and a name's additional platforms are listed only with `all`.
           ({ id, tags, repoDigests }) =>
             queryFlag(request.query, 'all') ||
             tags.length + repoDigests.length > 0 ||
@@ -114,7 +114,7 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
           };
           await images.load(request.raw, progress, platform);
         };
-        // SDKs look for what is wrong with an archive in the stream alone.
+        // SDKs look for archive errors only in the progress stream.
         await streamProgress(response, load, { failuresAsLines: true });
       },
     },
@@ -295,13 +295,14 @@ async function sendArchive(
   try {
     await pipeline(archive, output, { signal: request.signal });
   } catch (error) {
-    // The head is out: a connection that breaks is all that can tell that the archive is not whole.
+    // The response head has been sent, so breaking the connection is the only way to show that the archive is
+    // incomplete.
     output.destroy();
     if (!request.signal.aborted) throw error;
   }
 }
 
-/** `fromImage` and `tag` as one reference; a repository alone means all of its tags. */
+/** Combines `fromImage` and `tag` into one reference. A repository without a tag means all of its tags. */
 function pullReferenceOf(query: URLSearchParams): { name: string; isRepository: boolean } {
   const name = query.get('fromImage') ?? '';
   if (name === '') throw new EnxameError('invalid-argument', 'the "fromImage" parameter must not be empty');
@@ -313,7 +314,10 @@ function pullReferenceOf(query: URLSearchParams): { name: string; isRepository: 
   return { name, isRepository: !last.includes(':') && !last.includes('@') };
 }
 
-/** Tags by which no container was asked for. The image keeps one in any case. */
+/**
+ * Returns the tags that no container was created with. At least one tag is always left out, so that the image keeps a
+ * name.
+ */
 function unusedTags({ tags }: Image, { references = [] }: ImageUse): string[] {
   const used = new Set(references.map(tagOf));
   const unused = tags.filter((tag) => !used.has(tag));
@@ -324,12 +328,12 @@ function tagOf(reference: string): string {
   try {
     return familiarString(withDefaultTag(parseReference(reference)));
   } catch {
-    // An image id is no reference.
+    // An image ID is not a valid reference.
     return reference;
   }
 }
 
-/** Removes images that no container was made of: those without a tag, or with `dangling=false` all. */
+/** Removes images that no container uses: the untagged ones, or all of them with `dangling=false`. */
 async function prune(
   { images, inUse, cluster, nowMs }: ImageRouteDependencies,
   filters: Filters,

@@ -45,7 +45,7 @@ export function archiveRoutes(deps: ContainerRouteDependencies): Route[] {
               [statHeader]: headerOf(tree, place),
             });
             const as = nameInArchive(request);
-            // Told first: a client that has it all may ask for events up to now.
+            // Emit the event first, because a client may ask for past events as soon as it has the archive.
             notify(config.id, 'archive-path');
             await packTree({ from: place, as, users, to: output, signal: request.signal });
           }),
@@ -110,8 +110,9 @@ function found(tree: RootedTree, request: ApiRequest): Located & { stats: Stats 
 }
 
 /**
- * Name of the first entry, as the client wrote it: a link with a slash behind keeps its own name, the root goes without
- * one, so that entries below begin with one slash, and `/etc/.` means the content of the folder.
+ * Returns the name of the first entry, based on the path as the client wrote it. A symlink with a trailing slash keeps
+ * its own name. The root has an empty name, so that its entries begin with one slash. `/etc/.` means the directory's
+ * content.
  */
 function nameInArchive(request: ApiRequest): string {
   const asked = (request.query.get('path') ?? '').replace(/\/+$/, '');
@@ -161,7 +162,7 @@ async function putArchive(
     // Despite its name, `copyUIDGID` gives the files to the container's user and drops the owners in the archive.
     const owner = queryFlag(request.query, 'copyUIDGID') ? ownerOf(root, config) : undefined;
     const source = new PassThrough();
-    // Together: a client that leaves fails both, and neither failure may be left without a listener.
+    // Await both together: a client that disconnects makes both fail, and neither rejection may go unhandled.
     await Promise.all([
       pipeline(decompress(request.raw, 'the archive'), source),
       unpackTree({
@@ -176,14 +177,14 @@ async function putArchive(
   });
 }
 
-/** User that the container runs as; undefined when none was given: then the owners in the archive count. */
+/** Returns the container's user. Undefined if none is set, in which case the owners in the archive apply. */
 function ownerOf(root: string, config: ContainerConfig): { uid: number; gid: number } | undefined {
   if (config.user === '') return undefined;
   const { uid, gid } = userIn(root, config.user);
   return { uid, gid };
 }
 
-/** A mount answers for what is below it; above all mounts, the root does. */
+/** Throws if the path is read-only. The innermost mount decides, or the root file system if the path is in no mount. */
 function refuseReadOnly(config: ContainerConfig, path: string): void {
   const inside = config.mounts
     .filter(({ target }) => path === target || path.startsWith(`${target.replace(/\/+$/, '')}/`))

@@ -1,4 +1,6 @@
-/** `docker diff`: what a container has changed, added and deleted, from the upper folder of its overlay. */
+/**
+ * `docker diff`: finds the files that a container has changed, added and deleted, from its overlay's upper directory.
+ */
 import { closeSync, readdirSync, type Stats } from 'node:fs';
 import { errorCodeOf, openFolder, RootedTree, statOf, below } from './rooted-tree.js';
 
@@ -8,7 +10,7 @@ export interface Change {
   Kind: 0 | 1 | 2;
 }
 
-/** Places that are made for mounts, and hold nothing of the container's own. */
+/** Paths that are created as mount points, and are not the container's own changes. */
 const mountPlaces = new Set([
   '/.dockerenv',
   '/dev',
@@ -36,10 +38,7 @@ const mountPlaces = new Set([
   '/sys',
 ]);
 
-/**
- * `image` and `merged` are roots as overlay shows them, so that names its layers delete are no names. `isEmptyPlace`
- * tells the targets of mounts besides.
- */
+/** `image` and `merged` must be roots as overlayfs presents them, so that files deleted by a layer do not appear. */
 export function changesOf(options: { upper: string; image: string; merged: string }): Change[] {
   const trees = {
     upper: new RootedTree(options.upper),
@@ -62,7 +61,7 @@ interface Folders {
   merged: number | undefined;
 }
 
-/** Adds what is below one folder; true when there was anything. */
+/** Adds the changes below one directory. Returns true if there were any. */
 function compare(folders: Folders, path: string, changes: Change[]): boolean {
   const before = changes.length;
   const names = new Set(namesIn(folders.upper));
@@ -108,7 +107,7 @@ function compareFolder(
   }
 }
 
-/** A folder that was deleted and made anew hides the image's. */
+/** Adds the image's files that are hidden because their directory was deleted and recreated. */
 function addHiddenByOpaque(
   { image, merged }: Folders,
   names: ReadonlySet<string>,

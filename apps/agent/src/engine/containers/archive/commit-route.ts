@@ -1,4 +1,4 @@
-/** `POST /commit`: an image of what a container has become. */
+/** `POST /commit`: creates an image from a container's current state. */
 import { queryFlag, validateBody, type Route } from '#libs/docker-api';
 import { applyChanges, type ImageRunConfig } from '#libs/images';
 import { EnxameError, type ContainerId, type ImageId } from '#libs/model';
@@ -79,8 +79,8 @@ async function makeImage(
 }
 
 /**
- * Pauses the container if wanted: files that are written during the copy would be torn. One that ends meanwhile writes no
- * more, whatever pausing it says.
+ * Runs `work`, pausing the container if requested so that files are not copied while half written. A failure to pause
+ * is ignored if the container has exited meanwhile.
  */
 export async function withPause<T>(
   runtime: Pick<ContainerRuntime, 'get' | 'pause' | 'unpause'>,
@@ -104,7 +104,7 @@ export async function withPause<T>(
   }
 }
 
-/** Makes a change; its failure counts only if the container is not as it was to be made. */
+/** Applies `change` unless `isSo` already holds. A failure is ignored if `isSo` holds afterwards. */
 async function unless(isSo: () => boolean, change: () => Promise<void>): Promise<void> {
   if (isSo()) return;
   try {
@@ -129,7 +129,7 @@ const runFields = [
   'Shell',
 ] as const;
 
-/** The container's own, with what the body says over it. */
+/** Returns the container's configuration with the request body's overrides. */
 function runConfigOf(container: ContainerConfig, body: ContainerCreateDto): ImageRunConfig {
   const own = fieldsOf((container.inspect?.config ?? {}) as Shown);
   return fieldsOf(shownConfig(body, own, container.id)) as ImageRunConfig;

@@ -15,7 +15,7 @@ export function ownerInContainer({ uid, gid }: Owner, users: UserNamespace | und
   return { uid: idInContainer(users.uids, uid) ?? nobody, gid: idInContainer(users.gids, gid) ?? nobody };
 }
 
-/** Throws `invalid-argument` for whom the container does not know. */
+/** Throws `invalid-argument` if the container's user namespace does not map the owner. */
 export function ownerOnNode(owner: Owner, users: UserNamespace | undefined): Owner {
   if (users === undefined) return owner;
   const [uid, gid] = [idOnNode(users.uids, owner.uid), idOnNode(users.gids, owner.gid)];

@@ -13,17 +13,17 @@ const chunkBytes = 64 * 1024;
 
 export interface PackOptions {
   from: Located & { stats: Stats };
-  /** Name of the first entry; those below a folder begin with it. */
+  /** The name of the first entry. For a directory, it is also the prefix of all other entries. */
   as: string;
-  /** The first entry is left out, when it is a folder. */
+  /** Omits the first entry if it is a directory. */
   withoutTop?: boolean;
-  /** User namespace that the files' ids are of, when not the container's own. */
+  /** The container's user namespace, if the owners on disk are the node's IDs and must be mapped. */
   users?: UserNamespace | undefined;
   to: Writable;
   signal: AbortSignal;
 }
 
-/** Ends `to`. What vanishes meanwhile is left out; a file that shrinks is filled with zeros. */
+/** Ends `to` when done. Files that vanish meanwhile are skipped, and files that shrink are padded with zeros. */
 export async function packTree(options: PackOptions): Promise<void> {
   const { to, signal } = options;
   try {
@@ -46,14 +46,14 @@ async function* archiveOf({ from, as, withoutTop = false, users }: PackOptions):
 
 class Packer {
   readonly #users: UserNamespace | undefined;
-  /** First name of files that have more than one. */
+  /** The first archived name of each file that has several hard links. */
   readonly #links = new Map<string, string>();
 
   constructor(users: UserNamespace | undefined) {
     this.#users = users;
   }
 
-  /** `prefix` goes before their names. */
+  /** `prefix` is prepended to the children's names. */
   async *children(folder: number, prefix: string): AsyncGenerator<Buffer> {
     const names = (await readdir(below(folder, ''))).sort();
     const parent = statOf(folder, '');
@@ -91,7 +91,7 @@ class Packer {
       const type = stats.isBlockDevice() ? 'block' : 'character';
       yield tarHeader({ ...member, type, device: deviceOf(stats) });
     } else if (stats.isFIFO()) yield tarHeader({ ...member, type: 'fifo' });
-    // A socket is nothing without its process.
+    // Sockets are skipped, because they are useless without their process.
     else if (stats.isFile()) {
       const key = `${stats.dev}:${stats.ino}`;
       const first = stats.nlink > 1 ? this.#links.get(key) : undefined;
@@ -125,7 +125,7 @@ async function* fileMember(folder: number, name: string, member: WrittenMember):
       const length = Math.min(chunkBytes, sizeBytes - position);
       const chunk = Buffer.alloc(length);
       const { bytesRead } = await handle.read(chunk, 0, length, position);
-      // A file that was cut off meanwhile is padded with zeros: the header has promised its length.
+      // Pad a file that was truncated meanwhile with zeros, because the header has already given its length.
       const part = bytesRead === 0 ? chunk : chunk.subarray(0, bytesRead);
       position += part.length;
       yield part;
@@ -136,7 +136,7 @@ async function* fileMember(folder: number, name: string, member: WrittenMember):
   }
 }
 
-/** proc, sysfs, cgroup, cgroup2, devpts, mqueue and tmpfs: what a mount shows there is no file of the container. */
+/** proc, sysfs, cgroup, cgroup2, devpts, mqueue and tmpfs. The content of these mounts is not archived. */
 const kernelFileSystems = new Set([0x9fa0, 0x62656572, 0x27e0eb, 0x63677270, 0x1cd1, 0x19800202, 0x01021994]);
 
 function isOfTheKernel(folder: number, stats: Stats, parent: Stats | undefined): boolean {

@@ -1,8 +1,8 @@
-/** `X-Docker-Container-Path-Stat`: what is at a path, as base64 of JSON with Go's mode bits. */
+/** `X-Docker-Container-Path-Stat`: describes the file at a path, as base64-encoded JSON with Go's mode bits. */
 import { rfc3339Nano } from '#libs/docker-api';
 import type { Stats } from 'node:fs';
 
-/** Kind and special bits where Go's FileMode has them. */
+/** The type and special bits of Go's FileMode. */
 const goBits = {
   directory: 2 ** 31,
   symlink: 2 ** 27,

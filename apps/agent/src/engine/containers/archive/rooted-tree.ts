@@ -1,7 +1,7 @@
 /**
- * Files of a container, seen from its root and never from the node's. The container's programs may change names while
- * they are looked at, so no path is handed to the kernel: each step opens one name below an open folder, the kernel
- * follows no link, and links are resolved here, inside the root.
+ * Accesses a container's files relative to its root, never the node's. The container's programs may rename files
+ * concurrently, so no whole path is passed to the kernel. Each step opens one name in an open directory without
+ * following symlinks, and symlinks are resolved here, inside the root.
  */
 import { closeSync, constants, lstatSync, openSync, readlinkSync, type Stats } from 'node:fs';
 
@@ -9,16 +9,16 @@ const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = constants;
 const linksMax = 255;
 
 export interface Located {
-  /** An open folder; what is meant is `name` in it, or the folder itself when the name is empty. */
+  /** A directory's file descriptor. The located file is `name` in it, or the directory itself if `name` is empty. */
   folder: number;
   name: string;
-  /** Absolute inside the container, without links but perhaps the last. */
+  /** The absolute path inside the container. Only its last component can be a symlink. */
   path: string;
-  /** Attributes of the name itself, not of a link's target. Absent: nothing is there. */
+  /** The result of lstat, so a symlink is not followed. Absent if the file does not exist. */
   stats?: Stats;
 }
 
-/** A name below an open folder: the kernel starts at the folder, whatever its path has become meanwhile. */
+/** Returns a path to `name` in an open directory. It stays valid even if the directory is renamed. */
 export function below(folder: number, name: string): string {
   return name === '' ? `/proc/self/fd/${folder}/.` : `/proc/self/fd/${folder}/${name}`;
 }
@@ -50,7 +50,7 @@ export class RootedTree {
   readonly #opened: number[] = [];
   readonly #root: number;
 
-  /** `root`: a folder of the node, such as `/proc/PID/root`. Close it in the end. */
+  /** `root` is a directory on the node, such as `/proc/PID/root`. The caller must call `close`. */
   constructor(root: string) {
     this.#root = openSync(root, O_RDONLY | O_DIRECTORY);
     this.#opened.push(this.#root);
@@ -61,8 +61,8 @@ export class RootedTree {
   }
 
   /**
-   * Walks to the last name of `path`; undefined when a folder on the way is missing or is none. With `follow` the last
-   * name is resolved as well, when it is a link.
+   * Resolves `path`. Undefined if a parent is missing or is not a directory. With `follow`, a symlink in the last
+   * component is resolved too.
    */
   locate(path: string, options: { follow: boolean }): Located | undefined {
     const names = partsOf(path);

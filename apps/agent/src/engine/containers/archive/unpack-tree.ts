@@ -1,4 +1,4 @@
-/** A tar stream into a folder of a container. */
+/** Unpacks a tar stream into a container's directory. */
 import { DamagedArchive, readArchive, type ArchiveMember } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import type { UserNamespace } from '#libs/runtime';
@@ -31,26 +31,26 @@ const { O_WRONLY, O_CREAT, O_EXCL, O_NOFOLLOW } = constants;
 export interface UnpackOptions {
   /** The container's root. */
   root: string;
-  /** Absolute inside the container; a folder. */
+  /** The destination directory, as an absolute path inside the container. */
   into: string;
   from: Readable;
-  /** Refuses to replace a folder by a file, or a file by a folder. */
+  /** Refuses to replace a directory with a file, or a file with a directory. */
   noOverwriteDirNonDir: boolean;
   /** Owner of all files, instead of those in the archive. */
   owner: Owner | undefined;
-  /** User namespace that the files' ids are of, when not the container's own. */
+  /** The container's user namespace, if the owners must be mapped to the node's IDs on disk. */
   users?: UserNamespace | undefined;
 }
 
-/** Throws `invalid-argument` for an archive that cannot be read, and for what may not be overwritten. */
+/** Throws `invalid-argument` if the archive is unreadable or would overwrite something that it must not. */
 export async function unpackTree(options: UnpackOptions): Promise<void> {
-  // A reader that gives up must leave the connection open for the answer.
+  // If reading stops early, the connection must stay open for the response.
   const source = options.from.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
   try {
     for await (const member of readArchive(source, { membersMax: Infinity, mayBeEmpty: true }))
       await unpackMember(options, member);
   } catch (error) {
-    // The rest of the upload must not hold the connection.
+    // Discard the rest of the upload, so that it does not block the connection.
     options.from.resume();
     if (error instanceof DamagedArchive)
       throw new EnxameError('invalid-argument', `cannot read the archive: ${error.why}`, { cause: error });
@@ -76,7 +76,7 @@ async function unpackMember(options: UnpackOptions, member: ArchiveMember): Prom
   }
 }
 
-/** Without `..`: an archive that climbs is an archive that lies. */
+/** Normalizes the name. Throws if it contains `..`, which could escape the destination. */
 function cleanName(name: string): string {
   const parts = name.split('/').filter((part) => part !== '' && part !== '.');
   if (parts.includes('..'))
@@ -173,7 +173,7 @@ async function makeFile(where: string, member: ArchiveMember, options: UnpackOpt
   }
 }
 
-/** Owner before mode: a change of owner takes the setuid bit away. */
+/** Sets the owner before the mode, because changing the owner clears the setuid bit. */
 function setAttributes(opened: number, member: ArchiveMember, options: UnpackOptions): void {
   const { uid, gid } = ownerOf(member, options);
   fchownSync(opened, uid, gid);
@@ -203,7 +203,7 @@ async function makeNode(
   await run('mknod', ['-m', mode.toString(8), path, kind, ...numbers]);
 }
 
-/** The folder that holds an entry; what is missing on the way is made. */
+/** Returns the descriptor of an entry's parent directory, creating any missing directories. */
 function makeFolders(tree: RootedTree, into: string, path: string, options: UnpackOptions): number {
   let current = into;
   let found = tree.locate(into, { follow: true });

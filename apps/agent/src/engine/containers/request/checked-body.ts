@@ -1,15 +1,18 @@
 /**
- * The body of a create request, checked field by field. That takes milliseconds, and a service asks for the same container once
- * for each replica, with other labels: so what was checked lately is known again.
+ * Validates the body of a create request, and caches recent results. Validation takes milliseconds, and a service sends
+ * the same body for each replica, differing only in its labels.
  */
 import { validateBody } from '#libs/docker-api';
 import { ContainerCreateDto } from './create-body.dto.js';
 
 const knownMax = 32;
-/** Of all of them together. A service may have thousands of mounts, whose checks take the longest. */
+/**
+ * The limit for the total text of the cached bodies. It is high because a service may have thousands of mounts, which
+ * are the slowest to validate.
+ */
 const lettersMax = 4_000_000;
 const portsMax = 256;
-/** Checked bodies by their text without labels; the latest used last. */
+/** Validated bodies, keyed by their JSON without labels. The most recently used comes last. */
 const known = new Map<string, Readonly<ContainerCreateDto>>();
 let letters = 0;
 
@@ -29,7 +32,7 @@ export function checkedBody(raw: object): Readonly<ContainerCreateDto> {
   return { ...body, Labels: labels };
 }
 
-/** Their text alone would take longer than all the checks. */
+/** A body with many ports is not cached, because serializing it would take longer than validating it. */
 function hasManyPorts({
   HostConfig: host,
 }: {

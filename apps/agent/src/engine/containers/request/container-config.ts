@@ -30,7 +30,7 @@ import { shownConfig, shownHostConfig } from './shown-config.js';
 
 export interface CreateInput {
   body: ContainerCreateDto;
-  /** Its HostConfig as `docker inspect` shows it. */
+  /** The HostConfig as `docker inspect` shows it. */
   shownHost: HostConfigDto;
   id: ContainerId;
   name: string;
@@ -47,7 +47,10 @@ export interface CreateInput {
 
 /** Name of the built-in runtime in `--runtime`; every other name is an external one. */
 const ownRuntime = 'enxame';
-/** What files call Docker's usual runtime, which is ours where the node has none of that name. */
+/**
+ * The names that Compose files use for Docker's default runtime. They select the built-in runtime unless the node has
+ * an external one of that name.
+ */
 const usualRuntimes = new Set(['runc', 'io.containerd.runc.v2']);
 const shmBytesDefault = 64 * 1024 * 1024;
 const hostnameLengthMax = 63;
@@ -123,13 +126,13 @@ export function configOf(input: CreateInput): ContainerConfig {
   };
 }
 
-/** Undefined: the built-in one. */
+/** Returns the external runtime's name, or undefined for the built-in runtime. */
 export function otherRuntimeOf({ Runtime: name }: HostConfigDto): string | undefined {
   if (!name || name === ownRuntime) return undefined;
   return usualRuntimes.has(name) && !externalRuntimes().has(name) ? undefined : name;
 }
 
-/** Checks that need no image and no state. Throws `invalid-argument` in Docker's words. */
+/** Runs the checks that need no image and no state. Throws `invalid-argument` with Docker's messages. */
 export function checkRequest(body: ContainerCreateDto): void {
   const host: HostConfigDto = body.HostConfig ?? {};
   if (body.WorkingDir && !body.WorkingDir.startsWith('/')) {
@@ -174,7 +177,7 @@ export function checkRequest(body: ContainerCreateDto): void {
   }
 }
 
-/** Told to who asks for what the container's network has no use for. */
+/** Returns warnings about options that the container's network mode ignores. */
 export function networkWarningsOf({ NetworkMode: mode, PortBindings: ports }: HostConfigDto): string[] {
   return mode === 'host' && Object.keys(ports ?? {}).length > 0
     ? ['Published ports are discarded when using host network mode']
@@ -196,7 +199,7 @@ function checkHealth(health: ContainerCreateDto['Healthcheck']): void {
   if ((health.Retries ?? 0) < 0) throw invalidArgument('Retries in Healthcheck cannot be negative');
 }
 
-/** Docker's names and rules. Throws `invalid-argument`. */
+/** Parses a restart policy by Docker's rules. Throws `invalid-argument`. */
 export function restartOf(policy: RestartPolicyDto | null | undefined): RestartPolicy {
   const name = policy?.Name ?? '';
   const retriesMax = policy?.MaximumRetryCount ?? 0;
@@ -224,7 +227,7 @@ export function restartOf(policy: RestartPolicyDto | null | undefined): RestartP
   }
 }
 
-/** Normalises the path of a parent cgroup: `..` does not leave the root, and a relative path begins there. */
+/** Normalizes the path of a parent cgroup. `..` cannot leave the root, and a relative path starts at the root. */
 function cgroupParentOf(path: string): string {
   return normalize(`/${path}`).replace(/\/+$/, '');
 }
@@ -238,7 +241,7 @@ function graceMsOf(seconds: number | null | undefined): number {
   return seconds < 0 ? -1 : seconds * 1_000;
 }
 
-/** `host:ip` of `--add-host` as a line of /etc/hosts. `gateway` stands for `host-gateway`. */
+/** Converts the `host:ip` of `--add-host` to a line of /etc/hosts. `host-gateway` is replaced with `gateway`. */
 export function hostLineOf(text: string, gateway: string): string {
   const at = text.search(/[:=]/);
   const given = at < 1 ? '' : text.slice(at + 1).replace(/^\[(.*)\]$/, '$1');

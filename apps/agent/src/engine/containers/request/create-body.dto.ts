@@ -18,7 +18,7 @@ import {
 
 const listItemsMax = 10_000;
 
-/** Docker takes one text for a list of one. */
+/** Docker accepts a single string in place of a list with one item. */
 function TextOrList(): PropertyDecorator {
   return Transform(({ value }: { value: unknown }) => (typeof value === 'string' ? [value] : value));
 }
@@ -28,7 +28,10 @@ function textLists(value: unknown): unknown {
   return value.map((list: unknown) => (Array.isArray(list) ? list.map((text: unknown) => text ?? '') : list));
 }
 
-/** `{"80/tcp": [{"HostPort": "8080"}]}`. There may be tens of thousands: a complete map stays the same object. */
+/**
+ * Fills in missing fields of `{"80/tcp": [{"HostPort": "8080"}]}`. There may be tens of thousands of ports, so a
+ * complete map is not copied.
+ */
 function portBindings(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
   const isWhole = (binding: unknown): boolean => {
@@ -152,7 +155,7 @@ export class WeightDeviceDto {
   @IsOptional() @IsInt() @Min(0) Weight?: number;
 }
 
-/** Limits: at creation as part of HostConfig, and alone in an update. */
+/** Resource limits. They are part of HostConfig in a create request, and top-level fields in an update. */
 export class ResourcesDto {
   @IsOptional() @IsInt() CpuShares?: number;
   @IsOptional() @IsInt() Memory?: number;

@@ -1,15 +1,18 @@
 /**
- * Docker's own places on a node. Programs that manage containers or read their logs and volumes are deployed with binds
- * of them (Portainer, Traefik, cAdvisor, Promtail), and find what this node's engine has there.
+ * Maps Docker's well-known paths to this node's equivalents. Tools that manage containers or read their logs and
+ * volumes (Portainer, Traefik, cAdvisor, Promtail) are deployed with bind mounts of those paths.
  */
 import type { ContainerMount } from '#libs/runtime';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
 export interface EnginePlaces {
-  /** Folder of all that the node keeps. */
+  /** The node's state directory. */
   stateDir: string;
-  /** The node's API as its users have it, and the same in a folder of its own, for containers. Absent: not there. */
+  /**
+   * The node's API sockets for users, and the one for containers, which has its own directory. Absent if there are
+   * none.
+   */
   api?: { socket: string; otherSockets?: readonly string[]; socketOfContainers: string };
 }
 
@@ -19,8 +22,8 @@ const dockerRoot = '/var/lib/docker';
 type Bind = Extract<ContainerMount, { type: 'bind' }>;
 
 /**
- * Source of a bind mount, which for Docker's own paths is ours. `shown`: the path as it was asked for, where that is
- * another one.
+ * Returns the source of a bind mount, replacing Docker's paths with this node's. `shown` is the requested path, if it
+ * was replaced.
  */
 export function placeOf(
   path: string,

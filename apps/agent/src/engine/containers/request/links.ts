@@ -1,9 +1,11 @@
-/** `--link` on the node's own network: another container's name in /etc/hosts, and what it is in the environment. */
+/**
+ * `--link` on the default network: adds the linked container to /etc/hosts and describes it in environment variables.
+ */
 import { EnxameError, isEnxameError, type ContainerId, invalidArgument } from '#libs/model';
 import type { ContainerConfig } from '#libs/runtime';
 import { containerOf, type FindContainer } from './namespaces.js';
 
-/** Docker's error where either container of a link has the host's network. */
+/** Docker's error if either container of a link uses the host network. */
 export const hostWithLinks =
   "conflicting options: host type networking can't be used with links. This would result in undefined behavior";
 
@@ -14,7 +16,7 @@ export interface ContainerLink {
   address: string;
   hostname: string;
   env: readonly string[];
-  /** `80/tcp`. */
+  /** The exposed ports, such as `80/tcp`. */
   exposed: readonly string[];
 }
 
@@ -49,7 +51,7 @@ export function linksOf(
   });
 }
 
-/** Throws anything but `not-found`, which clients take for a missing image. */
+/** Turns `not-found` into `invalid-argument`, because clients take `not-found` to mean a missing image. */
 function linkedContainer(name: string, find: FindContainer): ContainerConfig {
   try {
     return ownerOfNetwork(find(name), find);
@@ -60,7 +62,7 @@ function linkedContainer(name: string, find: FindContainer): ContainerConfig {
   }
 }
 
-/** The container whose network another one is in. */
+/** Follows `--network container:NAME` to the container that owns the network. */
 function ownerOfNetwork(config: ContainerConfig, find: FindContainer): ContainerConfig {
   const owner = config.namespaces?.network?.container;
   return owner === undefined ? config : ownerOfNetwork(find(owner), find);
@@ -76,7 +78,10 @@ export function linkedHost({ address, alias, hostname, name }: ContainerLink): s
   return [address, ...new Set([alias, hostname, name])].join(' ');
 }
 
-/** `DB_PORT_5432_TCP=tcp://172.17.0.2:5432` and its like. `owner` is the name of the container that has the link. */
+/**
+ * Returns variables such as `DB_PORT_5432_TCP=tcp://172.17.0.2:5432`. `owner` is the name of the container that has the
+ * link.
+ */
 export function linkedEnvironment(owner: string, link: ContainerLink): string[] {
   const prefix = link.alias.toUpperCase().replaceAll('-', '_');
   const ports = link.exposed
@@ -104,7 +109,7 @@ export function linkedEnvironment(owner: string, link: ContainerLink): string[] 
   ];
 }
 
-/** `--link` writes /etc/hosts on the default network alone; on networks of the user, DNS answers for the alias. */
+/** `--link` writes to /etc/hosts only on the default network. On user-defined networks, DNS resolves the alias. */
 export function isOfBridge(mode: string): boolean {
   return ['', 'default', 'bridge', 'host', 'none'].includes(mode) || containerOf(mode) !== undefined;
 }

@@ -1,20 +1,20 @@
-/** `--log-opt labels=..` and its kin. */
+/** Reads a container's log options, such as `--log-opt labels=...`. */
 import { logDestinationOf, type LogDestination } from '#libs/docker-api';
 import type { ContainerConfig } from '#libs/runtime';
 
-/** `--log-opt`. */
+/** Returns the values of `--log-opt`. */
 export function logOptions({ inspect }: Pick<ContainerConfig, 'inspect'>): Readonly<Record<string, string>> {
   const shown = inspect?.hostConfig as { LogConfig?: { Config?: Record<string, string> | null } } | undefined;
   return shown?.LogConfig?.Config ?? {};
 }
 
-/** Where the container's lines go to; undefined where its driver sends none. */
+/** Returns where the container's log lines are sent. Undefined if its log driver does not send them anywhere. */
 export function logDestination(config: Pick<ContainerConfig, 'inspect'>): LogDestination | undefined {
   const host = config.inspect?.hostConfig as { LogConfig?: { Type?: string } } | undefined;
   return logDestinationOf(host?.LogConfig?.Type ?? '', logOptions(config));
 }
 
-/** False where `docker logs` has nothing to read: lines that are sent need a cache for it. */
+/** False if `docker logs` has nothing to read. With a driver that sends lines elsewhere, it reads the local cache. */
 export function keepsLog(config: ContainerConfig): boolean {
   if (config.log.driver === 'none') return false;
   return logOptions(config)['cache-disabled'] !== 'true' || logDestination(config) === undefined;
@@ -53,7 +53,7 @@ function patternOf(text: string | undefined): RegExp | undefined {
   try {
     return new RegExp(text);
   } catch {
-    // Go's expressions that are none here match nothing.
+    // A Go regular expression that is invalid in JavaScript matches nothing.
     return undefined;
   }
 }

@@ -11,9 +11,9 @@ import { propagations, wrongTarget } from './mount-rules.js';
 import { named } from './namespaces.js';
 import { tmpfsOf } from './tmpfs-options.js';
 
-/** Podman's word for a mount whose files keep the node's owners in a container with a user namespace. */
+/** Podman's option for a mount whose files keep the node's owner IDs inside a container with a user namespace. */
 const idMapMode = 'idmap';
-/** Relabelling and caching ask for nothing on this kind of node. */
+/** SELinux relabelling and caching modes have no effect on this kind of node. */
 const harmlessModes = new Set(['z', 'Z', 'rw', 'consistent', 'cached', 'delegated', 'default']);
 
 export interface MountRequest {
@@ -30,7 +30,10 @@ export interface MountRequest {
   find(reference: string): ContainerConfig;
 }
 
-/** Later requests for a place win over those before: volumes-from, binds, mounts; the image's volumes come last. */
+/**
+ * For each target, an explicit mount takes precedence over `--volumes-from`, which takes precedence over the image's
+ * volumes.
+ */
 export async function mountsOf(request: MountRequest): Promise<ContainerMount[]> {
   const { host, volumes } = request;
   const asked: ContainerMount[] = [];
@@ -50,7 +53,7 @@ export async function mountsOf(request: MountRequest): Promise<ContainerMount[]>
     taken.add(trimmed(target));
   }
   const mounts = asked.map((mount) => withNodeRootPropagation(cleaned(mount), request.places.stateDir));
-  // The last one wins.
+  // Iterate in reverse, so that the last `--volumes-from` wins.
   for (const text of [...(host.VolumesFrom ?? [])].reverse()) {
     for (const mount of mountsFrom(text, request)) {
       if (taken.has(trimmed(mount.target))) continue;
@@ -80,8 +83,8 @@ function cleaned(mount: ContainerMount): ContainerMount {
 }
 
 /**
- * Mounts of the node's own folder, or of one in it, must follow unmounts there: a private copy would hold every container's
- * root for ever.
+ * A bind mount that contains the node's state directory, or is inside it, must receive unmounts from the node. A
+ * private copy would keep every container's root mounted forever.
  */
 function withNodeRootPropagation(mount: ContainerMount, nodeRoot: string): ContainerMount {
   if (mount.type !== 'bind') return mount;
@@ -108,7 +111,7 @@ function mountsFrom(text: string, request: MountRequest): ContainerMount[] {
     .map((mount) => ({
       ...mount,
       ...(mode === 'ro' ? { readOnly: true } : {}),
-      // Volumes of `--volumes-from` are not filled from the image, however little the other container has there.
+      // Volumes of `--volumes-from` are never populated from the image, even if they are empty.
       ...(mount.type === 'volume' ? { copyUp: false } : {}),
     }));
 }
@@ -154,7 +157,7 @@ async function bindOf(
     target,
     readOnly,
     recursive: true,
-    // Docker creates a missing source of `-v` as a folder.
+    // Docker creates a missing source of `-v` as a directory.
     ...(place.isRemade ? {} : { createSource: true }),
     mode,
     ...(asked.includes(idMapMode) ? { diskIds: true } : {}),
@@ -239,7 +242,10 @@ export function withTag(reference: string): string {
   return last.includes(':') || last.includes('@') ? reference : `${reference}:latest`;
 }
 
-/** Name of an anonymous volume: the same for the same place, so that one that was left by a killed agent is found again. */
+/**
+ * Derives an anonymous volume's name from the container and target, so that a volume left behind by a killed agent is
+ * found again.
+ */
 function anonymousName(containerId: ContainerId, target: string): string {
   return createHash('sha256')
     .update(`${containerId} ${trimmed(target)}`)

@@ -1,4 +1,4 @@
-/** Rules for mounts of `--mount` and of services, in Docker's words. Source: moby `volume/mounts`. */
+/** Validates the mounts of `--mount` and of services, with Docker's messages. Source: moby `volume/mounts`. */
 import { EnxameError } from '#libs/model';
 import { statSync } from 'node:fs';
 import { posix } from 'node:path';
@@ -82,7 +82,7 @@ function isOutside(subpath: string): boolean {
   return subpath.startsWith('/') || subpath.split('/').includes('..');
 }
 
-/** Docker's words for a place that cannot be mounted on. */
+/** Returns Docker's error message if the target is not a valid mount path. */
 export function wrongTarget(target: string): string | undefined {
   if (!target.startsWith('/')) return `invalid mount path: '${target}' mount path must be absolute`;
   if (posix.normalize(`${target}/`) === '/') return "invalid specification: destination can't be '/'";

@@ -4,7 +4,7 @@ import type { ContainerConfig, ContainerNamespaces, NamespaceMode } from '#libs/
 import type { ContainerCreateDto, HostConfigDto } from './create-body.dto.js';
 import { usersAsked } from './users.js';
 
-/** The container a reference means. Throws `not-found`. */
+/** Resolves a reference to a container. Throws `not-found`. */
 export type FindContainer = (reference: string) => ContainerConfig;
 
 export function namespacesOf(
@@ -36,7 +36,10 @@ export function namespacesOf(
   return Object.keys(chosen).length === 0 ? undefined : chosen;
 }
 
-/** The modes that join a container, by its id: it may get another name, and another container its old one. */
+/**
+ * Returns the `container:ID` modes. They use the ID, because the joined container may be renamed and another may take
+ * its name.
+ */
 export function joinedModes({ pid, ipc, network }: ContainerNamespaces = {}): Record<string, string> {
   const modes = Object.entries({ PidMode: pid, IpcMode: ipc, NetworkMode: network });
   return Object.fromEntries(
@@ -62,7 +65,7 @@ function modeOf(text: string, what: string, own: readonly string[], find: FindCo
   return { container: named(joined, find).id };
 }
 
-/** The container whose network is joined may be created later: the start looks for its name again. */
+/** Keeps the name if the container does not exist yet. It may be created later, and is looked up again at the start. */
 function idOrName(reference: string, find: FindContainer): ContainerId {
   try {
     return find(reference).id;
@@ -72,7 +75,7 @@ function idOrName(reference: string, find: FindContainer): ContainerId {
   }
 }
 
-/** A container that is not there is a wrong word of the request, not a missing place. */
+/** Reports a missing container as `invalid-argument` instead of `not-found`, because the request itself is wrong. */
 export function named(reference: string, find: FindContainer): ContainerConfig {
   try {
     return find(reference);

@@ -6,7 +6,9 @@ export type NodeDefaults = Pick<NodeConfig, 'containerDefaults' | 'publishAddres
 
 type Shown = Record<string, unknown>;
 
-/** The body of a create, completed. What is none is left for its checks to refuse. */
+/**
+ * Fills the node's defaults into a create request. A malformed body is returned unchanged, for validation to reject.
+ */
 export function withNodeDefaults(raw: unknown, node: NodeDefaults): unknown {
   const { containerDefaults: defaults = {}, publishAddress } = node;
   if (!isRecord(raw) || Object.keys(raw).length === 0) return raw;
@@ -21,7 +23,7 @@ export function withNodeDefaults(raw: unknown, node: NodeDefaults): unknown {
   if (Array.isArray(defaults['Ulimits']))
     completed['Ulimits'] = joined(host['Ulimits'], defaults['Ulimits'], (one) => (one as Shown)['Name']);
   if (Array.isArray(defaults['SecurityOpt'])) {
-    // A privileged container has no profile, unless it asks for one.
+    // A privileged container gets no seccomp profile unless it asks for one.
     const given = defaults['SecurityOpt'].filter(
       (option) => host['Privileged'] !== true || !String(option).startsWith('seccomp='),
     );
@@ -32,10 +34,15 @@ export function withNodeDefaults(raw: unknown, node: NodeDefaults): unknown {
   return { ...raw, HostConfig: completed };
 }
 
-/** These are the node's own affair where it alone says them: `docker inspect` shows what the container said, as with Docker. */
+/**
+ * As in Docker, `docker inspect` does not show the node's defaults for these fields, only the values in the request.
+ */
 const unshown = ['Init', 'Dns', 'DnsSearch', 'DnsOptions', 'CgroupParent', 'SecurityOpt'] as const;
 
-/** `completed`: of the body that `raw` became by `withNodeDefaults`. */
+/**
+ * Restores the request's own values for the `unshown` fields. `completed` is the HostConfig after
+ * `withNodeDefaults(raw)`.
+ */
 export function hostAsSaid(
   completed: HostConfigDto,
   raw: unknown,
@@ -46,7 +53,7 @@ export function hostAsSaid(
   return { ...completed, ...Object.fromEntries(hidden.map((name) => [name, said[name]])) };
 }
 
-/** A step of a build is the same on every node, but for the cgroups that it sees. */
+/** Build steps must behave the same on every node, so the only default that applies is the cgroup namespace mode. */
 export function forBuildSteps({ containerDefaults = {} }: NodeDefaults): NodeDefaults {
   const { CgroupnsMode } = containerDefaults;
   return CgroupnsMode === undefined ? {} : { containerDefaults: { CgroupnsMode } };
@@ -56,7 +63,7 @@ function isRecord(value: unknown): value is Shown {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** True for values by which Go's clients leave a field out. */
+/** True for the zero values that Go clients send for an unset field. */
 function isSilent(value: unknown): boolean {
   return (
     value === undefined ||
@@ -67,7 +74,10 @@ function isSilent(value: unknown): boolean {
   );
 }
 
-/** The driver's options count for containers with that driver, those of the cache for all; each where the container has it not. */
+/**
+ * Merges the default log options. `cache-*` options apply to every driver, and the others only to the default driver.
+ * The container's own options take precedence.
+ */
 function logOf(given: unknown, defaults: Shown): unknown {
   const own = isRecord(given) ? given : {};
   const type = own['Type'] || defaults['Type'];

@@ -1,8 +1,8 @@
-/** The body of a create as clients of every API version mean it. */
+/** Converts the create request of an older API version to the current form. */
 import { EnxameError } from '#libs/model';
 import { hostConfigNames, type Shown } from './shown-config.js';
 
-/** Said beside the configuration as well as in its HostConfig, the latter wins. */
+/** Fields that may appear at the top level as well as in HostConfig. HostConfig takes precedence. */
 const limitsBeside = ['Memory', 'MemorySwap', 'CpuShares', 'CpusetCpus', 'VolumeDriver'];
 
 export function fromOlderClient(raw: unknown, [, minor]: readonly [number, number]): unknown {
@@ -10,7 +10,7 @@ export function fromOlderClient(raw: unknown, [, minor]: readonly [number, numbe
   const body = raw as Shown;
   refuseManyNetworks(body, minor);
   const host = hostConfigOf(body);
-  // Before 1.40 a container's memory is shared with whoever joins, unless the client says otherwise.
+  // Before API 1.40, the default IPC mode is `shareable`.
   const isShared = minor < 40 && !host?.['IpcMode'];
   if (!isShared) return host === undefined ? body : { ...body, HostConfig: host };
   return { ...body, HostConfig: { ...host, IpcMode: 'shareable' } };
@@ -26,7 +26,7 @@ function refuseManyNetworks(body: Shown, minor: number): void {
   );
 }
 
-/** Older clients have no HostConfig: what belongs there stands beside the rest. */
+/** Older clients send no HostConfig, and put its fields at the top level. */
 function hostConfigOf(body: Shown): Shown | undefined {
   const { HostConfig: given } = body;
   if (given !== undefined && (typeof given !== 'object' || Array.isArray(given))) return undefined;

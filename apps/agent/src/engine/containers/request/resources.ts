@@ -1,4 +1,4 @@
-/** Limits of `docker run` and `docker update`: Docker's rules, in Docker's words. */
+/** Validates the limits of `docker run` and `docker update`, with Docker's rules and messages. */
 import { EnxameError, invalidArgument } from '#libs/model';
 import {
   hasMemoryController,
@@ -14,7 +14,7 @@ export interface MachineFacts {
 }
 
 export const memoryBytesMin = 6 * 1024 * 1024;
-/** The kernel's own, which takes others for the nearest of these without a word. */
+/** The kernel's range. It silently clamps values outside it. */
 const cpuSharesMin = 2;
 const cpuSharesMax = 262_144;
 const periodUsMin = 1_000;

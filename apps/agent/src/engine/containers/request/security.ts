@@ -66,10 +66,10 @@ function optionsOf(list: readonly string[]): SecurityOptions {
         if (value !== 'true' && value !== 'false') throw invalidOption(option);
         chosen.writableCgroups = value === 'true';
         break;
-      // Docker, too, takes these where the kernel has no SELinux, and does nothing with them.
+      // Accepted and ignored, as Docker does on a kernel without SELinux.
       case 'label':
         break;
-      // Read with the namespaces.
+      // Parsed together with the namespaces.
       case 'userns':
         break;
       default:
@@ -83,7 +83,7 @@ function invalidOption(option: string): EnxameError {
   return new EnxameError('invalid-argument', `invalid --security-opt 2: ${JSON.stringify(option)}`);
 }
 
-/** Read at the container's start: Docker, too, refuses a missing device only then. */
+/** Called when the container starts, because Docker also rejects a missing device only then. */
 export function devicesOf(asked: readonly DeviceDto[]): ContainerDevice[] {
   return asked.flatMap((device) => {
     const from = device.PathOnHost ?? '';
@@ -136,7 +136,7 @@ function deviceOf(path: string, stats: Stats, access: string, from: string): Con
   return { path, type, major: majorOf(rdev), minor: minorOf(rdev), mode: mode & 0o7777, uid, gid, access };
 }
 
-/** `c 1:3 mr`, `a *:* rwm`. */
+/** Validates rules such as `c 1:3 mr` and `a *:* rwm`. */
 export function deviceRulesOf(rules: readonly string[]): string[] {
   for (const rule of rules) {
     if (!/^([acb]) ([0-9]+|\*):([0-9]+|\*) ([rwm]{1,3})$/.test(rule))

@@ -1,6 +1,6 @@
 /**
- * `Config` and `HostConfig` as inspect shows them: what the client said over what the image says, and what is left out
- * as Docker fills it in. A list that was not given is null, one that was given empty is empty.
+ * Builds `Config` and `HostConfig` as inspect shows them. The request overrides the image, and Docker's defaults fill
+ * the rest. An omitted list is null, and an empty list stays empty.
  */
 import type { ImageRunConfig } from '#libs/images';
 import type { ContainerId } from '#libs/model';
@@ -13,7 +13,7 @@ export type Shown = Record<string, unknown>;
 const shmBytesDefault = 64 * 1024 * 1024;
 const emptyEntrypoint = [''];
 
-/** Later fields in Docker's order; the values are those of a client that says nothing. */
+/** The fields in Docker's order, with the values that apply if the client sets nothing. */
 const configDefaults: Shown = {
   Hostname: '',
   Domainname: '',
@@ -34,7 +34,7 @@ const configDefaults: Shown = {
   Labels: {},
 };
 
-/** Shown only when they say something. */
+/** Shown only when they are set. */
 const configOptional = [
   'Healthcheck',
   'ArgsEscaped',
@@ -116,10 +116,10 @@ const hostDefaults: Shown = {
 const hostOptional = ['Annotations', 'Mounts', 'StorageOpt', 'Tmpfs', 'Sysctls', 'Init'] as const;
 
 export const hostConfigNames: readonly string[] = [...Object.keys(hostDefaults), ...hostOptional];
-/** Ports may be tens of thousands: they are shown as they came, without a copy. */
+/** PortBindings is not copied, because it may have tens of thousands of entries. */
 const copiedHostNames = hostConfigNames.filter((name) => name !== 'PortBindings');
 
-/** Texts for which a client that sends none, or an empty one, gets Docker's own. */
+/** String fields that get Docker's default if they are missing or empty. */
 const filledTexts = ['NetworkMode', 'CgroupnsMode', 'IpcMode', 'Runtime'];
 
 export function shownConfig(
@@ -156,7 +156,10 @@ function cleanPath(path: string): string {
   return clean.length > 1 ? clean.replace(/\/$/, '') : clean;
 }
 
-/** An entrypoint of the client's own, also an empty one, replaces the image's with its command. */
+/**
+ * An entrypoint in the request, even `--entrypoint ""`, replaces the image's entrypoint and discards the image's
+ * command.
+ */
 function programOf(
   body: ContainerCreateDto,
   image: ImageRunConfig,
@@ -167,12 +170,12 @@ function programOf(
     Cmd: command?.length || hasEntrypoint ? (command ?? null) : (image.Cmd ?? null),
     Entrypoint: entrypoint ?? image.Entrypoint ?? null,
   };
-  // `--entrypoint ""` comes as a list with one empty text.
+  // `--entrypoint ""` arrives as a list with one empty string.
   const clears = shown.Entrypoint?.length === 1 && shown.Entrypoint[0] === emptyEntrypoint[0];
   return clears ? { ...shown, Entrypoint: null } : shown;
 }
 
-/** The client's variables first, then those of the image that it does not name. */
+/** Returns the client's variables, followed by the image's variables that the client did not set. */
 function envOf(own: readonly string[], image: readonly string[]): string[] {
   const nameOf = (entry: string): string => entry.split('=', 1)[0] ?? '';
   const named = new Set(own.map(nameOf));
@@ -215,12 +218,12 @@ export function shownRestart(policy: HostConfigDto['RestartPolicy']): Shown {
   return { Name: policy?.Name || 'no', MaximumRetryCount: policy?.MaximumRetryCount ?? 0 };
 }
 
-/** The default network goes by its name. */
+/** The default network is shown as `bridge`. */
 function networkModeShown(mode: string | undefined): string {
   return mode === undefined || mode === '' || mode === 'default' ? 'bridge' : mode;
 }
 
-/** Plain data of the fields that are named, or of all, without what is undefined or null. */
+/** Returns a deep copy of the named fields, or of all fields, omitting undefined and null values. */
 function present(from: object, names?: readonly string[]): Shown {
   const given = Object.entries(from).filter(
     ([name, value]) => value !== null && value !== undefined && (names === undefined || names.includes(name)),

@@ -1,6 +1,6 @@
 /**
- * `--userns`: `host`, or `auto` in podman's words. The docker CLI lets only the former through, and takes
- * `--security-opt userns=auto` for the latter.
+ * `--userns`: `host`, or podman's `auto`. The docker CLI accepts only `host`, so its users write `--security-opt
+ * userns=auto` instead.
  */
 import { invalidArgument } from '#libs/model';
 import type { ContainerNamespaces, IdMapping } from '#libs/runtime';

@@ -3,7 +3,9 @@ import { Demultiplexer } from '#libs/docker-api';
 import { expect } from 'chai';
 import { connect } from 'node:net';
 
-/** A hijacked connection: what comes after the head, until the other side ends. */
+/**
+ * Sends a hijacking request. Resolves with everything after the response head, once the server closes the connection.
+ */
 export function hijack(socketPath: string, path: string, body: unknown, input: string): Promise<Buffer> {
   const json = body === undefined ? '' : JSON.stringify(body);
   return new Promise((resolve, reject) => {

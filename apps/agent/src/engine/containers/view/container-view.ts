@@ -20,7 +20,7 @@ export interface ContainerSizes {
 
 export interface SummaryContext extends NetworkContext {
   nowMs: number;
-  /** The image's name, or its id when the name has gone to another one. */
+  /** The image's name, or its ID if the name now refers to another image. */
   image: string;
   /** Names that other containers' links give this one. */
   linkedNames: readonly string[];
@@ -99,7 +99,7 @@ function annotationsOf({ inspect }: ContainerState['config']): { Annotations?: o
 
 function sizesOf(sizes: ContainerSizes | undefined): Record<string, number> {
   if (sizes === undefined) return {};
-  // Go leaves a zero out.
+  // Go's `omitempty` omits a zero.
   return {
     ...(sizes.written === 0 ? {} : { SizeRw: sizes.written }),
     SizeRootFs: sizes.image + sizes.written,

@@ -1,7 +1,7 @@
 /** `Mounts` of `docker ps` and `docker inspect`. */
 import type { ContainerConfig, ContainerMount } from '#libs/runtime';
 
-/** Mounts of `--tmpfs` are shown in HostConfig alone. */
+/** Mounts of `--tmpfs` are shown only in HostConfig. */
 export function presentMounts(config: ContainerConfig): Record<string, unknown>[] {
   const host = (config.inspect?.hostConfig ?? {}) as { Tmpfs?: Record<string, string> };
   return config.mounts
@@ -34,7 +34,7 @@ function presentMount(mount: ContainerMount): Record<string, unknown> {
       return {
         Type: 'image',
         Name: mount.reference,
-        // An image is many folders of the node, so there is no one source: `Name` says which image it is.
+        // An image mount has no single source directory. `Name` identifies the image.
         Source: '',
         ...place,
         Mode: '',

@@ -11,7 +11,7 @@ import { isTaskOn } from '../../networks/network-users.js';
 export interface NetworkContext {
   /** Ports the container exposes, `80/tcp`. */
   exposed: readonly string[];
-  /** Ports of the node that lead to it. */
+  /** The container's published ports. */
   ports: readonly ContainerPort[];
   unnamed: UnnamedNetworks;
 }

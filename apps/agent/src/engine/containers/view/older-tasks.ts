@@ -1,6 +1,6 @@
 /**
- * Tasks' containers of version 0.1.0 have no document for inspect in their record, and run on until their service is
- * updated. These are the facts that every record has.
+ * Task containers created by version 0.1.0 have no inspect document in their record, and keep running until their
+ * service is updated. These functions derive the document from fields that every record has.
  */
 import type { ContainerConfig } from '#libs/runtime';
 import { shownConfig, shownHostConfig, type Shown } from '../request/shown-config.js';

@@ -1,4 +1,4 @@
-/** A container as clients of earlier API versions know it. */
+/** Adapts a container's inspect document for clients of older API versions. */
 import { isUserDefined } from '../../networks/container-interfaces.js';
 
 const shortIdLength = 12;
@@ -9,7 +9,10 @@ interface ShownContainer {
   NetworkSettings?: { Networks?: Record<string, { Aliases?: string[] | null }> };
 }
 
-/** Before 1.45 a container's id and host name were among its aliases on networks that users made; now `DNSNames` has them. */
+/**
+ * Before API 1.45, the aliases on user-defined networks included the container's short ID and hostname. They are now in
+ * `DNSNames`.
+ */
 export function forOlderClient(container: object, [, minor]: readonly [number, number]): object {
   const { Id: id = '', Config: config, NetworkSettings: settings } = container as ShownContainer;
   if (minor >= 45 || settings?.Networks === undefined) return container;

@@ -1,11 +1,11 @@
-/** A container's state in Docker's words. */
+/** A container's state as Docker shows it. */
 import { rfc3339Nano, zeroTime } from '#libs/docker-api';
 import type { ContainerState, HealthState } from '#libs/runtime';
 import { durationText } from './duration-text.js';
 
 export type StateWord = 'created' | 'running' | 'paused' | 'restarting' | 'exited';
 
-/** A container whose program never ran is still only created, whatever its failed start has left. */
+/** A container whose program never ran is `created`, even after a failed start. */
 export function stateWord(state: ContainerState): StateWord {
   if (state.restarting) return 'restarting';
   if (state.phase === 'running') return state.paused ? 'paused' : 'running';
