@@ -6,7 +6,7 @@ import { nanosecondsPerMillisecond } from '#libs/model';
 import { createWriteStream, type WriteStream } from 'node:fs';
 
 const fileBytesMax = 64 * 2 ** 20;
-/** While a slow disk is this far behind, lines are dropped. */
+/** Lines are dropped while more than this is waiting for a slow disk. */
 const backlogBytesMax = 4 * 2 ** 20;
 
 export function accessLine(record: RequestRecord, serviceName: string | undefined, nowMs: number): string {

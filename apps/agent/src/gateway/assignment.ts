@@ -1,11 +1,11 @@
-/** What the cluster tells a node's gateway. Plain data, so that it can be saved for the next agent. */
+/** The gateway's assignment from the cluster. It is plain data, so that it can be saved for the next agent. */
 import type { EndpointsItem, GatewayItem, RoutesItem } from '#libs/gateway';
 import type { CertificateItem, ChallengeItem, NodeId } from '#libs/model';
 
 export const gatewayPorts = { http: 80, https: 443 } as const;
 
 export interface GatewayAssignment {
-  /** This node. Absent in what an agent before 0.7.0 saved. */
+  /** This node's ID. Absent in assignments that were saved by agents before 0.7.0. */
   nodeId?: NodeId;
   settings: GatewayItem;
   routes: RoutesItem[];

@@ -1,10 +1,16 @@
-/** Verifies HTTP Basic credentials on a thread of its own. HAProxy remembers accepted logins, so mostly first and wrong ones get here. */
+/**
+ * Verifies HTTP Basic credentials on a separate thread. HAProxy caches accepted logins, so this mostly sees first
+ * logins and wrong passwords.
+ */
 import { Turns } from '#libs/concurrency';
 import type { BasicAuth, Verdict } from '#libs/gateway';
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 
-/** For each set of users, so that guessing at one site does not lock out the others. */
+/**
+ * The limit of pending checks applies to each set of users, so that password guessing at one site does not lock out the
+ * others.
+ */
 const waitingMax = 16;
 const passwordBytesMax = 1_024;
 /** Enough for bcrypt at cost 17, the highest that `htpasswd` writes. */
@@ -14,7 +20,7 @@ const refused: Verdict = { isAllowed: false, status: 401 };
 
 export class PasswordChecker {
   readonly #turns = new Turns();
-  /** Comparisons by credentials: a browser sends the same ones in several requests at once. */
+  /** Pending comparisons by credentials, because a browser sends the same ones in several requests at once. */
   readonly #waiting = new WeakMap<BasicAuth, Map<string, Promise<boolean>>>();
   #worker: Worker | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
@@ -24,7 +30,7 @@ export class PasswordChecker {
     const colon = credentials.indexOf(':');
     const password = credentials.subarray(colon + 1);
     const user = auth.users.find(({ name }) => name === credentials.toString('utf8', 0, colon));
-    // An unknown name takes as long as a wrong password.
+    // Compare even for an unknown name, so that it takes as long as a wrong password.
     const { hash } = user ?? auth.users[0] ?? {};
     if (colon < 0 || hash === undefined || password.length > passwordBytesMax) return refused;
     const waiting = this.#waiting.get(auth) ?? new Map<string, Promise<boolean>>();
@@ -51,7 +57,7 @@ export class PasswordChecker {
     clearTimeout(this.#idleTimer);
     const worker = (this.#worker ??= new Worker(new URL('./password-worker.js', import.meta.url)));
     try {
-      // A copy: the buffer is a view of Node's shared pool.
+      // Send a copy, because the buffer is a view of Node's shared pool.
       worker.postMessage({ password: Uint8Array.from(password), hash });
       const [isMatch] = (await once(worker, 'message', { signal: AbortSignal.timeout(compareMsMax) })) as [
         boolean,

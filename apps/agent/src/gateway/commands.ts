@@ -11,7 +11,7 @@ export interface Plan {
   retired: Set<string>;
 }
 
-/** What HAProxy says when a command worked. Most commands answer nothing. */
+/** HAProxy's responses to successful commands. Most commands return nothing. */
 const success =
   /^(?:New server registered|New empty certificate store|Transaction created|Committing|Success!|Inserting certificate|Entry .* deleted|Certificate .* deleted)/;
 
@@ -19,7 +19,10 @@ export function firstRefusal(answers: readonly string[]): string | undefined {
   return answers.find((line) => !success.test(line));
 }
 
-/** Whatever a step refers to is added before it and removed after it, so no request meets a gap. */
+/**
+ * Anything that a step refers to is added before that step and removed after it, so no request sees an incomplete
+ * configuration.
+ */
 export function planCommands(
   from: Configuration,
   to: Configuration,
@@ -118,8 +121,8 @@ function certificateCommands(
 }
 
 /**
- * For a HAProxy that cannot reload: its present structure, with as many of the wanted servers as fit into it. Above all, it loses the
- * tasks that are no longer wanted.
+ * The fallback when HAProxy cannot reload: its current structure, with as many of the wanted servers as fit into it.
+ * Most importantly, tasks that are no longer wanted are removed.
  */
 export function withServersOf(present: DesiredState, wanted: DesiredState): DesiredState {
   const tasks = new Set(

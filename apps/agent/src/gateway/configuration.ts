@@ -10,7 +10,7 @@ import { challengeSockets } from './haproxy-callbacks.js';
 
 export interface NodeFacts {
   listeners: readonly GatewayPort[];
-  /** The source address that reaches tasks. */
+  /** The source address for connections to tasks. */
   source: string;
   connectionsMax: number;
   /** Tasks that this node does not use, although the leader lists them. */
@@ -64,14 +64,20 @@ export function configurationOf(
   return { state, certificates: new Map(certificates.map((item) => [item.id, item])), listeners };
 }
 
-/** The same object if it has none of these tasks, or no others: trying them is better than refusing every request. */
+/**
+ * Removes the avoided tasks. Returns the item unchanged if it has none of them, or only them: trying them is better
+ * than refusing every request.
+ */
 function without(item: EndpointsItem, avoided: ReadonlySet<string>): EndpointsItem {
   if (avoided.size === 0) return item;
   const endpoints = item.endpoints.filter(({ taskId }) => !avoided.has(taskId));
   return endpoints.length === item.endpoints.length || endpoints.length === 0 ? item : { ...item, endpoints };
 }
 
-/** As many client connections as this machine has memory and file descriptors for. Each may need another one to a task. */
+/**
+ * Returns how many client connections this machine has memory and file descriptors for. Each may need a second
+ * connection, to a task.
+ */
 export function connectionLimit(): number {
   const files = Number(/^Max open files +\d+ +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1]);
   return Math.floor(Math.min(100_000, totalmem() / (128 * 1024), files / 3));

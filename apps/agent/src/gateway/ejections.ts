@@ -6,9 +6,9 @@ const failuresMax = 5;
 const ejectionMs = { first: 10_000, max: 300_000 };
 
 interface TaskRecord {
-  /** Since its last success. */
+  /** The number of failures since the task's last success. */
   failures: number;
-  /** How long it was ejected last, and until when. */
+  /** The duration and end of the task's last ejection. */
   ejectedMs: number;
   untilMs: number;
 }
@@ -21,7 +21,7 @@ export class Ejections {
     if (record !== undefined) record.failures = 0;
   }
 
-  /** True if the task is now ejected. `service` has its endpoints. */
+  /** Records a failure. Returns true if it ejects the task. `service` lists the endpoints of the task's service. */
   failed(taskId: TaskId, service: EndpointsItem, nowMs: number, count = 1): boolean {
     const record = this.#tasks.get(taskId) ?? {
       failures: 0,
@@ -29,7 +29,7 @@ export class Ejections {
       untilMs: Number.NEGATIVE_INFINITY,
     };
     this.#tasks.set(taskId, record);
-    // Requests that were in flight when it was ejected.
+    // Ignore requests that were in flight when the task was ejected.
     if (nowMs < record.untilMs) return false;
     record.failures += count;
     if (record.failures < failuresMax) return false;
@@ -42,7 +42,10 @@ export class Ejections {
     return true;
   }
 
-  /** The tasks that are out now: never more than half of a service's, also after it has shrunk. Forgets tasks that are gone. */
+  /**
+   * Returns the currently ejected tasks: never more than half of a service's, even after it has shrunk. Also forgets
+   * tasks that no longer exist.
+   */
   ejected(services: readonly EndpointsItem[], nowMs: number): Set<TaskId> {
     if (this.#tasks.size === 0) return new Set();
     const groups = services.flatMap(groupsOf);
@@ -58,7 +61,10 @@ export class Ejections {
   }
 }
 
-/** While traffic is split, each side counts by itself: ejecting a whole canary would hide its errors from the rollout. */
+/**
+ * While traffic is split, each side is counted separately, because ejecting a whole canary would hide its errors from
+ * the rollout.
+ */
 function groupsOf({ endpoints, traffic }: EndpointsItem): TaskId[][] {
   return [true, false].map((isNew) =>
     endpoints

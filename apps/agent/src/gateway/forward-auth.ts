@@ -10,7 +10,7 @@ import { urlToHttpOptions } from 'node:url';
 type Check = Extract<Question, { kind: 'check' }>;
 
 const answerMsMax = 30_000;
-/** More does not fit into the answer that HAProxy sends for a refusal. */
+/** A larger body does not fit into HAProxy's response to a denied request. */
 const bodyBytesMax = 16_000;
 const ownHeaders = new Set(
   'host connection keep-alive proxy-authorization te trailer transfer-encoding upgrade content-length expect x-forwarded-method x-forwarded-uri'.split(
@@ -18,7 +18,7 @@ const ownHeaders = new Set(
   ),
 );
 
-/** The agent runs in the node's network namespace, where these lead to programs that no container can reach. */
+/** The agent runs in the node's network namespace, where these addresses reach programs that no container can. */
 const nodeOnly = new BlockList();
 nodeOnly.addSubnet('127.0.0.0', 8);
 nodeOnly.addSubnet('0.0.0.0', 8);
@@ -26,7 +26,7 @@ nodeOnly.addSubnet('169.254.0.0', 16);
 nodeOnly.addSubnet('::', 127, 'ipv6');
 
 export interface ForwardAuthOptions {
-  /** The source address that reaches tasks. */
+  /** The source address for connections to tasks. */
   source: string;
   endpointsOf(serviceId: NonNullable<ForwardAuth['serviceId']>): EndpointsItem | undefined;
   /** Replaces the machine's resolver. */
@@ -35,7 +35,7 @@ export interface ForwardAuthOptions {
 
 export class ForwardAuthClient {
   readonly #options: ForwardAuthOptions;
-  // Shorter than any server's idle timeout, so that no request meets a connection that is being closed.
+  // Shorter than any server's idle timeout, so that no request is sent on a connection that is being closed.
   readonly #http = new HttpAgent({ keepAlive: true, timeout: 1_000 });
   readonly #https = createTlsAgent({ usesProxy: false });
   #turn = 0;
@@ -44,7 +44,7 @@ export class ForwardAuthClient {
     this.#options = options;
   }
 
-  /** Rejects if the server cannot be asked. */
+  /** Rejects if the auth server cannot be reached. */
   async ask(auth: ForwardAuth, check: Check): Promise<Verdict> {
     const signal = AbortSignal.timeout(answerMsMax);
     // The second try goes to the next task, in case the first is stopping.

@@ -1,6 +1,6 @@
 /**
- * HAProxy's working directory, and its workers' root directory. It is in the node's run directory, so private keys never reach a disk,
- * and everything in it lasts as long as HAProxy can: until the machine restarts.
+ * HAProxy's working directory, which is also its workers' chroot. It is in the node's run directory, so private keys
+ * never reach a disk. Like HAProxy itself, its content lasts at most until the machine restarts.
  */
 import { isMissing, replaceWhole } from '#libs/files';
 import { filesOf, type DesiredState } from '#libs/gateway';
@@ -10,11 +10,13 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs
 import { join } from 'node:path';
 import type { GatewayAssignment } from './assignment.js';
 
-/** User and group of HAProxy's workers. Neither Debian nor systemd hands out this number, so it needs no account. */
+/**
+ * The user and group ID of HAProxy's workers. Neither Debian nor systemd allocates this number, so it needs no account.
+ */
 export const gatewayUserId = 60_989;
 export const certificateList = 'certificates.list';
 
-/** All that one HAProxy worker runs with. */
+/** The complete configuration of one HAProxy worker. */
 export interface Configuration {
   state: DesiredState;
   /** By id. Empty while the gateway does not listen for HTTPS. */
@@ -43,7 +45,7 @@ export class GatewayFolder {
     return join(this.path, file);
   }
 
-  /** Where HAProxy listens, also if an earlier agent started it. */
+  /** Where HAProxy listens, even if an earlier agent started it. */
   get listeners(): readonly GatewayPort[] {
     return this.#listeners;
   }

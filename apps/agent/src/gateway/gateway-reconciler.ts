@@ -1,4 +1,7 @@
-/** The one loop that starts, changes, reloads and stops HAProxy. Nothing else writes to it, because a reload forgets all commands. */
+/**
+ * The only loop that starts, changes, reloads and stops HAProxy. Nothing else may send it changes, because a reload
+ * discards all runtime commands.
+ */
 import { Reconciler } from '#libs/concurrency';
 import type { DesiredState } from '#libs/gateway';
 import { throttled, type Log } from '#libs/log';
@@ -25,7 +28,7 @@ export interface GatewayReconcilerOptions {
   folder: GatewayFolder;
   haproxy: Haproxy;
   network: Pick<NodeNetwork, 'portHolders' | 'updateFirewall'>;
-  /** The parts that HAProxy needs, and those that serve it. Both calls may be repeated. */
+  /** Starts the parts of the agent that HAProxy depends on, and `turnOff` stops them. Both calls may be repeated. */
   turnOn(): Promise<void>;
   turnOff(): void;
   /** Tasks to leave out. */
@@ -45,12 +48,12 @@ export class GatewayReconciler {
   readonly #busy: BusyTasks;
   readonly #quarantine = new Quarantine();
   readonly #reconciler: Reconciler;
-  /** Absent: the gateway is to be off. */
+  /** Undefined if the gateway should be off. */
   #assignment: GatewayAssignment | undefined;
-  /** The assignment is an earlier agent's, and may be older than what HAProxy has. */
+  /** True if the assignment was saved by an earlier agent, and so may be older than HAProxy's configuration. */
   #isRestored = false;
   #isShuttingDown = false;
-  /** Callers of `apply` whose assignment no run has taken yet. */
+  /** Callers of `apply` whose assignment no run has picked up yet. */
   #waiting: (() => void)[] = [];
   #rendered: DesiredState | undefined;
   #applied: GatewayAssignment | undefined;
@@ -82,12 +85,12 @@ export class GatewayReconciler {
     return this.#busy.taskIds;
   }
 
-  /** The newest assignment whose tasks HAProxy has. */
+  /** The newest assignment whose tasks have been applied to HAProxy. */
   get applied(): GatewayAssignment | undefined {
     return this.#applied;
   }
 
-  /** Newest first. They differ while HAProxy reloads, or cannot. */
+  /** The desired and the loaded state, in that order. They differ while HAProxy is reloading or cannot reload. */
   get states(): DesiredState[] {
     return [this.#rendered, this.#updater.loaded?.state].filter((state) => state !== undefined);
   }
@@ -99,14 +102,17 @@ export class GatewayReconciler {
     this.#reconciler.start();
   }
 
-  /** HAProxy keeps running. */
+  /** Stops the loop, but leaves HAProxy running. */
   async stop(): Promise<void> {
     await this.#reconciler.stop();
     this.#endWatch();
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
-  /** Resolves when HAProxy has been updated as far as it can be. Never rejects: what fails is retried, and shown in `status`. */
+  /**
+   * Resolves when HAProxy has been updated as far as possible. Never rejects: failures are retried, and shown in
+   * `status`.
+   */
   apply(assignment: GatewayAssignment | undefined): Promise<void> {
     const staysOff = !this.#isRestored && assignment === undefined && this.#assignment === undefined;
     this.#assignment = assignment;

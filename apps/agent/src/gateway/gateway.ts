@@ -1,4 +1,6 @@
-/** The HTTP gateway of a node, put together. It lives as long as the agent, and is off while the cluster gives it no assignment. */
+/**
+ * Assembles a node's HTTP gateway. It lives as long as the agent, and is off while the cluster gives it no assignment.
+ */
 import { findHaproxy } from '#libs/configuration';
 import { LogLimiter } from '#libs/files';
 import { targetFor, type EndpointsItem, type Question, type Target, type Verdict } from '#libs/gateway';
@@ -137,7 +139,7 @@ export class Gateway {
     };
   }
 
-  /** Goes on where an earlier agent stopped, without waiting for the cluster. */
+  /** Resumes from an earlier agent's saved assignment, without waiting for the cluster. */
   start(): void {
     const { folder, network } = this.#options;
     this.#unwatch = network.watchWithdrawn((taskIds) => {
@@ -167,7 +169,7 @@ export class Gateway {
     await sleep(shutdownNoticeMs, undefined, { ref: false });
   }
 
-  /** The agent ends. HAProxy keeps serving, unless it was turned off first. */
+  /** Called when the agent exits. HAProxy keeps serving, unless it was turned off first. */
   async stop(): Promise<void> {
     this.#unwatch?.();
     this.#replacements.stop();
@@ -229,7 +231,10 @@ export class Gateway {
     return this.#endpoints.get(serviceId)?.endpoints.length ? { isAllowed: true } : unavailable;
   }
 
-  /** A task without a health check counts as running before its program listens. */
+  /**
+   * Returns whether a task of the service accepts connections. A task without a health check counts as running before
+   * its program listens.
+   */
   async #accepts(serviceId: ServiceId): Promise<boolean> {
     const { applied } = this.#reconciler;
     if (!this.#endpoints.get(serviceId)?.endpoints.length) return false;

@@ -16,7 +16,7 @@ import { ChallengeResponder } from './challenge-responder.js';
 import { gatewayUserId, type GatewayFolder } from './gateway-folder.js';
 
 export const challengeSockets = { http: 'http-challenge.sock', tls: 'tls-challenge.sock' } as const;
-/** Twice what HAProxy accepts as a request's head. */
+/** Twice HAProxy's limit for a request head. */
 const questionBytesMax = 64 * 1024;
 /** Waking up for every log line would cost more than HAProxy spends on the request. */
 const logPauseMs = 50;
@@ -42,7 +42,7 @@ export class HaproxyCallbacks {
     this.#options = options;
   }
 
-  /** Does nothing if it has started. */
+  /** Does nothing if already started. */
   async start(): Promise<void> {
     if (this.#servers.length > 0) return;
     const { folder, challenges } = this.#options;
@@ -70,7 +70,7 @@ export class HaproxyCallbacks {
 
   #server(serve: (socket: Socket) => void): Server {
     const { faults } = this.#options;
-    // Without a buffer of its own, a paused socket really stops reading.
+    // With a minimal buffer, a paused socket really stops reading.
     return createServer({ highWaterMark: 1 }, (socket) => {
       this.#sockets.add(socket);
       socket.on('error', () => socket.destroy()).on('close', () => this.#sockets.delete(socket));

@@ -1,4 +1,7 @@
-/** Brings HAProxy to a configuration: by commands where that is possible, else by a reload. Calls must not overlap. */
+/**
+ * Applies a configuration to HAProxy, with runtime commands if possible and otherwise with a reload. Calls must not
+ * overlap.
+ */
 import { taskOfServer } from '#libs/gateway';
 import type { Log } from '#libs/log';
 import { describeError } from '#libs/model';
@@ -9,7 +12,7 @@ import { RefusedConfiguration, until, type Haproxy } from './haproxy.js';
 import { limitOldWorkers } from './old-workers.js';
 import { readRequests } from './requests-in-flight.js';
 
-/** More commands take longer than a reload. */
+/** Above this number, the commands would take longer than a reload. */
 const commandsMax = 2_000;
 /** Changes that follow a reload within this time share the next one. */
 const reloadPauseMsMin = 200;
@@ -18,14 +21,14 @@ const refusedRetryMs = 10_000;
 const silencesMax = 3;
 /** A request that has just passed the rule that would hold it needs a moment to choose its server. */
 const holdNoticeMs = 20;
-/** For the requests in flight when the gateway is turned off. */
+/** How long requests in flight may take to finish when the gateway is turned off. */
 const finishMsMax = 5_000;
 
 export class HaproxyUpdater {
   readonly #haproxy: Haproxy;
   readonly #folder: GatewayFolder;
   readonly #log: Log;
-  /** What the current worker has. Absent: none runs, or an earlier agent configured it. */
+  /** The current worker's configuration. Undefined if no worker is running, or if an earlier agent configured it. */
   #loaded: Configuration | undefined;
   /** A command failed, so the worker may differ from `#loaded`. */
   #needsReload = false;
@@ -48,12 +51,12 @@ export class HaproxyUpdater {
     return this.#retired.size > 0;
   }
 
-  /** How long to wait for further changes before `update` is called with this one. */
+  /** Returns how long to wait for further changes before calling `update` with this configuration. */
   pauseMsBefore({ state }: Configuration): number {
     return state.structure === this.#loaded?.state.structure ? 0 : this.#nextReloadAtMs - performance.now();
   }
 
-  /** If it rejects, HAProxy keeps the routes that it had, but follows the changes of their tasks. */
+  /** If this rejects, HAProxy keeps its previous routes, but still gets the changes to their tasks. */
   async update(wanted: Configuration): Promise<void> {
     const loaded = this.#loaded;
     const isChangeable = this.#haproxy.isRunning && !this.#needsReload;
@@ -93,7 +96,7 @@ export class HaproxyUpdater {
     this.#retired.clear();
   }
 
-  /** False: some command failed. */
+  /** Returns false if any command failed. */
   async #send({ commands, holdCommands, retired }: Plan): Promise<boolean> {
     const send = (some: string[]) => this.#haproxy.send(some).then(firstRefusal, describeError);
     let refusal = await send(commands.slice(0, holdCommands));
@@ -115,12 +118,15 @@ export class HaproxyUpdater {
     const fallback = { ...loaded, state: withServersOf(loaded.state, wanted.state) };
     // The caller reports the first failure, which says more than this one would.
     if (!this.#haproxy.isRunning) return this.#load(fallback).catch(() => undefined);
-    // Commands for servers do no harm if HAProxy has had them before.
+    // Server commands are safe to repeat.
     await this.#send(planCommands(loaded, fallback, this.#retired));
     this.#loaded = fallback;
   }
 
-  /** A worker serves without its master, so a slow master is no reason to cut the worker's connections. */
+  /**
+   * Kills HAProxy only if its worker is unresponsive too. A worker serves without its master, so a slow master is no
+   * reason to cut connections.
+   */
   async #killIfHung(): Promise<void> {
     // The master may still carry out the reload.
     this.#needsReload = true;

@@ -23,7 +23,7 @@ const exitPollMs = 50;
 /** HAProxy reads a line of commands into one buffer. */
 const lineBytesMax = 12_000;
 
-/** HAProxy has refused its configuration. `alert` is in its own words. */
+/** HAProxy has refused its configuration. `alert` is HAProxy's own message. */
 export class RefusedConfiguration extends EnxameError {
   constructor(readonly alert: string) {
     super('internal', `HAProxy refused its configuration: ${alert}`);
@@ -41,7 +41,7 @@ export class Haproxy {
   readonly #binary: string | undefined;
   readonly #commandMsMax: number;
   #pid: number | undefined;
-  /** Set if this process started the master, and so is told when it exits. */
+  /** True if this process started the master, and so is notified of its exit. */
   #isChild = false;
   /** Called when a master that this process started has exited. */
   onExit: (() => void) | undefined;
@@ -67,14 +67,14 @@ export class Haproxy {
     return this.#pid !== undefined && !this.#isChild;
   }
 
-  /** It was started or adopted, and has ended by itself. */
+  /** True if the master was started or adopted, and has exited unexpectedly. */
   get hasDied(): boolean {
     return this.#pid !== undefined && !isAlive(this.#pid);
   }
 
   /**
-   * Starts HAProxy with the files in the folder, or makes it read them again. Resolves when only the new worker takes requests.
-   * After a `RefusedConfiguration`, a worker that ran before still runs.
+   * Starts or reloads HAProxy with the files in the directory. Resolves when only the new worker accepts requests.
+   * After a `RefusedConfiguration`, the previous worker keeps running.
    */
   async load(): Promise<void> {
     // A master reloads by executing the path that it was started with, which may be that of another installation.
@@ -111,7 +111,10 @@ export class Haproxy {
     return answers.flatMap((answer) => answer.split('\n')).filter((line) => line !== '');
   }
 
-  /** Undefined: the worker has exited. If it exits just as the master passes the command on, the master never answers. */
+  /**
+   * Resolves with undefined if the worker has exited. The exit is polled for, because the master never answers if the
+   * worker exits just as the command is passed on.
+   */
   async askWorker(pid: number, command: string): Promise<string | undefined> {
     const exited = new AbortController();
     const watch = setInterval(() => isAlive(pid) || exited.abort(), exitPollMs);
@@ -182,7 +185,7 @@ export class Haproxy {
     const answer = await this.#ask(masterSocket, 'reload', { waitMs: loadMsMax });
     if (!answer.startsWith('Success=1')) throw failureOf(answer);
     if (previous === undefined) return;
-    // Until it is stopping, it still sends requests to the tasks that it knew.
+    // Until the old worker is stopping, it still sends requests to its old list of tasks.
     const isStopping = async (): Promise<boolean> => {
       const info = await this.askWorker(previous, 'show info').catch(() => '');
       return info === undefined || /^Stopping: 1$/m.test(info) || !isAlive(previous);
@@ -210,7 +213,7 @@ export class Haproxy {
   }
 }
 
-/** Joins commands into few lines. One with a payload must be the only one on its line. */
+/** Joins commands into as few lines as possible. A command with a payload must be alone on its line. */
 function batchesOf(commands: readonly string[]): string[] {
   const lines: string[] = [];
   for (const command of commands) {
@@ -225,12 +228,12 @@ function batchesOf(commands: readonly string[]): string[] {
 function failureOf(output: string): Error {
   const [, alert] = /^\[ALERT\] +\(\d+\) : (?:config : )?(.*(?:\n +.*)*)/m.exec(output) ?? [];
   if (alert !== undefined) return new RefusedConfiguration(alert.replace(/\s+/g, ' '));
-  // For example the words of the dynamic linker.
+  // For example, an error from the dynamic linker.
   const words = output.trim().split('\n').at(-1) || 'it gave no reason';
   return new EnxameError('unavailable', `HAProxy did not start: ${words}`);
 }
 
-/** False: not within the time. */
+/** Polls until `isDone` returns true. Returns false on timeout. */
 export async function until(waitMs: number, isDone: () => Promise<boolean>): Promise<boolean> {
   const untilMs = performance.now() + waitMs;
   while (!(await isDone())) {

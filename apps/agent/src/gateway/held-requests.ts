@@ -18,7 +18,7 @@ export const unavailable: Verdict = {
 export interface HeldRequestsOptions {
   /** Undefined while the service's requests are to keep waiting. */
   verdict(serviceId: ServiceId): Promise<Verdict | undefined>;
-  /** This is what wakes the service. */
+  /** Reports the number of held requests, which wakes a sleeping service. */
   counted(serviceId: ServiceId, held: number): void;
   limits?: typeof limitsDefault;
 }
@@ -55,7 +55,7 @@ export class HeldRequests {
     });
   }
 
-  /** A service's verdict may have changed. */
+  /** Call it when a service's verdict may have changed. */
   recheck(): void {
     for (const wake of this.#sleepers) wake();
   }

@@ -1,10 +1,13 @@
-/** Decides where the gateway listens. A service that publishes port 80 or 443 always gets it, and a program keeps a port that it has. */
+/**
+ * Decides where the gateway listens. A service that publishes port 80 or 443 always gets that port, and a program that
+ * already uses one keeps it.
+ */
 import type { GatewayPort, NodeNetwork } from '#libs/network';
 import { bindFailure, portInUse } from '../engine/networks/port-check.js';
 import { gatewayPorts, type GatewayAssignment } from './assignment.js';
 
 const probeIntervalMs = 1_000;
-/** A program that restarts gets its port back within this time. */
+/** A port must be free for this long before the gateway takes it, so that a restarting program gets it back. */
 const freeMsMin = 4_000;
 
 export interface ListenPortsOptions {
@@ -24,12 +27,12 @@ export class ListenPorts {
     this.#network = options.network;
   }
 
-  /** A later `choose` may find another port free. */
+  /** True if a port is taken, so that a later `choose` may find it free. */
   get isWaiting(): boolean {
     return this.#taken.size > 0;
   }
 
-  /** `held`: where the gateway listens now. */
+  /** `held` lists where the gateway listens now. */
   async choose(
     publishers: GatewayAssignment['publishers'],
     held: readonly GatewayPort[],

@@ -11,7 +11,10 @@ export interface OldWorker {
   hasRequests: boolean;
 }
 
-/** Pure. `workers`: oldest first. Those with only idle connections go first, and the newest stays: it has the requests of just now. */
+/**
+ * Chooses the workers to end. `workers` must be oldest first. Those with only idle connections are ended first. The
+ * newest is always kept, because it has the most recent requests. Pure.
+ */
 export function workersToEnd(workers: readonly OldWorker[], limits = limitsDefault): OldWorker[] {
   const candidates = workers.slice(0, -1).sort((a, b) => Number(a.hasRequests) - Number(b.hasRequests));
   let bytes = workers.reduce((sum, worker) => sum + worker.bytes, 0);

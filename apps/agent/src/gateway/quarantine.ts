@@ -4,12 +4,12 @@ import type { CertificateItem } from '#libs/model';
 import type { GatewayAssignment } from './assignment.js';
 import { certificateFile, type Configuration } from './gateway-folder.js';
 
-/** Items are known by identity: a changed one gets another try. */
+/** Items are tracked by object identity, so a changed item is tried again. */
 export class Quarantine {
   readonly #routes = new WeakMap<RoutesItem, { replacement: RoutesItem; errors: string[] }>();
   readonly #certificates = new WeakMap<CertificateItem, string>();
 
-  /** False: the alert names nothing that can be left out. */
+  /** Quarantines the item that the alert names. Returns false if it names nothing that can be left out. */
   blame(alert: string, refused: Configuration, { routes }: GatewayAssignment): boolean {
     const certificate = [...refused.certificates.values()].find((item) =>
       alert.includes(`'${certificateFile(item)}'`),
@@ -26,7 +26,8 @@ export class Quarantine {
     const item = routes.find((each) => each.routes.some((route) => route.name === name));
     if (item === undefined) return false;
     const { replacement, errors } = this.#routes.get(item) ?? { replacement: item, errors: [] };
-    // Closed, not removed: its requests must not reach another route, which may lack its password.
+    // Close the route instead of removing it, so that its requests cannot reach another route, which may have no
+    // password.
     const closed = replacement.routes.map((route) =>
       route.name === name ? { ...route, isClosed: true as const } : route,
     );

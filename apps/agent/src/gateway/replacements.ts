@@ -1,6 +1,7 @@
 /**
- * The services whose requests this gateway holds because their only task is being replaced. A hold begins when the leader says so. It ends
- * when the next task accepts connections, when the leader no longer expects one, or when its time is over.
+ * Tracks the services whose requests this gateway holds because their only task is being replaced. A hold begins when
+ * the leader announces the replacement. It ends when the next task accepts connections, when the leader no longer
+ * expects one, or when it times out.
  */
 import type { EndpointsItem } from '#libs/gateway';
 import type { ServiceId } from '#libs/model';
@@ -19,7 +20,10 @@ export interface ReplacementsOptions {
 export class Replacements {
   readonly #options: ReplacementsOptions;
   readonly #held = new Map<ServiceId, NodeJS.Timeout>();
-  /** As the leader said last. A hold whose time is over does not begin again while its service stays here. */
+  /**
+   * The replacements that the leader last announced. A hold that has timed out does not restart while its service stays
+   * in this set.
+   */
   #announced: ReadonlySet<ServiceId> = new Set();
 
   constructor(options: ReplacementsOptions) {
@@ -55,7 +59,7 @@ export class Replacements {
     const timer = setTimeout(() => this.#end(id), holdMsMax).unref();
     this.#held.set(id, timer);
     const isCurrent = (): boolean => this.#held.get(id) === timer;
-    // The second look at the announcement is for another replacement that began during the probe.
+    // The announcement is checked twice, in case another replacement began during the probe.
     while (isCurrent() && (this.#announced.has(id) || !(await accepts(id)) || this.#announced.has(id)))
       await sleep(pollMs, undefined, { ref: false });
     if (isCurrent()) this.#end(id);

@@ -9,7 +9,7 @@ import type { Haproxy } from './haproxy.js';
 import { readRequests } from './requests-in-flight.js';
 import { RetriedServers } from './retried-servers.js';
 
-/** With very many open requests, listing them is slow. It may then take this share of the time. */
+/** Listing the open requests is slow if there are very many. It may take at most this share of the time. */
 const readingShareMax = 0.05;
 
 export interface RequestMonitorOptions {
@@ -18,7 +18,7 @@ export interface RequestMonitorOptions {
   accessLogFile: string;
   endpointsOf(serviceId: ServiceId): EndpointsItem | undefined;
   backends(): DesiredState['backends'] | undefined;
-  /** A task was added to `ejected`. */
+  /** Called when a task is ejected. */
   changed(): void;
   nowMs(): number;
   log: Log;

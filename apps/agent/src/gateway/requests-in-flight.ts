@@ -1,4 +1,4 @@
-/** The requests that HAProxy's workers are handling now, and the removed tasks that those keep busy. */
+/** The requests that HAProxy's workers are handling, and the removed tasks that still have such requests. */
 import { Turns } from '#libs/concurrency';
 import { routeOfBackend, taskOfServer, type EndpointsItem } from '#libs/gateway';
 import { EnxameError, type RevisionId, type ServiceId, type TaskId } from '#libs/model';
@@ -10,7 +10,7 @@ export interface RequestInFlight {
   isInOldWorker: boolean;
   route: string;
   serviceId?: ServiceId;
-  /** Absent: no task has been chosen yet. */
+  /** Absent if no task has been chosen yet. */
   taskId?: TaskId;
   revisionId?: RevisionId;
   /** The task has sent no response headers yet. */
@@ -20,7 +20,10 @@ export interface RequestInFlight {
 /** HAProxy's `AN_RES_WAIT_HTTP`, which stays among a response's analysers until its headers have arrived. */
 const awaitsHeaders = 0x400000;
 
-/** Pure: the output of `show sess`, which has a line for each request. Unlike `show stat`, it does not grow with the routes. */
+/**
+ * Parses the output of `show sess`, which has a line for each request. Unlike `show stat`, it does not grow with the
+ * number of routes. Pure.
+ */
 export function parseSessions(output: string, worker: number, isInOldWorker: boolean): RequestInFlight[] {
   const lines = output.matchAll(/ be=(\S+) srv=(\S+)(?:.* rp\[[^\]]*an=([\da-f]+)h)?/g);
   return Array.from(lines).flatMap(([, backend = '', server = '', analysers = '0']) => {
@@ -52,7 +55,10 @@ export async function readRequests(
 }
 
 const pollMs = { min: 20, max: 1_000 };
-/** The gateway applies no change while `follow` waits, and would keep sending requests to tasks that have stopped. */
+/**
+ * The longest that `follow` waits. Meanwhile the gateway applies no changes, so it would keep sending requests to
+ * stopped tasks.
+ */
 const followMsMax = 250;
 
 export interface BusyTasksOptions {
@@ -79,7 +85,10 @@ export class BusyTasks {
     return [...this.#busy.keys()];
   }
 
-  /** HAProxy sends new requests only to these endpoints now. Resolves when `taskIds` covers all tasks that have left. */
+  /**
+   * Call it once HAProxy sends new requests only to these endpoints. Resolves when `taskIds` accounts for all removed
+   * tasks.
+   */
   async follow(items: readonly EndpointsItem[]): Promise<void> {
     const before = this.#endpoints;
     const now = new Map(
@@ -103,7 +112,10 @@ export class BusyTasks {
     this.#busy.clear();
   }
 
-  /** A later removal has a check of its own: a list that was read before it may lack requests to its tasks. */
+  /**
+   * Skipped if there has been a later removal, which has its own check: a list that was read earlier may lack requests
+   * to that removal's tasks.
+   */
   async #check(removal: number): Promise<void> {
     if (removal !== this.#removals) return;
     const startedAtMs = performance.now();

@@ -11,15 +11,15 @@ const columns = { server: 1, retries: 15, redispatches: 16 };
 
 export class RetriedServers {
   readonly #routes = new Set<string>();
-  /** HAProxy's counters at the last reading, by backend and server. */
+  /** HAProxy's counters at the previous read, by backend and server. */
   readonly #counts = new Map<string, ReadonlyMap<string, number>>();
 
-  /** A request of this route was retried. */
+  /** Records that a request of this route was retried. */
   note(route: string): void {
     this.#routes.add(route);
   }
 
-  /** The failed tries since the last call, for the noted routes. */
+  /** Returns the failed attempts since the last call, for the routes passed to `note`. */
   async read(
     haproxy: Haproxy,
     backends: DesiredState['backends'],
@@ -41,7 +41,7 @@ export class RetriedServers {
       this.#counts.set(name, counts);
       for (const [server, total] of counts) {
         const known = before?.get(server) ?? 0;
-        // A reload starts the counters again.
+        // A reload resets the counters.
         const count = total < known ? total : total - known;
         const task = taskOfServer(server);
         if (task && serviceId && count > 0) failures.push({ serviceId, taskId: task.taskId, count });

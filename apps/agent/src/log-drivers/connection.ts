@@ -1,4 +1,4 @@
-/** Connection to a log server: opened when there is something to send, and anew after it broke. */
+/** A connection to a log server. It is opened when there is something to send, and reopened after a failure. */
 import type { LogEndpoint } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import { createSocket, type Socket as DatagramSocket } from 'node:dgram';
@@ -8,11 +8,11 @@ import { connect as tlsConnect, type ConnectionOptions } from 'node:tls';
 import type { DatagramRelay } from './datagram-relay.js';
 
 const connectWaitMs = 10_000;
-/** A server that takes nothing for so long has the connection broken. */
+/** The connection is closed if the server accepts no data for this long. */
 const writeWaitMs = 60_000;
 
 export interface LogConnection {
-  /** Resolves when the kernel has the bytes and room for more. Rejects when they may be lost. */
+  /** Resolves when the kernel has accepted the bytes and has room for more. Rejects if they may have been lost. */
   send(messages: readonly Buffer[]): Promise<void>;
   close(): void;
 }
@@ -114,6 +114,6 @@ async function openStream(
     socket.destroy();
     throw error;
   }
-  // The server may say something, or that it says nothing more.
+  // Read and discard the server's data, so that a close by the server is noticed.
   return socket.resume();
 }

@@ -1,6 +1,6 @@
 /**
- * The way to datagram sockets of the node, which Node.js cannot write to: a small process that can (`datagrams.h`). It runs
- * while somebody has a connection.
+ * Writes to unix datagram sockets, which Node.js does not support, through a small helper process (`datagrams.h`). The
+ * process runs while any connection is open.
  */
 import { EnxameError } from '#libs/model';
 import { spawn, type ChildProcessByStdio } from 'node:child_process';
@@ -12,12 +12,12 @@ export class DatagramRelay {
   #process: RelayProcess | undefined;
   #connections = 0;
 
-  /** `program`: the launcher's binary. */
+  /** `program` is the launcher's binary. */
   constructor(program: string) {
     this.#program = program;
   }
 
-  /** `close` is to be called once. */
+  /** Call `close` exactly once. */
   connect(path: string): { send(messages: readonly Buffer[]): Promise<void>; close(): void } {
     this.#connections++;
     return {
@@ -37,7 +37,7 @@ export class DatagramRelay {
 interface Sending {
   path: string;
   unanswered: number;
-  /** Error that the relay reported; 0: none. */
+  /** The error that the relay reported, or 0. */
   errno: number;
   settle(error?: Error): void;
 }
@@ -45,7 +45,7 @@ interface Sending {
 class RelayProcess {
   hasEnded = false;
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
-  /** In the order of their messages. */
+  /** The pending sends, in the order of their messages. */
   readonly #sending: Sending[] = [];
 
   constructor(program: string) {

@@ -13,7 +13,7 @@ const gelfIdBytes = 8;
 
 const isDatagram = ({ kind }: LogEndpoint): boolean => kind === 'udp' || kind === 'unixgram';
 
-/** Messages for one line. None: it cannot be sent. */
+/** Returns a function that encodes one line into messages. An empty list means that the line cannot be sent. */
 export function encoderOf(destination: LogDestination, source: LogSource): (message: LogMessage) => Buffer[] {
   switch (destination.driver) {
     case 'syslog': {
@@ -26,7 +26,8 @@ export function encoderOf(destination: LogDestination, source: LogSource): (mess
     }
     case 'gelf': {
       const { endpoint, compression, level } = destination;
-      // On a stream a zero byte ends a message, which compressed ones may have inside.
+      // On a stream, a zero byte ends a message. So messages are not compressed, because compressed data may contain
+      // zero bytes.
       if (endpoint.kind !== 'udp') return (message) => [gelfMessage(message, source), Buffer.alloc(1)];
       const compress = {
         gzip: gzipSync,
@@ -34,7 +35,7 @@ export function encoderOf(destination: LogDestination, source: LogSource): (mess
         none: (bytes: Buffer, _options: object) => bytes,
       }[compression];
       return (message) => {
-        // Empty messages are none in GELF.
+        // GELF does not allow empty messages.
         if (message.text.length === 0) return [];
         return datagramsOf(compress(gelfMessage(message, source), { level }), randomBytes(gelfIdBytes)) ?? [];
       };

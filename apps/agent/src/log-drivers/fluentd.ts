@@ -32,7 +32,7 @@ export function fluentdMessage(
   ]);
 }
 
-/** MessagePack's extension type 0 of Fluentd: seconds and nanoseconds. */
+/** Fluentd's EventTime, MessagePack extension type 0: seconds and nanoseconds. */
 function eventTime(seconds: number, nanoseconds: number): Buffer {
   const bytes = Buffer.from([0xd7, 0x00, ...Array.from({ length: 8 }, () => 0)]);
   bytes.writeUInt32BE(seconds, 2);

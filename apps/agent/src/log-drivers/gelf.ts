@@ -2,7 +2,7 @@
 import type { LogMessage, LogSource } from './log-message.js';
 
 const levels = { stdout: 6, stderr: 3 } as const;
-/** A chunk with its head fits into what every network carries. */
+/** Small enough, including the chunk header, for any network's MTU. */
 const chunkBytesMax = 1420;
 const chunkHeadBytes = 12;
 const chunksMax = 128;
@@ -25,13 +25,13 @@ export function gelfMessage({ time, stream, text }: LogMessage, source: LogSourc
   }
   const fields = { version: '1.1', host: source.hostname, short_message: text.toString('utf8') };
   const known = JSON.stringify({ ...fields, level: levels[stream], ...additional });
-  // The decimals are text: a number of JavaScript's would round them.
+  // Write the timestamp as text, because a JavaScript number would round its decimals.
   return Buffer.from(`${known.slice(0, -1)},"timestamp":${seconds}.${time.slice(20, 23)}}`);
 }
 
 /**
- * Splits a message into the datagrams of GELF: one, or its chunks. Undefined: longer than GELF allows. `id`: 8 random
- * bytes.
+ * Splits a message into GELF datagrams, chunking it if necessary. Undefined if it is longer than GELF allows. `id` is 8
+ * random bytes.
  */
 export function datagramsOf(message: Buffer, id: Buffer): Buffer[] | undefined {
   if (message.length <= chunkBytesMax) return [message];

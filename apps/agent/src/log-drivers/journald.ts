@@ -1,4 +1,4 @@
-/** Entries of systemd's journal, as its native protocol has them (systemd.io/JOURNAL_NATIVE_PROTOCOL). Pure. */
+/** Encodes entries in the native protocol of systemd's journal (systemd.io/JOURNAL_NATIVE_PROTOCOL). Pure. */
 import type { LogMessage, LogSource } from './log-message.js';
 
 const priorities = { stdout: '6', stderr: '3' } as const;
@@ -31,7 +31,7 @@ export function journalEntry(
   ]);
 }
 
-/** Names have capitals, digits and underscores, and those that begin with an underscore are the journal's own. */
+/** Field names may contain only capitals, digits and underscores. A leading underscore is reserved for the journal. */
 function fieldName(name: string): string {
   return name
     .toUpperCase()
@@ -39,7 +39,7 @@ function fieldName(name: string): string {
     .replace(/^_+/, '');
 }
 
-/** A value with newlines comes after its length. */
+/** A value that contains newlines is prefixed with its length. */
 function field(name: string, value: string | Buffer): Buffer {
   const bytes = Buffer.from(value);
   if (!bytes.includes(newline)) return Buffer.concat([Buffer.from(`${name}=`), bytes, Buffer.of(newline)]);

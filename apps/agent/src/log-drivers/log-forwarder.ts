@@ -1,7 +1,7 @@
 /**
- * Sends the lines of containers whose log driver is syslog, journald, gelf, fluentd or a plugin. The log file on this node is the buffer: a
- * container never waits for a server, `docker logs` reads what was sent as well, and what a server misses longer than the
- * file keeps is lost.
+ * Forwards the logs of containers whose log driver is syslog, journald, gelf, fluentd or a plugin. The local log file
+ * is the buffer. So a container never waits for a server, and `docker logs` still works. If a server is down for so
+ * long that lines are rotated away, they are lost.
  */
 import { machineCas } from '#libs/http';
 import { Backoff } from '#libs/concurrency';
@@ -23,7 +23,7 @@ import { openPluginLog } from './plugin.js';
 import { LogPositions } from './log-positions.js';
 
 const retryMs = { firstMs: 500, maxMs: 15_000 };
-/** How long an ended container's last lines may keep it from being removed. */
+/** How long the removal of an exited container may wait for its last lines to be sent. */
 const lastLinesWaitMs = 5_000;
 
 export interface LogForwarderOptions {
@@ -32,7 +32,7 @@ export interface LogForwarderOptions {
   datagrams: DatagramRelay;
   plugins: Pick<NodePlugins, 'logs' | 'managed'>;
   log: Log;
-  /** Each container's log gets a domain. */
+  /** Each container's log is forwarded in its own fault domain. */
   faults: FaultDomains;
 }
 
@@ -51,7 +51,7 @@ export class LogForwarder {
     );
   }
 
-  /** The runtime has started. */
+  /** Call it after the runtime has started. */
   start(): void {
     const { runtime } = this.#options;
     this.#unwatch = runtime.watch(({ type, id }) => {
@@ -70,7 +70,7 @@ export class LogForwarder {
     if (this.#running.size > 0) this.#positions.save();
   }
 
-  /** Resolves when the lines of a container that has ended are sent, or cannot be in good time. */
+  /** Resolves when an exited container's lines have been sent, or after a timeout. */
   async sent(id: ContainerId): Promise<void> {
     const done = this.#running.get(id)?.done;
     if (done === undefined) return;
@@ -100,7 +100,9 @@ export class LogForwarder {
     this.#running.set(id, { abort, done });
   }
 
-  /** A fault ends the attempt with its connection. The next one goes on from the last line that was sent. */
+  /**
+   * An uncaught error ends the attempt and its connection. The next attempt resumes after the last line that was sent.
+   */
   async #sendContained(
     config: ContainerConfig,
     destination: LogDestination,
@@ -168,7 +170,7 @@ export class LogForwarder {
     const query = { follow: true, stdout: true, stderr: true, signal };
     const messageOf = messagesOf(id);
     for await (const lines of this.#options.runtime.logs(id, query)) {
-      // Times have nine decimals and compare as texts.
+      // Times always have nine decimals, so they can be compared as strings.
       const unsent = lines.map(messageOf).filter(({ time }) => last === undefined || time > last);
       const newest = unsent.at(-1);
       if (newest === undefined) continue;

@@ -12,9 +12,9 @@ export interface LogSource {
   command: string;
   createdAtMs: number;
   hostname: string;
-  /** `--log-opt tag=`, filled in. */
+  /** The expanded template of `--log-opt tag=`. */
   tag: string;
-  /** Values for `--log-opt labels=`, `env=` and their kin. */
+  /** The values that `--log-opt labels=`, `env=` and similar options select. */
   attributes: Readonly<Record<string, string>>;
 }
 
@@ -26,7 +26,9 @@ export interface LogMessage {
   text: Buffer;
   /** More of the same line follows. */
   isPartial: boolean;
-  /** Set on every piece of a split line, also the last: collectors join the pieces by it. `ordinal` counts from 1. */
+  /**
+   * Set on every piece of a split line, including the last, so that collectors can join them. `ordinal` counts from 1.
+   */
   piece?: { id: string; ordinal: number };
 }
 
@@ -40,7 +42,7 @@ export function messagesOf(containerId: string): (line: LogLine) => LogMessage {
     const message = messageOf(line);
     const before = open.get(line.stream);
     if (before === undefined && !message.isPartial) return message;
-    // The id follows from the first piece, so a line that is sent again keeps it.
+    // Derive the ID from the first piece, so that a resent line has the same ID.
     const id =
       before?.id ?? createHash('sha256').update(`${containerId} ${line.stream} ${line.time}`).digest('hex');
     const piece = { id, ordinal: (before?.ordinal ?? 0) + 1 };
@@ -55,7 +57,10 @@ export function messageOf({ time, stream, data }: LogLine): LogMessage {
   return { time, stream, text: isPartial ? data : data.subarray(0, -1), isPartial };
 }
 
-/** Go's text/template over Docker's names; `{{.ID}}` where the driver has no other default. */
+/**
+ * Expands a tag template: Go's text/template with Docker's field names. Drivers without their own default use
+ * `{{.ID}}`.
+ */
 export function tagOf(template: string, source: Omit<LogSource, 'tag' | 'attributes'>): string {
   const { containerId, containerName, imageId, imageName, command, hostname } = source;
   const shortImage = imageId.replace(/^sha256:/, '').slice(0, shortIdLength);

@@ -1,4 +1,7 @@
-/** How far each container's log has been sent, so that another agent goes on there. A crash sends some lines twice. */
+/**
+ * Records how far each container's log has been sent, so that the next agent resumes there. After a crash, some lines
+ * are sent twice.
+ */
 import { isMissing, makeFolderSync, replaceDurablySync } from '#libs/files';
 import type { ContainerId } from '#libs/model';
 import { readFileSync } from 'node:fs';
@@ -9,7 +12,7 @@ const saveAfterMs = 5_000;
 export class LogPositions {
   readonly #file: string;
   readonly #log: (error: unknown) => void;
-  /** Times of the last lines. */
+  /** The time of each container's last sent line. */
   readonly #times: Map<ContainerId, string>;
   #timer: NodeJS.Timeout | undefined;
 

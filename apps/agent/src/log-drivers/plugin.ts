@@ -1,6 +1,6 @@
 /**
- * Log plugins of Docker's protocol: each container has a pipe on the node that its plugin reads, and entries in it are
- * protobuf behind their length. Source: moby `api/types/plugins/logdriver/entry.proto`.
+ * Docker's log plugin protocol. Each container has a FIFO on the node, from which its plugin reads length-prefixed
+ * protobuf entries. Source: moby `api/types/plugins/logdriver/entry.proto`.
  */
 import { rfc3339Nano } from '#libs/docker-api';
 import type { ContainerConfig, NodePlugins } from '#libs/runtime';
@@ -15,7 +15,7 @@ import type { LogMessage } from './log-message.js';
 
 const pipes = '/run/docker/logging';
 
-/** Starts the plugin's log of the container, which ends with the connection. */
+/** Tells the plugin to start logging the container. Closing the returned socket stops it. */
 export async function openPluginLog(
   { logs, managed }: Pick<NodePlugins, 'logs' | 'managed'>,
   plugin: string,
@@ -26,7 +26,7 @@ export async function openPluginLog(
   await mkdir(dirname(pipe), { recursive: true, mode: 0o700 });
   await rm(pipe, { force: true });
   await promisify(execFile)('mkfifo', ['-m', '600', '--', pipe]);
-  // For reading as well: opening must not wait for the plugin, nor fail before it has opened its end.
+  // Open for reading too, so that the open neither blocks nor fails while the plugin has not opened its end.
   const socket = new Socket({
     fd: openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK),
     readable: false,

@@ -16,7 +16,7 @@ export function syslogMessage(
   { facility, format }: SyslogOptions,
 ): Buffer {
   const priority = facility * 8 + severities[stream];
-  // Docker's process is the writer; the container's id is what tells writers apart here.
+  // Docker puts its own PID in this field. We use the container's ID, which tells the writers apart.
   const id = containerId.slice(0, 12);
   const head = ((): string => {
     switch (format) {
@@ -27,21 +27,26 @@ export function syslogMessage(
       case 'rfc3164':
         return `<${priority}>${stampOf(time)} ${hostname} ${tag}[${id}]: `;
       case '':
-        // As programs write to the syslog of their own machine, whose readers expect no name there.
+        // The format for the local syslog daemon, which expects no hostname.
         return `<${priority}>${stampOf(time)} ${tag}[${id}]: `;
     }
   })();
   return Buffer.concat([Buffer.from(head), text]);
 }
 
-/** `Jan  2 15:04:05` in the machine's time zone: the stamp names none, so readers take it as local (RFC 3164, 4.1.2). */
+/**
+ * Formats `Jan  2 15:04:05` in the machine's time zone. The format has no zone, so readers assume local time (RFC 3164,
+ * 4.1.2).
+ */
 function stampOf(time: string): string {
   const date = new Date(`${time.slice(0, 19)}Z`);
   const day = String(date.getDate()).padStart(2, ' ');
   return `${months[date.getMonth()] ?? ''} ${day} ${date.toTimeString().slice(0, 8)}`;
 }
 
-/** On a stream a newline ends a message, but for RFC 5424 over TLS, where its length comes first (RFC 5425, 4.3). */
+/**
+ * On a stream, a newline ends each message, except for RFC 5424 over TLS, which uses a length prefix (RFC 5425, 4.3).
+ */
 export function framed(message: Buffer, isCounted: boolean): Buffer {
   return isCounted
     ? Buffer.concat([Buffer.from(`${message.length} `), message])

@@ -1,4 +1,4 @@
-/** Runs the history's thread while somebody uses it. */
+/** Runs the log history's worker thread while it is in use. */
 import { Worker } from 'node:worker_threads';
 import type { HistoryCalls } from './history-worker.js';
 

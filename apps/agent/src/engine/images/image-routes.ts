@@ -349,7 +349,7 @@ async function prune(
   const removed: object[] = [];
   for (const { id } of before) {
     const image = images.find(id);
-    // An image that others were built on is part of them.
+    // Keep an image that other images were built on.
     if (image === undefined || images.childrenOf(id).length > 0) continue;
     if (isNeeded(image)) continue;
     // Docker does not count an image without a date as old.

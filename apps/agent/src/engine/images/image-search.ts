@@ -25,7 +25,7 @@ export function searchOf(query: URLSearchParams): Search {
   }
   const filters = parseFilters(query.get('filters'), ['is-automated', 'is-official', 'stars']);
   const official = flagOf(filters, 'is-official', undefined);
-  // Automated builds are history: no registry lists one any more.
+  // Automated builds are discontinued, so `is-automated=true` matches nothing.
   const automated = flagOf(filters, 'is-automated', false);
   const stars = (filters.get('stars') ?? []).map((text) => {
     if (!/^\d{1,9}$/.test(text)) throw new EnxameError('invalid-argument', `invalid filter 'stars=${text}'`);

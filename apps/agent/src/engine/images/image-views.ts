@@ -16,7 +16,7 @@ export function presentSummary(image: Image, sharedBytes = -1): Record<string, u
   };
 }
 
-/** There for every image: clients look them up without asking whether it has them. */
+/** Always included, because clients read these fields without checking that they exist. */
 const settings = {
   Cmd: null,
   Entrypoint: null,
@@ -50,8 +50,8 @@ export function presentImage(image: Image): Record<string, unknown> & { Config: 
 }
 
 /**
- * Newest step first. Steps that change no file have no layer of their own. Those of the classic builder have an image each, which
- * `find` gives while it is here.
+ * Returns the newest step first. Steps that change no files have no layer. Each step of the classic builder has its own
+ * image, which `find` returns if it still exists.
  */
 export function presentHistory(
   image: Image,
@@ -98,7 +98,7 @@ export function bytesOfLayers(images: readonly Image[]): number {
   return [...layers.values()].reduce((sum, size) => sum + size, 0);
 }
 
-/** Bytes of each image's layers that another image has, too. */
+/** Returns, for each image, the size of the layers that it shares with other images. */
 export function sharedSizes(images: readonly Image[]): Map<string, number> {
   const counts = new Map<string, number>();
   for (const { layers } of images) {

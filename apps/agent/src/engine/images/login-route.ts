@@ -1,4 +1,4 @@
-/** `POST /auth`: whether a registry takes the name and password of `docker login`. */
+/** `POST /auth`: checks the credentials of `docker login` with the registry. */
 import { validateBody, type Route } from '#libs/docker-api';
 import type { ImageStore } from '#libs/images';
 import { IsOptional, IsString } from 'class-validator';

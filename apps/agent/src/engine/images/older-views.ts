@@ -1,4 +1,4 @@
-/** Images as clients of earlier API versions know them. */
+/** Adapts images for clients of older API versions. */
 import type { Image } from '#libs/images';
 import { presentImage, presentSummary } from './image-views.js';
 
@@ -10,12 +10,12 @@ export function summaryFor([, minor]: Version, image: Image, sharedBytes?: numbe
   return {
     ...shown,
     ...(minor < 44 ? { VirtualSize: image.sizeBytes } : {}),
-    // docker CLIs of then leave out an image without any name.
+    // The docker CLIs of those versions hide an image that has no name at all.
     ...(minor < 43 && isNameless ? { RepoTags: ['<none>:<none>'], RepoDigests: ['<none>@<none>'] } : {}),
   };
 }
 
-/** Settings of containers, which images were shown with before 1.50. */
+/** Container fields that an image's Config included before API 1.50. */
 const containerSettings = {
   Hostname: '',
   Domainname: '',
@@ -29,8 +29,8 @@ const containerSettings = {
 };
 
 /**
- * `ContainerConfig` is that of the step which made the image. Docker leaves it out since 1.45, but docker-compose 1 speaks the newest
- * version there is, and looks for the volumes there whenever it recreates a container.
+ * `ContainerConfig` describes the step that created the image. Docker has omitted it since API 1.45, but docker-compose
+ * 1 uses the newest API version, and reads the volumes from this field whenever it recreates a container.
  */
 export function imageFor([, minor]: Version, image: Image): Record<string, unknown> {
   const madeBy = image.history.at(-1)?.created_by ?? '';

@@ -1,4 +1,4 @@
-/** `--platform linux/amd64`: what an image must be to be taken. */
+/** Checks images against a requested platform, such as `--platform linux/amd64`. */
 import {
   fitsPlatform,
   hostPlatform,
@@ -17,24 +17,24 @@ export function checkPlatform(wanted: string, reference: string, image: OwnPlatf
       'not-found',
       `image with reference ${reference} was found but does not provide the specified platform (${text})`,
     );
-  // Any other operating system is a mismatch, whether or not there is such a system.
+  // Any operating system other than Linux is a mismatch, even an unknown one.
   if (/^(?!linux\/)[a-z0-9_.-]+\/[a-z0-9_.-]+(\/[a-z0-9_.-]+)?$/i.test(wanted)) throw mismatch(wanted);
   const platform = platformOf(wanted);
   if (platform === undefined || fitsPlatform(image, platform)) return;
   throw mismatch(platformText(platform));
 }
 
-/** Undefined when none is asked for, or none that an image here could have: `checkPlatform` says so. */
+/** Undefined if no platform or no Linux platform is requested. `checkPlatform` reports the latter case. */
 export function platformIn(wanted = ''): Platform | undefined {
   return /^linux\/[a-z0-9_.-]+(?:\/[a-z0-9_.-]+)?$/i.test(wanted) ? platformOf(wanted) : undefined;
 }
 
-/** `?platform={"os":"linux","architecture":"arm64"}`, as clients ask for one of an image's platforms. */
+/** Checks the image against each platform in the query, such as `?platform={"os":"linux","architecture":"arm64"}`. */
 export function checkPlatforms(query: URLSearchParams, reference: string, image: OwnPlatform): void {
   for (const wanted of platformsIn(query)) checkPlatform(wanted, reference, image);
 }
 
-/** In the words of `--platform`. The deletion of an image has them in a field of another name. */
+/** Returns the query's platforms in the format of `--platform`. Image deletion calls the parameter `platforms`. */
 export function platformsIn(query: URLSearchParams): string[] {
   return [...query.getAll('platform'), ...query.getAll('platforms')]
     .filter((text) => text !== '')
@@ -51,8 +51,8 @@ function platformWords(text: string): string {
 }
 
 /**
- * Warning for an image of another platform, which runs only where the kernel can emulate it, and was not asked for by
- * `--platform`.
+ * Warns if the image is for another platform that `--platform` did not request. Such an image runs only if the kernel
+ * can emulate it.
  */
 export function platformWarnings(wanted: string, image: OwnPlatform): string[] {
   const host = hostPlatform();

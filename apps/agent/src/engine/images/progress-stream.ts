@@ -1,4 +1,4 @@
-/** Docker's progress: JSON documents one after another in an answer that has begun before its end is known. */
+/** Docker's progress stream: a sequence of JSON documents in a response that starts before the outcome is known. */
 import type { ApiResponse } from '#libs/docker-api';
 import { describeError } from '#libs/model';
 import type { Progress } from '#libs/images';
@@ -9,8 +9,8 @@ export interface ProgressStream {
 }
 
 /**
- * Runs `work` and streams what it writes. A failure before the first line is thrown, so that it gets its own status, unless
- * `failuresAsLines`; one that comes later is the last line.
+ * Runs `work` and streams its output. A failure before the first line is thrown, so that it gets an HTTP error status,
+ * unless `failuresAsLines` is set. A later failure is sent as the last line.
  */
 export async function streamProgress(
   response: ApiResponse,

@@ -1,4 +1,4 @@
-/** Which networks a container is to be on, first the one of its network mode. */
+/** Reads the networks that a create request asks for. The network of its network mode comes first. */
 import { stringsOf } from '#libs/docker-api';
 import { EnxameError, invalidArgument } from '#libs/model';
 import { isIpv6, parseIpv4 } from '#libs/network';
@@ -21,9 +21,10 @@ export function attachmentsOf(
   const config = objectOf(body.NetworkingConfig, 'NetworkingConfig')['EndpointsConfig'];
   const endpoints = Object.entries(objectOf(config, 'NetworkingConfig.EndpointsConfig'));
   const requests = new Map<string, AttachRequest>();
-  // Older clients say `bridge` there and `default` in the mode.
+  // Older clients write `bridge` in EndpointsConfig and `default` in the network mode.
   const key = (name: string): string => (isDefaultNetwork(name) ? 'bridge' : name);
-  // The default network is for containers that name no other: it would be a way out of an internal one.
+  // Join the default network only if no other is named. Otherwise it would give a container on an internal network
+  // outside access.
   const named = endpoints.map(([network]) => key(network));
   const main = isDefaultNetwork(mode) && !named.includes('bridge') ? (named[0] ?? 'bridge') : key(mode);
   requests.set(main, { network: mode, aliases: [] });
@@ -43,7 +44,7 @@ export function attachmentsOf(
   return [...requests.values()];
 }
 
-/** `at` names the settings in refusals. */
+/** `at` is the field path for error messages. */
 export function attachmentOf(network: string, value: unknown, at: string): AttachRequest {
   const settings: EndpointSettings = objectOf(value, at);
   const { Aliases: aliases, IPAMConfig: addresses } = settings;
@@ -103,7 +104,7 @@ export function macAddressOf(value: unknown): string | undefined {
   return text.toLowerCase().replaceAll('-', ':');
 }
 
-/** Null is no text, as Go reads it. */
+/** As in Go, null is read as an empty string. */
 function textIn(value: unknown, field: string): string {
   const text = value ?? '';
   if (typeof text !== 'string') throw invalidArgument(`invalid ${field}: must be a string`);

@@ -34,7 +34,7 @@ export function attachmentRoutes(options: AttachmentRouteOptions): Route[] {
     { config, pid }: ContainerState,
     link: ContainerInterface,
   ): void => {
-    // A stopped container has no place on the network yet: its start tells of it.
+    // A stopped container is not connected yet. The event is emitted when it starts.
     if (pid !== 0) options.notify(useNotice(action, config.id, link, options.predefined));
   };
   return [
@@ -71,7 +71,7 @@ function networkIn({ id: reference = '' }: Record<string, string>, ids: Predefin
   return predefinedNetwork(ids, reference) ?? reference;
 }
 
-/** Refuses `host` and `none`: a container on one of them has no other network, from its making to its end. */
+/** Rejects `host` and `none`. A container on either of them has no other network for its whole life. */
 function refuseAlone(network: string): void {
   if (network === 'host')
     throw new EnxameError(

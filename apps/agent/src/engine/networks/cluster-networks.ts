@@ -1,7 +1,7 @@
 /**
- * Containers outside services on networks of the cluster. The node claims a place for each one that starts, the leader
- * gives it an address, and every node learns its name and where it is. What is claimed is always the whole list of what
- * runs: whoever ends, however it ends, is not in the next one, and its address is free.
+ * Attaches standalone containers to cluster networks. The node claims an attachment for each container that starts, the
+ * leader assigns it an address, and every node learns its name and location. The node always sends its complete list of
+ * claims. So however a container ends, it is missing from the next list, and its address is freed.
  */
 import {
   describeError,
@@ -37,7 +37,7 @@ export interface ClusterNetworksOptions {
   log(error: unknown, what: string): void;
 }
 
-/** `stop`: also between two runs of a restart policy. */
+/** The events that can change the claims. `stop` covers a stop between two runs of a restart policy. */
 const concerningEvents: ReadonlySet<RuntimeEvent['type']> = new Set([
   'start',
   'die',
@@ -51,7 +51,7 @@ const noAddresses: ReadonlySet<string> = new Set();
 
 export class ClusterNetworks {
   readonly #options: ClusterNetworksOptions;
-  /** Containers that get their places before they run, with the interfaces they are to have. */
+  /** Containers that claim attachments before they run, with the interfaces that they will have. */
   readonly #joining = new Map<
     ContainerId,
     { config: ContainerConfig; links: readonly ContainerInterface[] }
@@ -74,13 +74,13 @@ export class ClusterNetworks {
     this.#unwatch?.();
   }
 
-  /** Throws when containers outside services may not join it. */
+  /** Looks up a cluster network. Throws if it is not attachable by standalone containers. */
   async find(reference: string): Promise<FoundNetwork | undefined> {
     if (reference === '') return undefined;
     const known = this.#options.network
       .clusterNetworks()
       .find(({ id, name }) => name === reference || id === reference);
-    // While there is no leader, what this node was last told is still the best answer.
+    // While there is no leader, fall back to the node's last assignments.
     const found = (await this.#options.cluster.findNetwork(reference)) ?? known;
     if (found?.attachable === false) {
       throw new EnxameError(
@@ -91,7 +91,7 @@ export class ClusterNetworks {
     return found;
   }
 
-  /** Every place on the cluster's networks that this node's containers have or are waiting for. */
+  /** Returns a claim for every attachment that this node's containers have or are waiting for. */
   claims(): AttachmentClaim[] {
     const places = new Map(this.#joining);
     for (const state of this.#options.runtime.list()) {
@@ -105,9 +105,9 @@ export class ClusterNetworks {
   }
 
   /**
-   * Gets a place and an address for each of `links` that is on a network of the cluster, and gives them all as the
-   * container is to have them. The places are held until `settled`, from then on for as long as the container runs.
-   * `kept`: what it has already.
+   * Claims an attachment and an address for each of `links` that is on a cluster network, and returns all of `links`
+   * with their final settings. The attachments are held until `settled`, and after that while the container runs.
+   * `kept` lists the interfaces that the container already has.
    */
   async join(
     config: ContainerConfig,
@@ -122,18 +122,20 @@ export class ClusterNetworks {
     return Promise.all(claimed.map((link) => this.#addressed(config.id, link)));
   }
 
-  /** Keeps the places of a running container through its restart. */
+  /** Keeps a running container's attachments during its restart. */
   hold(config: ContainerConfig): void {
     if (config.network.interfaces.some(isOfCluster))
       this.#joining.set(config.id, { config, links: config.network.interfaces });
   }
 
-  /** The container has started, or failed to. */
+  /** Called when the container has started or has failed to start. */
   settled(id: ContainerId): void {
     if (this.#joining.delete(id)) this.#options.cluster.claimsChanged();
   }
 
-  /** Takes over the cluster's attachments; `inKernel`: when this node's network has them. */
+  /**
+   * Applies the attachments from the leader once `inKernel` resolves, which is when the node's network includes them.
+   */
   take(items: ReadonlyMap<string, AttachmentItem>, inKernel: Promise<void>): void {
     const taken = new Map(items);
     void inKernel.then(() => {
@@ -143,7 +145,10 @@ export class ClusterNetworks {
     });
   }
 
-  /** Throws for a network that was removed since the container was made: the leader would never answer a claim on it. */
+  /**
+   * Throws if a network has been removed since the container was created, because the leader would never answer a claim
+   * on it.
+   */
   async #requireNetworks(links: readonly ContainerInterface[]): Promise<void> {
     for (const { network } of links) {
       if (network?.cluster === undefined || (await this.find(network.id)) !== undefined) continue;
@@ -183,7 +188,7 @@ export class ClusterNetworks {
       wanted: address,
       ...(ipv6 === undefined ? {} : { wantedIpv6: ipv6 }),
       taken: noAddresses,
-      // A MAC address that was made from the IP address changes with it.
+      // A MAC address that was derived from the IP address changes with it.
       ...(macAddress === undefined || macAddress === containerMacAddress(link.address) ? {} : { macAddress }),
     });
     return { ...link, ...made, ...routesBeside(item, address, made.gateway), name, defaultRoute };
@@ -215,7 +220,10 @@ export class ClusterNetworks {
     });
   }
 
-  /** Moves running containers to new addresses: while the node was cut off, theirs may have gone to others. */
+  /**
+   * Moves running containers to their newly assigned addresses. The old ones may have been reassigned while the node
+   * was disconnected.
+   */
   #moveAll(): void {
     const { runtime, inTurn, log } = this.#options;
     for (const { config, pid } of runtime.list()) {

@@ -1,4 +1,4 @@
-/** A container's places on networks: new interfaces, and the choice of its default routes. */
+/** Creates a container's network interfaces, and chooses its default routes. */
 import {
   EnxameError,
   interfaceIndexOf,
@@ -16,7 +16,7 @@ import { bridgeOptionsOf } from './network-options.js';
 
 export const defaultNetworkName = 'bridge';
 
-/** Request for a container's place on a network. */
+/** A request to connect a container to a network. */
 export interface AttachRequest {
   /** Name or id. */
   network: string;
@@ -26,7 +26,7 @@ export interface AttachRequest {
   linkLocalAddresses?: readonly string[];
   macAddress?: string;
   gatewayPriority?: number;
-  /** `NAME:ALIAS`: what the container alone calls others there. */
+  /** `NAME:ALIAS` entries: aliases for other containers on the network, which only this container can resolve. */
   links?: readonly string[];
   driverOptions?: Readonly<Record<string, string>>;
 }
@@ -45,7 +45,10 @@ export function isUserDefined(name: string): boolean {
   return !isDefaultNetwork(name) && name !== 'host' && name !== 'none';
 }
 
-/** `ofCluster`: that is where it is, and an address comes with the container's start. */
+/**
+ * Creates an interface. If `ofCluster` is set, the interface is on that cluster network, and gets its address when the
+ * container starts.
+ */
 export function newInterface(
   context: InterfaceContext,
   request: AttachRequest,
@@ -130,10 +133,10 @@ export function placeOf(
   };
 }
 
-/** Fewer characters of an id may be the name of another network, which the container is not on. */
+/** A shorter ID prefix could be the name of another network, which the container is not on. */
 const idLengthMin = 12;
 
-/** The container's place on a network, by the network's name, id or the beginning of its id. */
+/** Finds the container's interface on a network, by the network's name, ID or ID prefix. */
 export function interfaceOn(
   { network: { interfaces } }: ContainerConfig,
   reference: string,
@@ -150,7 +153,7 @@ export function interfaceOn(
   );
 }
 
-/** Throws for a name that two of a container's interfaces are to have. */
+/** Throws if two of a container's interfaces have the same name. */
 export function requireOwnNames(links: readonly ContainerInterface[]): void {
   const names = links.map(({ name }) => name);
   const twice = names.find((name, i) => names.indexOf(name) !== i);
@@ -159,8 +162,8 @@ export function requireOwnNames(links: readonly ContainerInterface[]): void {
 }
 
 /**
- * Chooses an interface for the default route of each address family: of those that lead out the one that has it already, or
- * the first. Internal networks lead nowhere.
+ * Chooses the interface for each address family's default route. Internal networks are excluded. Among the interfaces
+ * with the highest gateway priority, the one that already has the route wins, or else the first.
  */
 export function withDefaultRoutes(links: readonly ContainerInterface[]): ContainerInterface[] {
   const ipv4Default = defaultRouteOf(links, (link) => (link.isIpv6Only ? undefined : link));
@@ -183,7 +186,7 @@ function defaultRouteOf(
   return best.find((link) => placeOn(link)?.defaultRoute) ?? best[0];
 }
 
-/** The lowest number that none of the interfaces has. */
+/** Returns the lowest unused interface index. */
 export function freeIndex(links: readonly ContainerInterface[]): number {
   const used = new Set(links.map(interfaceIndexOf));
   let index = 0;
@@ -191,12 +194,12 @@ export function freeIndex(links: readonly ContainerInterface[]): number {
   return index;
 }
 
-/** True for an interface whose network was not known yet when the container was made. */
+/** True if the interface's network did not exist when the container was created. */
 export function isUnresolved({ network }: Pick<ContainerInterface, 'network'>): boolean {
   return network?.id === '';
 }
 
-/** Addresses of both families, on networks that are there. */
+/** Returns the IPv4, IPv6 and link-local addresses of all resolved interfaces. */
 export function addressesOf(all: readonly ContainerInterface[]): string[] {
   const links = all.filter((link) => !isUnresolved(link));
   return links.flatMap(({ address, ipv6, linkLocalAddresses = [] }) => [
@@ -206,7 +209,7 @@ export function addressesOf(all: readonly ContainerInterface[]): string[] {
   ]);
 }
 
-/** Throws for a container whose networks are another's, or none. */
+/** Throws if the container uses the host's network, another container's network, or `none`. */
 export function requireOwnNetwork(config: ContainerConfig): void {
   if (config.namespaces?.network === undefined && config.network.mode === 'routed') return;
   throw new EnxameError(

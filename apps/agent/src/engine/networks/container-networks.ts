@@ -1,6 +1,7 @@
 /**
- * Networks of containers outside services. A container's own record is the memory of its addresses: it outlives the agent, and
- * they are free once the record is gone. Only between the choice and the record are they kept here.
+ * Manages the networks of standalone containers. A container's addresses are stored in its record, so they survive an
+ * agent restart and are freed when the record is removed. This class reserves them only from when they are chosen until
+ * the record is written.
  */
 import { Turns } from '#libs/concurrency';
 import {
@@ -46,7 +47,7 @@ import { TakenAddresses } from './taken-addresses.js';
 
 export interface ContainerNetworksOptions {
   predefined: PredefinedIds;
-  /** The node's configuration says `"bridge": "none"`. */
+  /** True if the node's configuration has `"bridge": "none"`. */
   hasNoBridge?: boolean;
   runtime: Pick<ContainerRuntime, 'get' | 'list' | 'update' | 'watch'>;
   network: Pick<
@@ -69,11 +70,11 @@ export interface ContainerNetworksOptions {
   log(error: unknown, what: string): void;
 }
 
-/** Networks that an interface does not name: the node's `bridge`, and the overlays of tasks. */
+/** Networks that an interface does not refer to by ID: the node's `bridge`, and the overlay networks of tasks. */
 export interface UnnamedNetworks {
-  /** The node's own. */
+  /** The ID of the node's default bridge. */
   bridgeId: string;
-  /** Those of the cluster and the node's own: interfaces of tasks know their subnet. */
+  /** The cluster networks and the default bridge. A task's interface is matched to one of them by its subnet. */
   ofTasks: readonly (Pick<NetworkItem, 'name' | 'subnet' | 'moreSubnets'> & { id: string })[];
 }
 
@@ -87,11 +88,11 @@ export class ContainerNetworks {
   readonly #options: ContainerNetworksOptions;
   readonly #taken = new TakenAddresses();
   readonly ports: ContainerPorts;
-  /** Containers that are starting: their ports and names are there before their first process runs. */
+  /** Containers that are starting. Their ports and DNS names are set up before their first process runs. */
   readonly #starting = new Map<ContainerId, ContainerConfig>();
-  /** Serialises changes of a container's networks: each begins with the result of the one before. */
+  /** Serializes the changes to each container's networks, so that each starts from the previous one's result. */
   readonly #turns = new Map<ContainerId, Turns>();
-  /** The program that the kernel was last brought to, or is being brought to. */
+  /** The program that was last applied to the kernel, or is being applied. */
   #applied: { program: string; done: Promise<void> } | undefined;
   #unwatch: (() => void) | undefined;
 
@@ -115,7 +116,7 @@ export class ContainerNetworks {
     return { bridgeId: predefined.bridge, ofTasks: [...network.clusterNetworks(), ...bridge] };
   }
 
-  /** The runtime knows its containers; the node's network has not started. */
+  /** Call it after the runtime has loaded its containers, and before the node's network starts. */
   start(): void {
     this.#unwatch = this.#options.runtime.watch((event) => {
       if (event.type === 'create' || event.type === 'networks') this.#noteAddresses(event.id);
@@ -130,7 +131,10 @@ export class ContainerNetworks {
     this.#unwatch?.();
   }
 
-  /** Brings the kernel to what is there now. Most containers change nothing of it, and cost it nothing. */
+  /**
+   * Applies the current local networks and containers to the kernel. Does nothing if the program is unchanged, as it is
+   * for most containers.
+   */
   apply(): Promise<void> {
     const program = localProgramOf(this.#options.networks.list(), this.running());
     const text = JSON.stringify(program);
@@ -147,7 +151,7 @@ export class ContainerNetworks {
     return this.#attach(id, requests, { given: [], isTask: false });
   }
 
-  /** `given`: interfaces that the container has besides. */
+  /** `given` lists interfaces that the container already has. */
   async #attach(
     id: ContainerId,
     requests: readonly AttachRequest[],
@@ -169,7 +173,9 @@ export class ContainerNetworks {
     return this.#options.hasNoBridge === true && isDefaultNetwork(network);
   }
 
-  /** A task's networks that the node makes for itself, beside its overlays. */
+  /**
+   * Connects a task to its node-local networks in addition to its overlay networks, creating the former if necessary.
+   */
   async attachTask(id: ContainerId, task: TaskPlaces): Promise<{ interfaces: ContainerInterface[] }> {
     const { interfaces, nodeLocal } = task;
     await this.#options.maker.require(
@@ -180,7 +186,7 @@ export class ContainerNetworks {
     return this.#attach(id, requests, { given: interfaces, isTask: true });
   }
 
-  /** Undefined while nobody knows the network. */
+  /** Creates the interface for a request. Undefined if neither the node nor the cluster knows the network. */
   async #find(
     containerId: ContainerId,
     request: AttachRequest,
@@ -188,19 +194,21 @@ export class ContainerNetworks {
     isTask = false,
   ): Promise<ContainerInterface | undefined> {
     const { network: reference } = request;
-    // A node that has just started may not have heard of its cluster yet.
+    // A node that has just started may not have received the cluster's networks yet.
     await this.#options.network.ready();
-    // The cluster gives tasks their networks, also those that nobody else may join, and they are made by now.
+    // Skip the lookup for tasks. The cluster assigns their networks, including non-attachable ones, and those exist by
+    // now.
     const ofCluster = isTask ? undefined : await this.#findOfCluster(reference, containerId);
     const isHere = isDefaultNetwork(reference) || this.#options.networks.find(reference) !== undefined;
     if (ofCluster === undefined && !isHere) return undefined;
     const link = newInterface(this.#options, request, { containerId, taken: this.#taken, index, ofCluster });
-    // Take the address at once: others choose theirs while this container's next network is looked for.
+    // Reserve the address at once, because other containers may choose theirs while this one's next network is looked
+    // up.
     this.#taken.add(containerId, addressesOf([link]));
     return link;
   }
 
-  /** Finds the networks that did not exist yet when the container was made. */
+  /** Resolves the networks that did not exist when the container was created. */
   async #resolveNetworks(config: ContainerConfig): Promise<ContainerConfig> {
     if (!config.network.interfaces.some(isUnresolved)) return config;
     const links: ContainerInterface[] = [];
@@ -223,7 +231,7 @@ export class ContainerNetworks {
     return { ...config, network };
   }
 
-  /** Undefined for a network of this node, or one that nobody knows. */
+  /** Undefined for a local or unknown network. */
   async #findOfCluster(reference: string, containerId: ContainerId): Promise<FoundNetwork | undefined> {
     const { networks, cluster, maker } = this.#options;
     if (isDefaultNetwork(reference)) return undefined;
@@ -231,22 +239,22 @@ export class ContainerNetworks {
     if (own !== undefined && !own.ofCluster) return undefined;
     const found = await cluster.find(reference);
     if (found?.nodeLocal === undefined) return found;
-    // The network is made on this node, and is one of its own from here on.
+    // Create the network on this node. From here on, it is treated as a local network.
     await maker.require(containerId, [found.nodeLocal]);
     return undefined;
   }
 
-  /** Puts a container on one more network, running or not, and gives its place there. */
+  /** Connects a running or stopped container to another network. Returns the new interface. */
   connect(id: ContainerId, request: AttachRequest): Promise<ContainerInterface> {
     return this.inTurn(id, (state) => this.#connect(state, request));
   }
 
-  /** Takes a container off a network, and gives the place it had. */
+  /** Disconnects a container from a network. Returns the removed interface. */
   disconnect(id: ContainerId, network: string): Promise<ContainerInterface> {
     return this.inTurn(id, (state) => this.#disconnect(state, network));
   }
 
-  /** Takes running containers off the networks of the cluster, which the node leaves. */
+  /** Disconnects running containers from cluster networks when the node leaves the cluster. */
   async leaveCluster(): Promise<void> {
     const { runtime, log } = this.#options;
     for (const { config, pid } of runtime.list()) {
@@ -258,7 +266,9 @@ export class ContainerNetworks {
     }
   }
 
-  /** Runs a change of a container's networks after the ones before it. Starts take a turn, too. */
+  /**
+   * Runs a change to a container's networks after all earlier changes have finished. Starts are queued in the same way.
+   */
   inTurn<T>(id: ContainerId, change: (state: ContainerState) => Promise<T>): Promise<T> {
     const turns = this.#turns.get(id) ?? new Turns();
     this.#turns.set(id, turns);
@@ -274,7 +284,7 @@ export class ContainerNetworks {
     await network.ready();
     const ofCluster = await this.#findOfCluster(request.network, config.id);
     const known = interfaceOn(config, ofCluster?.id ?? request.network, networks);
-    // Before its start, the container takes other settings there.
+    // A stopped container may be connected again, which replaces its settings. A running one may not.
     if (known !== undefined && pid !== 0) {
       if (ofCluster !== undefined)
         throw new EnxameError('conflict', `${config.name} is already attached to network ${ofCluster.name}`);
@@ -330,14 +340,14 @@ export class ContainerNetworks {
     return leaving;
   }
 
-  /** The runtime has the container's record now, or never will. */
+  /** Called when the runtime has stored the container's record, or has failed to. */
   settled(id: ContainerId): void {
     this.ports.settled(id);
     this.#noteAddresses(id);
     this.#options.maker.settled(id);
   }
 
-  /** Makes sure of networks and ports, and brings them into the kernel, before the container's first process runs. */
+  /** Checks the container's networks and ports, and applies them to the kernel, before its first process runs. */
   async beforeStart(made: ContainerConfig): Promise<void> {
     let config = await this.#resolveNetworks(made);
     const { interfaces, links = [], ports = [] } = config.network;
@@ -354,12 +364,12 @@ export class ContainerNetworks {
     if (ports.length === 0 && isPlain && !isIsolated(config)) return;
     this.#requireNetworks(config);
     if (ports.length > 0) {
-      // Ports of its last run may be about to close.
+      // The ports of its previous run may still be closing.
       await this.apply();
       config = await this.ports.claim(config);
     }
     const joined = await this.#joined(config);
-    // Another container may have started meanwhile, and a network may be gone.
+    // Check again: meanwhile another container may have started, or a network may have been removed.
     this.#requireNetworks(config);
     if (ports.length > 0) this.ports.require(config);
     this.#starting.set(config.id, joined);
@@ -381,7 +391,7 @@ export class ContainerNetworks {
     this.#options.cluster.hold(config);
   }
 
-  /** The container runs, or could not be started. */
+  /** Called when the container has started or has failed to start. */
   afterStart(id: ContainerId): void {
     this.#options.cluster.settled(id);
     this.settled(id);
@@ -393,7 +403,7 @@ export class ContainerNetworks {
     this.#turns.delete(id);
   }
 
-  /** Notes the addresses of an existing container. */
+  /** Reserves the addresses in the container's record. */
   #noteAddresses(id: ContainerId): void {
     const { interfaces } = this.#options.runtime.get(id)?.config.network ?? { interfaces: [] };
     this.#taken.set(id, addressesOf(interfaces));
@@ -408,7 +418,7 @@ export class ContainerNetworks {
     return [...running.values()];
   }
 
-  /** Throws unless the node's networks are there that the container is on. */
+  /** Throws if one of the container's local networks no longer exists. */
   #requireNetworks(config: ContainerConfig): void {
     for (const { network } of config.network.interfaces) {
       if (network === undefined || network.cluster !== undefined) continue;
@@ -417,7 +427,10 @@ export class ContainerNetworks {
     }
   }
 
-  /** Most containers have neither ports nor networks of the user's, and there may be thousands that come and go. */
+  /**
+   * Returns whether an event can change the kernel program. Most containers have no published ports or user-defined
+   * networks, and thousands of them may come and go.
+   */
   #changesKernel({ type, id }: RuntimeEvent): boolean {
     if (type === 'rename' || type === 'networks') return true;
     if (type !== 'start' && type !== 'die') return false;

@@ -1,6 +1,6 @@
 /**
- * Ports of the node for containers outside services. A container's own record is the memory of its ports; only between the choice and
- * the record are they kept here.
+ * Allocates host ports to standalone containers. A container's ports are stored in its record. This class reserves them
+ * only from when they are chosen until the record is written.
  */
 import { Turns, unhurried } from '#libs/concurrency';
 import type { ContainerId, ContainerInterface } from '#libs/model';
@@ -21,9 +21,9 @@ import {
   type PortRequest,
 } from './port-bindings.js';
 
-/** Choices of ports after the first, where programs of the node have taken one meanwhile. */
+/** How often ports are chosen again at a start, if a chosen port has been taken meanwhile. */
 const portTries = 4;
-/** Of thousands of ports: a few milliseconds, then other clients are heard. */
+/** When checking thousands of ports, yield after this many (a few milliseconds) so that other clients are served. */
 const checksAtOnceMax = 100;
 
 export interface ContainerPortsOptions {
@@ -35,25 +35,31 @@ export interface ContainerPortsOptions {
   keep(config: ContainerConfig, ports: ContainerPort[]): Promise<ContainerConfig>;
 }
 
-/** Why a container cannot have a port of the node. */
+/** The reason why a container cannot have a host port. */
 interface Obstacle {
   port: ContainerPort;
   why: string;
-  /** Somebody has it: another number may do. Else its address is not there, and no number helps. */
+  /**
+   * True if the port is in use, so that another number may work. Otherwise the address is unavailable, and no number
+   * will work.
+   */
   isTaken: boolean;
 }
 
 export class ContainerPorts {
   readonly #options: ContainerPortsOptions;
   readonly #chosen = new Map<ContainerId, ContainerPort[]>();
-  /** Two that look for free ports at once would find the same. */
+  /** Serializes searches for free ports, because concurrent searches would find the same ones. */
   readonly #turns = new Turns();
 
   constructor(options: ContainerPortsOptions) {
     this.#options = options;
   }
 
-  /** For a new container. `interfaces`: where the ports lead. A port without a number gets one that nobody has. */
+  /**
+   * Chooses the host ports of a new container. A port without a number gets a free one. `interfaces` are the
+   * container's interfaces.
+   */
   async choose(
     id: ContainerId,
     request: PortRequest,
@@ -63,7 +69,7 @@ export class ContainerPorts {
     for (;;) {
       const { ports, chosen } = await this.#chooseFree(id, request, interfaces, busy);
       const open = this.open({ ports: chosen, interfaces: [...interfaces] });
-      // Interfaces may come later, and are behind these ports then.
+      // If no interface is reachable yet, check the chosen ports anyway, because one may be connected later.
       const obstacles = await this.#find(open.length === 0 ? chosen : open, { isFirstEnough: false });
       const taken = obstacles.filter(({ isTaken }) => isTaken);
       if (taken.length === 0) return ports;
@@ -71,14 +77,14 @@ export class ContainerPorts {
     }
   }
 
-  /** The runtime has the container's record now, or never will. */
+  /** Called when the runtime has stored the container's record, or has failed to. */
   settled(id: ContainerId): void {
     this.#chosen.delete(id);
   }
 
   /**
-   * Makes sure of a container's ports before its start. Where the node has chosen them, others take the place of those that somebody has
-   * by now; else it throws and says which port it was.
+   * Checks that a container's ports are free before it starts. If the node chose them and one has been taken, they are
+   * chosen again. Otherwise it throws an error that names the port.
    */
   async claim(made: ContainerConfig): Promise<ContainerConfig> {
     const request = openRequestOf(made);
@@ -98,18 +104,24 @@ export class ContainerPorts {
     }
   }
 
-  /** Throws where another container or a service has one: what changes while a container waits for its networks. */
+  /**
+   * Throws if another container or a service has one of the ports. That can change while the container waits for its
+   * networks.
+   */
   require(config: ContainerConfig): void {
     const port = this.open(config.network).find(this.#promised(config.id));
     if (port !== undefined) throw publishingFailure(config, allocated(port));
   }
 
-  /** The ports that lead to a container, in each address family. */
+  /** Returns the published ports that reach a container, for each address family. */
   open(network: Pick<ContainerNetwork, 'ports' | 'interfaces'>): ContainerPort[] {
     return openPorts(network, this.#options.network);
   }
 
-  /** The container's own ports, also where a network plugin leads to them, and those that its service has on the node of each task. */
+  /**
+   * Returns the ports to show: a standalone container's own, even if a network plugin publishes them, or the host-mode
+   * ports of a task's service.
+   */
   shown({ labels, network }: ContainerConfig): ContainerPort[] {
     const serviceId = labels['com.docker.swarm.service.id'];
     if (serviceId === undefined) {
@@ -127,7 +139,10 @@ export class ContainerPorts {
     return this.open({ interfaces: network.interfaces, ports });
   }
 
-  /** `busy`: what programs of the node have. `chosen`: those of the ports that had no number. */
+  /**
+   * `busy` holds the ports that programs on the node are known to use. `chosen` in the result lists the ports whose
+   * number was picked here.
+   */
   #chooseFree(
     id: ContainerId,
     request: PortRequest,
@@ -135,7 +150,7 @@ export class ContainerPorts {
     busy: PortIndex,
   ): Promise<{ ports: ContainerPort[]; chosen: ContainerPort[] }> {
     const choose = () => this.#chooseInTurn(id, request, interfaces, busy);
-    // Who wants certain ports need not wait for others to find theirs.
+    // A request for specific ports does not need to wait for other searches.
     return leavesChoice(request) ? this.#turns.take(choose) : choose();
   }
 
@@ -149,13 +164,13 @@ export class ContainerPorts {
     const { hostAddress } = bridgeOptionsOf(
       (main === undefined ? undefined : this.#options.networks.find(main)?.options) ?? {},
     );
-    // Choose anew each time: others have chosen theirs while this one looked.
+    // Discard the previous choice, because other containers may have chosen ports while it was being checked.
     this.#chosen.delete(id);
     let isPromised: IsTaken | undefined;
     const free = new Set<string>();
     const asked = hostAddress === undefined ? request : { hostAddress, ...request };
     const steps = choosePorts(asked, (port) => {
-      // Most containers want none, and need no look at all the others.
+      // Computed lazily, because most containers need no port and it scans all other containers.
       isPromised ??= this.#promised(id, [...this.#chosen.values()].flat());
       const isTaken = isPromised(port) || busy.has(port);
       if (!isTaken) free.add(placeOf(port) + port.protocol);
@@ -168,7 +183,10 @@ export class ContainerPorts {
     return { ports, chosen: ports.filter((port) => free.has(placeOf(port) + port.protocol)) };
   }
 
-  /** Whether another container or a service has a port. Stopped containers hold none: their start chooses again where it must. */
+  /**
+   * Returns a test for whether another container or a service has a port. Stopped containers reserve no ports: they
+   * choose again at their start if necessary.
+   */
   #promised(own: ContainerId, more: readonly ContainerPort[] = []): IsTaken {
     const others = this.#options.running().filter(({ id }) => id !== own);
     const held = new PortIndex([...more, ...others.flatMap(({ network }) => network.ports ?? [])]);
@@ -178,7 +196,10 @@ export class ContainerPorts {
     return (port) => held.has(port) || ofServices.has(`${port.hostPort}/${port.protocol}`);
   }
 
-  /** The one look at ports: whether another container, a service or a program of the node is in the way of any. */
+  /**
+   * Finds the ports that cannot be published. It tries to bind each one, and with `own` also checks other containers
+   * and services.
+   */
   async #find(
     open: readonly ContainerPort[],
     { isFirstEnough, own }: { isFirstEnough: boolean; own?: ContainerId },
@@ -187,7 +208,7 @@ export class ContainerPorts {
     if (open.length === 0) return found;
     const isPromised = own === undefined ? () => false : this.#promised(own);
     for (const [index, port] of open.entries()) {
-      // Binding a UDP port never waits for the event loop.
+      // Yield explicitly, because binding a UDP port never returns to the event loop.
       if (index % checksAtOnceMax === checksAtOnceMax - 1) await othersHaveTheirTurn();
       const obstacle = isPromised(port)
         ? { port, why: allocated(port), isTaken: true }

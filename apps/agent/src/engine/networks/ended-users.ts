@@ -1,11 +1,14 @@
-/** The moment between the end of a container's first process and the news of it, in which nobody uses its networks. */
+/**
+ * Handles the gap between the exit of a container's first process and the runtime's notice of it. During that gap, the
+ * container no longer uses its networks.
+ */
 import type { ContainerConfig, ContainerRuntime } from '#libs/runtime';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const newsMsMax = 2_000;
 
-/** Leaves out users whose process has ended, once the runtime has noticed. */
+/** Omits the containers whose process has exited, after waiting briefly for the runtime to notice. */
 export async function withoutEnded<User extends { config: ContainerConfig }>(
   runtime: Pick<ContainerRuntime, 'get' | 'wait'>,
   users: readonly User[],
@@ -20,7 +23,7 @@ export async function withoutEnded<User extends { config: ContainerConfig }>(
   return users.filter((user) => !ended.includes(user) || runtime.get(user.config.id)?.phase === 'running');
 }
 
-/** A change in the network namespace of this process, which is nobody's once the process has ended. */
+/** Runs a change in a process's network namespace. A failure is ignored if the process has exited. */
 export async function unlessEnded(pid: number, change: () => Promise<void>): Promise<void> {
   try {
     await change();

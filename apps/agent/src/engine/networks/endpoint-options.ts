@@ -1,4 +1,4 @@
-/** `--network name=NET,driver-opt=...` and `--driver-opt`: what a container's place on a network may be told. Pure. */
+/** Per-interface driver options, from `--network name=NET,driver-opt=...` and `--driver-opt`. Pure. */
 import { EnxameError, interfaceIndexOf, type ContainerInterface } from '#libs/model';
 import { devicePattern } from './network-options.js';
 
@@ -6,7 +6,7 @@ const prefix = 'com.docker.network.endpoint.';
 const sysctlsOption = `${prefix}sysctls`;
 const nameOption = `${prefix}ifname`;
 
-/** Throws for an impossible value. Unknown options change nothing, as in Docker. */
+/** Throws for an invalid value. Unknown options are ignored, as in Docker. */
 export function checkEndpointOptions(options: Readonly<Record<string, string>>): void {
   const name = options[nameOption];
   if (name && (!devicePattern.test(name) || name === 'lo'))
@@ -17,7 +17,7 @@ export function checkEndpointOptions(options: Readonly<Record<string, string>>):
   sysctlsOf(options, 'eth0');
 }
 
-/** The place, as its options want it. */
+/** Returns the interface with the options applied. */
 export function withOptions(
   link: ContainerInterface,
   options: Readonly<Record<string, string>> | undefined,
@@ -33,12 +33,12 @@ export function withOptions(
   };
 }
 
-/** `net.ipv4.conf.IFNAME.log_martians=1,...`: of this interface alone, whatever its name comes to be. */
+/** Parses `net.ipv4.conf.IFNAME.log_martians=1,...`, replacing IFNAME with the interface's actual name. */
 function sysctlsOf(options: Readonly<Record<string, string>>, name: string): Record<string, string> {
   const entries = (options[sysctlsOption] ?? '').split(',').filter((entry) => entry !== '');
   return Object.fromEntries(
     entries.map((entry) => {
-      // The CLI writes everything in small letters.
+      // Match case-insensitively, because the CLI lowercases the option.
       const [, kind, file, value] = /^net\.((?:ipv4|ipv6|mpls)\.\w+)\.IFNAME\.(\w+)=(.+)$/i.exec(entry) ?? [];
       if (kind === undefined || value === undefined)
         throw new EnxameError(

@@ -1,4 +1,4 @@
-/** Networks that users have made on this node alone, beside the predefined ones. One file holds them all. */
+/** The user-defined networks that exist only on this node. All of them are stored in one file. */
 import type { ParentKind } from '#libs/model';
 import type { LocalNetworkItem } from '#libs/network';
 import { randomBytes } from 'node:crypto';
@@ -10,21 +10,27 @@ export interface LocalNetworkRecord extends LocalNetworkItem {
   attachable: boolean;
   labels: Record<string, string>;
   options: Record<string, string>;
-  /** As asked for, where they were. */
+  /** The IPAM options in the request, if any. */
   ipamOptions?: Record<string, string>;
-  /** How the user has written IPv6 addresses and subnets, by their usual writing: clients compare what is shown with what they sent. */
+  /**
+   * The user's spelling of IPv6 addresses and subnets, keyed by their canonical form. Clients compare the shown values
+   * with the ones that they sent.
+   */
   writings?: Record<string, string>;
-  /** The configuration network (`--config-from`) that its settings are those of. */
+  /** The configuration network (`--config-from`) that the settings came from. */
   configFrom?: string;
-  /** Who makes the network and its devices, and who gives addresses there. */
+  /** The plugin that creates the network and its devices, and the IPAM plugin that allocates its addresses. */
   plugin?: { driver: string; pool?: { driver: string; id: string } };
-  /** Made for tasks and containers of this node on a network that the cluster has under the same id. */
+  /**
+   * True if this is the node's instance of a cluster network with the same ID, created for the node's tasks and
+   * containers.
+   */
   ofCluster?: boolean;
 }
 
 const idBytes = 32;
 
-/** Of a network, or of a container's place there. */
+/** Returns the driver name of a network or of a container's interface. */
 export function driverOf({
   parent,
   plugin,

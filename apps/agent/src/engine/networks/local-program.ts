@@ -1,4 +1,4 @@
-/** Kernel program for the node's own networks: a picture of them and of the containers that run. Pure. */
+/** Computes the kernel program for the node's local networks from those networks and the running containers. Pure. */
 import type { ContainerInterface } from '#libs/model';
 import type { ContainerConfig } from '#libs/runtime';
 import type { LocalEndpoint, LocalNetworkItem, LocalProgram } from '#libs/network';
@@ -33,7 +33,7 @@ export function isIsolated({ network: { interfaces } }: ContainerConfig): boolea
   return interfaces.length > 0 && interfaces.every(({ isInternal }) => isInternal);
 }
 
-/** Sorted, by the network's id, or `bridge`. */
+/** Returns the sorted link-local addresses by network ID. The default network's key is `bridge`. */
 function linkLocalByNetwork(links: readonly ContainerInterface[]): Map<string, string[]> {
   const found = new Map<string, string[]>();
   for (const { network, linkLocalAddresses = [] } of links) {
@@ -67,7 +67,7 @@ function networkOf(
 
 function endpointOf(config: ContainerConfig, internal: ReadonlySet<string>): LocalEndpoint | undefined {
   const { interfaces, ports = [] } = config.network;
-  // Names are answered in networks that users made; on the node's own `bridge` Docker has none either.
+  // As in Docker, DNS resolves names only on user-defined networks, not on the default `bridge`.
   const addresses = interfaces.flatMap(({ address, ipv6, isIpv6Only, network }) =>
     network === undefined || (isIpv6Only && ipv6 === undefined)
       ? []
@@ -82,7 +82,8 @@ function endpointOf(config: ContainerConfig, internal: ReadonlySet<string>): Loc
           },
         ],
   );
-  // Interfaces beyond a parent device are reached there, not through the node, and nobody comes in to an internal network.
+  // Ports are not forwarded to internal networks, or to interfaces on a parent device, which are reached directly
+  // through that device.
   const routed = interfaces.filter(
     ({ parent, network }) => parent === undefined && (network === undefined || !internal.has(network.id)),
   );
@@ -115,7 +116,7 @@ function withNetwork(names: readonly string[], network: string): string[] {
   return [...names, ...names.map((name) => `${name}.${network}`)];
 }
 
-/** `NAME:ALIAS`, or `NAME` alone. */
+/** Parses `NAME:ALIAS` or `NAME` entries into a map from alias to name. */
 function linkedNames(links: readonly string[]): Record<string, string> {
   return Object.fromEntries(
     links.map((link) => {

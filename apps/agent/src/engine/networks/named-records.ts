@@ -1,4 +1,4 @@
-/** Records with unique names that one file holds all of. */
+/** Records with unique names, all stored in one file. */
 import { isMissing, makeFolderSync, replaceDurablySync } from '#libs/files';
 import type { Log } from '#libs/log';
 import { EnxameError } from '#libs/model';
@@ -18,8 +18,8 @@ export class NamedRecords<T extends { id: string; name: string }> {
   }
 
   /**
-   * A file that tells nothing is set aside, for repair by hand: the node works without these networks, and containers on
-   * them say what they miss. Any other failure stops the start.
+   * A file that cannot be parsed is moved aside for manual repair. The node then runs without these networks, and
+   * containers on them report the missing network. Any other failure stops the agent's start.
    */
   load(log: Log): void {
     const file = join(this.#folder, this.#fileName);
@@ -46,7 +46,7 @@ export class NamedRecords<T extends { id: string; name: string }> {
     return this.#records;
   }
 
-  /** Finds a record by name, id, or the unique beginning of an id. */
+  /** Finds a record by name, ID or unique ID prefix. */
   find(reference: string): T | undefined {
     const exact = this.#records.find(({ id, name }) => name === reference || id === reference);
     if (exact !== undefined || reference === '') return exact;

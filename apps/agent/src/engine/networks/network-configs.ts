@@ -1,6 +1,7 @@
 /**
- * `docker network create --config-only`: settings that this node keeps for networks made with `--config-from`. It has no
- * network itself, so each node can have a parent device and a range of addresses of its own for one network of the cluster.
+ * `docker network create --config-only`: settings that this node stores for networks created with `--config-from`. They
+ * create no network themselves. They let each node have its own parent device and address range for one cluster
+ * network.
  */
 import { EnxameError, type OwnNetworkDefaults } from '#libs/model';
 import { NamedRecords } from './named-records.js';
@@ -19,7 +20,9 @@ export class NetworkConfigs extends NamedRecords<NetworkConfigRecord> {
   }
 }
 
-/** The request with the settings it refers to in their places, or with the node's options for its driver. */
+/**
+ * Returns the request merged with its `--config-from` settings, or else with the node's default options for its driver.
+ */
 export function withConfig(
   body: LocalNetworkCreateDto,
   configs: Pick<NetworkConfigs, 'find'>,

@@ -1,4 +1,4 @@
-/** The body of `POST /networks/create`, as far as a network of this node alone is concerned. */
+/** The fields of `POST /networks/create` that apply to a local network. */
 import 'reflect-metadata';
 import { OptionalTexts } from '#libs/docker-api';
 import { EnxameError, invalidArgument } from '#libs/model';
@@ -41,20 +41,20 @@ export class LocalNetworkCreateDto {
   @OptionalTexts() Labels?: Record<string, string> | null;
 }
 
-/** Whether the body asks for a network of this node alone. The rest is the cluster's. */
+/** Returns whether the body asks for a local network rather than a cluster network. */
 export function isLocalRequest(body: { Driver?: unknown; Scope?: unknown }): boolean {
   if (body.Scope === 'swarm') return false;
   return body.Driver === undefined || body.Driver === '' || body.Driver !== 'overlay';
 }
 
-/** Everybody else's is a plugin's. */
+/** Any driver that is not built in is a plugin. */
 export function isPluginDriver(driver: string | undefined): driver is string {
   return driver !== undefined && driver !== '' && !localDrivers.includes(driver);
 }
 
-/** Refuses unsupported settings by name. Addresses and options are checked where they are read. */
+/** Throws an error that names any unsupported setting. Addresses and options are checked where they are parsed. */
 export function checkLocalRequest(body: LocalNetworkCreateDto): void {
-  // Docker takes any other characters.
+  // Docker accepts any name that is not blank.
   if (body.Name.trim() === '')
     throw new EnxameError('invalid-argument', `invalid name: ${JSON.stringify(body.Name)}: name is empty`);
   const driver = body.Driver || 'bridge';

@@ -1,4 +1,4 @@
-/** `docker network create` for a network of this node alone: from what was asked for to the network's record. */
+/** `docker network create` for a local network: converts the request into the network's record. */
 import { EnxameError, isEnxameError } from '#libs/model';
 import {
   checkAddresses,
@@ -22,21 +22,21 @@ import {
 } from './network-options.js';
 import { bridgeOf, parentOf } from './network-parent.js';
 
-/** All but 255.0.0.0/8, whose last address is everybody's. */
+/** The number of /16 subnets in class E, excluding 255.0.0.0/8, which contains the broadcast address. */
 const unseenSubnetsMax = 15 * 256;
 
 export interface NetworkCreateContext {
   network: Pick<NodeNetwork, 'findBridge' | 'findSubnet' | 'findIpv6Subnet'>;
   networks: LocalNetworks;
   plugins: Pick<NodePlugins, 'managed' | 'networks'>;
-  /** Absent: the plugin is asked, if there is one. */
+  /** If absent, the network's plugin, if any, is asked for its scope. */
   pluginScope?: PluginScope;
   nowMs(): number;
-  /** This node's part of a network of the cluster. */
+  /** True if this is the node's instance of a cluster network. */
   isOfCluster?: boolean;
 }
 
-/** Throws what is wrong with the request, by field. */
+/** Throws an error that names the invalid field. */
 export async function recordOf(
   body: LocalNetworkCreateDto,
   { network, networks, plugins, pluginScope, nowMs, isOfCluster = false }: NetworkCreateContext,
@@ -49,13 +49,13 @@ export async function recordOf(
   const parent = parentAsked(body.Driver, options);
   const hasIpv6 = body.EnableIPv6 ?? asksForIpv6(options);
   const hasIpv4 = body.EnableIPv4 ?? asksForIpv4(options);
-  // Beyond a parent device containers may look for addresses themselves.
+  // On a parent device, containers may obtain addresses themselves.
   if (!hasIpv4 && !hasIpv6 && parent === undefined)
     throw new EnxameError('invalid-argument', 'IPv4 or IPv6 must be enabled');
   const bridgeOptions = parent === undefined && driver === undefined ? bridgeOptionsOf(options) : undefined;
   const asked = addressesAsked(body, { hasIpv4, hasIpv6 });
   const further = asked.further.map((config) => planOf(config, config.Subnet ?? ''));
-  // Subnets beyond a parent device are not this node's to give out.
+  // The node does not allocate a given subnet on a parent device, because that subnet belongs to the outside network.
   const findSubnet = (subnet?: string): Promise<string> | string =>
     parent !== undefined && subnet !== undefined ? subnet : network.findSubnet(subnet);
   const findIpv6Subnet = (subnet?: string): Promise<string> | string =>
@@ -89,7 +89,7 @@ export async function recordOf(
       ? {}
       : { parent: parentOf(parent, { networkId: id, networks: networks.list(), hasDevice }) }),
     ...(bridge === undefined ? {} : { bridge }),
-    // A device that was made for the network leads nowhere.
+    // Without a parent option, the network gets a dummy device that leads nowhere, so it is internal.
     internal: (body.Internal ?? false) || (parent !== undefined && parent.device === undefined),
     attachable: body.Attachable ?? false,
     labels: body.Labels ?? {},
@@ -100,7 +100,7 @@ export async function recordOf(
   };
 }
 
-/** On a network that is the same on all nodes, two of them must not give one address. */
+/** On a network that spans all nodes, two nodes must not assign the same address. */
 function requireOwnRange(driver: string, { IPAM }: LocalNetworkCreateDto, isOfCluster: boolean): void {
   if (!isOfCluster)
     throw new EnxameError(
@@ -115,7 +115,7 @@ function requireOwnRange(driver: string, { IPAM }: LocalNetworkCreateDto, isOfCl
     );
 }
 
-/** Of the addresses that no network uses (RFC 1112, class E), for a network without IPv4. */
+/** Finds a placeholder subnet for a network without IPv4, among the reserved class E addresses (RFC 1112). */
 async function unseenSubnet(findSubnet: (subnet: string) => Promise<string> | string): Promise<string> {
   for (let number = 0; number < unseenSubnetsMax; number++) {
     try {
@@ -130,7 +130,7 @@ async function unseenSubnet(findSubnet: (subnet: string) => Promise<string> | st
   );
 }
 
-/** The subnet that an address plugin gives; undefined where the node does. */
+/** Requests a subnet from the IPAM plugin. Undefined if the node allocates the subnet itself. */
 async function poolOf(
   { IPAM }: LocalNetworkCreateDto,
   plugins: NetworkCreateContext['plugins'],
@@ -156,7 +156,7 @@ function parentAsked(
   return driver === 'macvlan' || driver === 'ipvlan' ? parentOptionsOf(driver, options) : undefined;
 }
 
-/** Addresses of the request. Those of a family that the network does not have mean nothing, as in Docker. */
+/** Returns the requested addresses. As in Docker, those of a disabled address family are ignored. */
 function addressesAsked(
   { IPAM: ipam }: LocalNetworkCreateDto,
   { hasIpv4, hasIpv6 }: { hasIpv4: boolean; hasIpv6: boolean },

@@ -1,4 +1,4 @@
-/** `connect` and `disconnect` of networks: also what starts and ends of containers mean for them. */
+/** The `connect` and `disconnect` events of networks, including those that a container's start and exit cause. */
 import type { ContainerInterface } from '#libs/model';
 import type { ContainerConfig, ContainerRuntime } from '#libs/runtime';
 import type { EngineNotice, Notify } from '../events/notices.js';
@@ -22,7 +22,10 @@ export function useNotice(
   return { type: 'network', action, id, attributes: { container: containerId, name, type } };
 }
 
-/** Events of a container's networks at its start or end. Tasks have none: their networks are their service's affair. */
+/**
+ * Returns the network events for a container's start or exit. Tasks have none, because their service manages their
+ * networks.
+ */
 export function useNotices(action: UseAction, config: ContainerConfig, ids: PredefinedIds): EngineNotice[] {
   const { id, labels, namespaces, network } = config;
   if ('com.docker.swarm.task.id' in labels || namespaces?.network !== undefined) return [];
@@ -38,7 +41,7 @@ export function useNotices(action: UseAction, config: ContainerConfig, ids: Pred
   ];
 }
 
-/** Tells of all starts, or of all ends. Returns the way to stop. */
+/** Emits network events for every container start, or for every exit. Returns a function that unsubscribes. */
 export function watchNetworkUse(
   on: 'start' | 'die',
   runtime: Pick<ContainerRuntime, 'watch' | 'get'>,

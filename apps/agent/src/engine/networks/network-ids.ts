@@ -1,4 +1,4 @@
-/** Ids that follow from what they name, so that they are the same after every start. */
+/** IDs that are derived by hashing, so that they stay the same across restarts. */
 import type { NodeConfig } from '#libs/model';
 import { createHash } from 'node:crypto';
 import type { PredefinedIds } from './network-events.js';
@@ -11,17 +11,17 @@ export function predefinedNetworkIds({
   return { bridge: id('bridge'), host: id('host'), none: id('none') };
 }
 
-/** The beginning of an id, as lists show it. Fewer characters may be another network's name. */
+/** The length of the ID prefix that lists show. A shorter prefix could be another network's name. */
 const shownIdLength = 12;
 
-/** Which of them a client means by a name, an id or the beginning of one. */
+/** Finds a predefined network by name, ID or ID prefix. */
 export function predefinedNetwork(ids: PredefinedIds, reference: string): keyof PredefinedIds | undefined {
   const isMeant = (name: keyof PredefinedIds): boolean =>
     name === reference || (reference.length >= shownIdLength && ids[name].startsWith(reference));
   return (['bridge', 'host', 'none'] as const).find(isMeant);
 }
 
-/** Id of a container's place on a network. */
+/** Returns the ID of a container's endpoint on a network. */
 export function endpointId(containerId: string, networkId: string): string {
   return sha256(`${containerId}/${networkId}`);
 }

@@ -1,6 +1,6 @@
 /**
- * Makes and removes networks of this node: those of its users, and the node's part of a network that the cluster has with a
- * driver other than overlay. That part is made for the first container on it and goes with the last.
+ * Creates and removes this node's networks: user-defined ones, and the node's instances of cluster networks whose
+ * driver is not overlay. Such an instance is created for its first container and removed with its last.
  */
 import { Turns } from '#libs/concurrency';
 import { EnxameError, type ContainerId, type NodeLocalNetwork, type OwnNetworkDefaults } from '#libs/model';
@@ -22,7 +22,7 @@ export interface NetworkMakerOptions {
   driverOptions?: OwnNetworkDefaults['driverOptions'] | undefined;
   runtime: Pick<ContainerRuntime, 'list' | 'watch'>;
   plugins: Pick<NodePlugins, 'managed' | 'networks'>;
-  /** Brings the kernel to the list of networks. */
+  /** Applies the list of networks to the kernel. */
   apply(): Promise<void>;
   notify: Notify;
   nowMs(): number;
@@ -31,9 +31,9 @@ export interface NetworkMakerOptions {
 
 export class NetworkMaker {
   readonly #options: NetworkMakerOptions;
-  /** Serialises the making of networks: each gets a subnet that those before it do not have. */
+  /** Serializes network creation, so that no two networks get the same subnet. */
   readonly #turns = new Turns();
-  /** Containers that are being made, by what they need of the cluster's networks. */
+  /** The IDs of the cluster networks that each container being created needs. */
   readonly #awaited = new Map<ContainerId, string[]>();
   #unwatch: (() => void) | undefined;
 
@@ -52,14 +52,16 @@ export class NetworkMaker {
     this.#unwatch?.();
   }
 
-  /** `docker network create`: the new network's id. `pluginScope`: what its plugin has said already. */
+  /**
+   * `docker network create`. Returns the new network's ID. `pluginScope` is the plugin's scope, if it is already known.
+   */
   create(body: LocalNetworkCreateDto, pluginScope?: PluginScope): Promise<string> {
     return this.#turns.take(async () => {
       const { networks, configs, network } = this.#options;
       const { Name: name } = body;
       if (predefinedNames.includes(name))
         throw new EnxameError('forbidden', `operation is not permitted on predefined ${name} network`);
-      // The cluster's networks as the node was last told, so that networks can be made without a leader.
+      // Use the last known list of cluster networks, so that networks can be created without a leader.
       const others = [...networks.list(), ...configs.list(), ...network.clusterNetworks()];
       if (others.some((other) => other.name === name))
         throw new EnxameError('conflict', `network with name ${name} already exists`);
@@ -107,7 +109,7 @@ export class NetworkMaker {
       await this.#createByPlugin(record);
     } catch (error) {
       networks.remove(record.id);
-      // A network that the kernel refused must not be in its way any longer.
+      // Apply again, to remove the failed network from the kernel's program.
       await apply().catch(() => undefined);
       await this.#releasePool(record).catch(() => undefined);
       throw error;
@@ -116,7 +118,10 @@ export class NetworkMaker {
     return record;
   }
 
-  /** Makes this node's part of the networks, unless it is there. It is kept until `settled`, then while a container has it. */
+  /**
+   * Creates the node's instances of the networks if they are missing. They are kept until `settled`, and after that
+   * while a container uses them.
+   */
   async require(containerId: ContainerId, wanted: readonly NodeLocalNetwork[]): Promise<void> {
     const before = this.#awaited.get(containerId) ?? [];
     this.#awaited.set(containerId, [...before, ...wanted.map(({ id }) => id as string)]);
@@ -128,7 +133,7 @@ export class NetworkMaker {
     }
   }
 
-  /** The container's record is there, or never will be. */
+  /** Called when the runtime has stored the container's record, or has failed to. */
   settled(containerId: ContainerId): void {
     if (this.#awaited.delete(containerId)) this.#sweep();
   }
@@ -142,7 +147,7 @@ export class NetworkMaker {
     this.#tell(record, 'destroy');
   }
 
-  /** Throws while a network is made from it. */
+  /** Throws if a network uses the configuration. */
   removeConfig({ id, name }: NetworkConfigRecord): void {
     const user = this.#options.networks
       .list()
@@ -152,7 +157,7 @@ export class NetworkMaker {
     this.#options.configs.remove(id);
   }
 
-  /** `gone`: a container that the runtime may still list. */
+  /** Removes unused instances of cluster networks. `gone` is a removed container that the runtime may still list. */
   #sweep(gone?: ContainerId): void {
     const { networks, runtime, log } = this.#options;
     const unused = (): LocalNetworkRecord[] => {
@@ -193,7 +198,7 @@ export class NetworkMaker {
 
   #tell(record: LocalNetworkRecord, action: string): void {
     const { id, name, ofCluster } = record;
-    // The manager tells of the cluster's networks.
+    // The manager emits the events of cluster networks.
     if (ofCluster) return;
     this.#options.notify({ type: 'network', action, id, attributes: { name, type: driverOf(record) } });
   }

@@ -1,4 +1,4 @@
-/** `docker network create -o`: what Docker's drivers understand, as what a network of ours is. Pure. */
+/** Parses the options of Docker's network drivers (`docker network create -o`) into our network settings. Pure. */
 import { EnxameError, type ParentKind, invalidArgument } from '#libs/model';
 import { parseIpv4 } from '#libs/network';
 
@@ -9,7 +9,7 @@ export interface BridgeOptions {
   mtu?: number;
   /** Prefix of interface names in containers. */
   interfacePrefix?: string;
-  /** Where ports are published that name no address. */
+  /** The default host address for published ports. */
   hostAddress?: string;
   isClosed: boolean;
   keepsSource: boolean;
@@ -68,7 +68,7 @@ export function bridgeOptionsOf(options: Options): BridgeOptions {
   };
 }
 
-/** Compose files of before there was a field for it say it this way. */
+/** Older Compose files, which had no field for IPv6, enable it with this option. */
 export function asksForIpv6(options: Options): boolean {
   return truthOf(options, names.ipv6, false);
 }
@@ -77,7 +77,7 @@ export function asksForIpv4(options: Options): boolean {
   return truthOf(options, names.ipv4, true);
 }
 
-/** Absent: a device is to be made for the network alone. */
+/** If `device` is absent, a dummy device is created for the network. */
 export interface ParentOptions {
   device?: string;
   kind: ParentKind;
@@ -122,7 +122,7 @@ function matching(options: Options, name: string, pattern: RegExp): string | und
   return value;
 }
 
-/** The words that Go takes for truth values. */
+/** Parses a boolean as Go does. */
 function truthOf(options: Options, name: string, otherwise: boolean): boolean {
   const value = matching(options, name, /^(1|t|true|0|f|false)$/i);
   return value === undefined ? otherwise : /^[1t]/i.test(value);

@@ -1,4 +1,7 @@
-/** Devices of the node that networks lie beyond or are called by: there already, or made for them. */
+/**
+ * Chooses the node device for a network: its parent interface or its bridge, which may exist already or have to be
+ * created.
+ */
 import { EnxameError } from '#libs/model';
 import type { LocalNetworkItem, NetworkBridge, NetworkParent } from '#libs/network';
 import type { BridgeOptions, ParentOptions } from './network-options.js';
@@ -12,7 +15,7 @@ export interface ParentContext {
   hasDevice(name: string): boolean;
 }
 
-/** Throws when another network has the device, or when there is none and none can be made. */
+/** Throws if another network uses the device, or if the device does not exist and cannot be created. */
 export function parentOf({ device, kind }: ParentOptions, context: ParentContext): NetworkParent {
   if (device === undefined) return { device: `dm-${context.networkId.slice(0, 12)}`, kind, made: {} };
   if (device === 'lo')
@@ -37,7 +40,7 @@ export function parentOf({ device, kind }: ParentOptions, context: ParentContext
 
 interface BridgeContext extends Omit<ParentContext, 'networkId'> {
   hasIpv6: boolean;
-  /** The node's name for the bridge. Undefined: the network must be routed. */
+  /** The node's own name for the bridge. Undefined if the network must be routed. */
   ownDevice: string | undefined;
 }
 
@@ -66,7 +69,10 @@ export function bridgeOf(
   return { device, isMade, ...(isSwitched ? { isSwitched } : {}) };
 }
 
-/** The kernel has been told of the network: it may lack what makes VLANs. */
+/**
+ * Throws if the parent device is still missing after the network was applied, which means that the kernel lacks VLAN
+ * support.
+ */
 export function requireParent({ parent }: LocalNetworkItem, hasDevice: (name: string) => boolean): void {
   if (parent === undefined || parent.kind === 'moved' || hasDevice(parent.device)) return;
   throw new EnxameError(

@@ -42,7 +42,7 @@ export async function pruneClusterNetworks(
     if (network.Ingress || forRollbacks.has(network.Id)) continue;
     const candidate = { labels: network.Labels ?? {}, createdAtMs: Date.parse(network.Created) };
     if (!isPrunable(candidate)) continue;
-    // A network that came into use since the list was read is refused and stays.
+    // If the network has come into use since it was listed, the manager refuses to remove it.
     const answer = await call('DELETE', `/networks/${network.Id}`);
     if (answer.status < 300) removed.push(network.Name);
   }

@@ -1,4 +1,4 @@
-/** `/networks`: the node's predefined ones, those its users made, and the cluster's, which the manager keeps. */
+/** `/networks`: the node's predefined and user-defined networks, and the cluster networks that the manager stores. */
 import {
   exchangeOf,
   labelsMatch,
@@ -50,7 +50,7 @@ interface NetworkAsked {
   ConfigOnly?: unknown;
 }
 
-/** The plugin that is to make the network. */
+/** Returns the plugin that should create the network, if any. */
 function pluginAsked({ Driver: driver, ConfigOnly }: NetworkAsked): string | undefined {
   const isOfPlugin = typeof driver === 'string' && driver !== 'overlay' && isPluginDriver(driver);
   return isOfPlugin && ConfigOnly !== true ? driver : undefined;
@@ -120,7 +120,7 @@ export function networkRoutes(options: NetworkRouteOptions): Route[] {
 
   const list: Route['handler'] = async (request, response) => {
     const filters = parseFilters(request.query.get('filters'), networkFilterNames);
-    // A manager lists the cluster's networks itself.
+    // On a manager node, the cluster networks come from the manager's list instead.
     const records = networks.list().filter((record) => !(record.ofCluster && forward.hasManager()));
     const all = [...predefined, ...records.map(ownOf), ...configs.list().map(ofConfig), ...ofCluster()];
     const own = all.filter(
@@ -142,7 +142,7 @@ export function networkRoutes(options: NetworkRouteOptions): Route[] {
 
   return [
     { method: 'GET', path: '/networks', handler: list },
-    // Docker answers this one of its lists with a slash behind, too.
+    // Docker also serves this list with a trailing slash.
     { method: 'GET', path: '/networks/', handler: list },
     {
       method: 'GET',
@@ -171,14 +171,15 @@ export function networkRoutes(options: NetworkRouteOptions): Route[] {
         const asked = (body ?? {}) as NetworkAsked;
         const plugin = pluginAsked(asked);
         const pluginScope = plugin === undefined ? undefined : await options.plugins.networks.scopeOf(plugin);
-        // Networks of a plugin for all nodes are the cluster's, whatever scope was asked for.
+        // A network of a plugin with global scope belongs to the cluster, whatever scope was requested.
         if (!isLocalRequest(asked) || (forward.hasManager() && pluginScope === 'global')) {
           const isTaken = [...networks.list(), ...configs.list()].some(({ name }) => name === asked.Name);
           if (isTaken) throw new EnxameError('conflict', `network with name ${asked.Name} already exists`);
           return forward.pass(exchange);
         }
         const own = validateBody(LocalNetworkCreateDto, body);
-        // Clients of a manager see both kinds in one list. Without a leader there is no answer, and the name is free.
+        // A manager lists local and cluster networks together, so their names must not clash. Without a leader, the
+        // name counts as free.
         if (forward.hasManager() && (await options.cluster.findNetwork(own.Name))?.name === own.Name)
           throw new EnxameError('conflict', `network with name ${own.Name} already exists`);
         response.json(201, { Id: await maker.create(own, pluginScope), Warning: '' });
@@ -214,7 +215,8 @@ export function networkRoutes(options: NetworkRouteOptions): Route[] {
           maker.removeConfig(own.settings);
           return response.empty(204);
         }
-        // Only a manager could know more of them: elsewhere it is a wrong name, as for GET, and clients go on at a 404.
+        // Only a manager could know other networks. On other nodes, return 404 as GET does, because clients continue
+        // after a 404.
         if (own === undefined && !forward.hasManager())
           throw new EnxameError('not-found', `network ${reference} not found`);
         if (own?.record === undefined || own.record.ofCluster) return forward.pass(exchangeOf(request));
@@ -232,7 +234,7 @@ export function networkRoutes(options: NetworkRouteOptions): Route[] {
     },
   ];
 
-  /** The manager knows a network of the cluster, and this node which of its containers are on it. */
+  /** Adds this node's containers to the manager's view of a cluster network. */
   function withOwnUsers(shown: { Id: string }): object {
     const item = options.network.clusterNetworks().find(({ id }) => id === shown.Id);
     const users = item === undefined ? [] : usersOfCluster(containers.running(), item);

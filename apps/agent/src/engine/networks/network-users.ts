@@ -14,7 +14,10 @@ export function usersOf(running: Running, networkId: string): NetworkUser[] {
   return usersBy(running, ({ network }) => network?.id === networkId);
 }
 
-/** Containers on a network of the cluster. Tasks know its subnet alone. */
+/**
+ * Returns the containers on a cluster network. Tasks are matched by subnet, because their interfaces have no network
+ * ID.
+ */
 export function usersOfCluster(running: Running, item: NetworkItem): NetworkUser[] {
   return usersBy(
     running,

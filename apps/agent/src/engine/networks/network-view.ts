@@ -1,4 +1,4 @@
-/** A network that this node can show by itself, as Docker shows it. */
+/** Presents, in Docker's format, the networks that this node knows without asking a manager. */
 import { rfc3339Nano } from '#libs/docker-api';
 import type { NetworkItem } from '#libs/model';
 import {
@@ -39,7 +39,7 @@ export function scopeOf({
   return item || record?.ofCluster ? 'swarm' : 'local';
 }
 
-/** `bridge`: addresses of the node's own network. */
+/** `bridge` has the addresses of the node's default network. */
 export function presentNetwork(
   own: OwnNetwork,
   { withUsers, bridge }: { withUsers: boolean; bridge: BridgePlan | undefined },
@@ -71,7 +71,10 @@ export function presentNetwork(
   };
 }
 
-/** `Status` of API 1.52, for networks of one node: no node sees all addresses of an overlay. */
+/**
+ * Returns the `Status` field of API 1.52. Only local networks have it, because no node sees all addresses of an
+ * overlay.
+ */
 export function presentStatus(own: OwnNetwork, bridge: BridgePlan | undefined): { Status?: object } {
   if (own.item !== undefined || own.settings !== undefined) return {};
   const used = own.users().flatMap(({ link }) => [link.address, link.ipv6?.address ?? '']);
@@ -114,7 +117,7 @@ function addressing({ driver, record, item }: OwnNetwork, bridge: BridgePlan | u
       ...(record.ipv6 ? [record.ipv6] : []),
       ...(record.further ?? []),
     ];
-    // Those of IPv4 come first.
+    // IPv4 subnets come first.
     return plans
       .sort((a, b) => Number(isIpv6(a.subnet)) - Number(isIpv6(b.subnet)))
       .map((plan) => presentPlan(plan, record.writings));

@@ -1,4 +1,4 @@
-/** `-p` and `-P`: from what a client asked for to ports of the node. Pure; what is taken is an argument. */
+/** `-p` and `-P`: converts a client's request into host ports. Pure: the caller says which ports are taken. */
 import { atOnce } from '#libs/concurrency';
 import { EnxameError, type ContainerInterface, invalidArgument } from '#libs/model';
 import { formatIpv6, isIpv6, parseIpv4, parseIpv6 } from '#libs/network';
@@ -10,12 +10,12 @@ const anyPortLast = 60_999;
 const portLast = 65_535;
 
 export interface PortRequest {
-  /** `80/tcp` to where on the node. */
+  /** Maps a container port, such as `80/tcp`, to its host bindings. */
   bindings: Record<string, unknown>;
   publishAll: boolean;
-  /** `80/tcp`, of the client and of the image. */
+  /** The ports that the request and the image expose, such as `80/tcp`. */
   exposed: readonly string[];
-  /** Address for ports that name none. Absent: every address of the node. */
+  /** The default host address. If absent, ports are published on every address of the node. */
   hostAddress?: string;
 }
 
@@ -23,7 +23,7 @@ type Protocol = ContainerPort['protocol'];
 
 interface Binding {
   hostAddress?: string;
-  /** Range of ports; both zero: any. */
+  /** The range of host ports. If both ends are zero, any port will do. */
   first: number;
   last: number;
 }
@@ -31,12 +31,12 @@ interface Binding {
 export type HostPort = Pick<ContainerPort, 'protocol' | 'hostAddress' | 'hostPort'>;
 export type IsTaken = (port: HostPort) => boolean;
 
-/** Ports asked for by number are given as they are: whether they are free shows when the container starts. */
+/** Explicit port numbers are returned unchecked. Whether they are free is checked when the container starts. */
 export function portsOf(request: PortRequest, isTaken: IsTaken): ContainerPort[] {
   return atOnce(choosePorts(request, isTaken));
 }
 
-/** The same in steps: there may be tens of thousands. */
+/** Like `portsOf`, but yields after each port, because there may be tens of thousands. */
 export function* choosePorts(request: PortRequest, isTaken: IsTaken): Generator<undefined, ContainerPort[]> {
   const wanted: { port: ReturnType<typeof parsePort>; binding: Binding }[] = [];
   const anywhere = request.hostAddress === undefined ? {} : { hostAddress: request.hostAddress };
@@ -53,9 +53,9 @@ export function* choosePorts(request: PortRequest, isTaken: IsTaken): Generator<
   }
   const ports: ContainerPort[] = [];
   const own = new PortIndex();
-  // Last port found for each kind of request: the search for the next one goes on there.
+  // The last port chosen for each protocol and address. The next search continues from there.
   const lastAny = new Map<string, number>();
-  // Numbers first, so that what may be any port keeps away from them.
+  // Assign explicit numbers first, so that automatically chosen ports avoid them.
   wanted.sort((a, b) => Number(a.binding.first === 0) - Number(b.binding.first === 0));
   for (const { port, binding } of wanted) {
     const base = {
@@ -75,7 +75,7 @@ export function* choosePorts(request: PortRequest, isTaken: IsTaken): Generator<
   return ports.sort((a, b) => a.containerPort - b.containerPort || (a.protocol < b.protocol ? -1 : 1));
 }
 
-/** The port request of a container that leaves ports of the node to choose. */
+/** Returns the container's port request if it leaves the choice of any host port to the node. */
 export function openRequestOf({ inspect }: Pick<ContainerConfig, 'inspect'>): PortRequest | undefined {
   const host = (inspect?.hostConfig ?? {}) as Record<string, unknown>;
   const shown = (inspect?.config ?? {}) as { ExposedPorts?: object };
@@ -87,7 +87,7 @@ export function openRequestOf({ inspect }: Pick<ContainerConfig, 'inspect'>): Po
   return leavesChoice(request) ? request : undefined;
 }
 
-/** Whether a port has no number, or several to choose from. */
+/** Returns whether any binding has no host port, or a range of them. */
 export function leavesChoice({ publishAll, bindings }: PortRequest): boolean {
   const isOpen = (binding: unknown): boolean => {
     const { HostPort = '' } = (binding ?? {}) as { HostPort?: unknown };
@@ -112,7 +112,7 @@ function choose(
   throw new EnxameError('internal', 'all ports are allocated');
 }
 
-/** Ports by their numbers: a container may have tens of thousands. */
+/** Indexes ports by number, because a container may have tens of thousands. */
 export class PortIndex {
   readonly #ports = new Map<string, HostPort[]>();
 
@@ -151,8 +151,8 @@ const everyIpv4 = '0.0.0.0';
 const everyIpv6 = '::';
 
 /**
- * The ports that lead to a container, those of every address once for each address family. A network beyond a device of
- * the node is reached there: nothing of the node leads to it.
+ * Returns the published ports that reach a container. A port on all addresses is listed once for each address family.
+ * Interfaces on a parent device are reached directly, so the node forwards no ports to them.
  */
 export function openPorts(
   { ports = [], interfaces }: Pick<ContainerNetwork, 'ports' | 'interfaces'>,
@@ -166,7 +166,10 @@ export function openPorts(
   return ports.flatMap((port) => (answers(port) ? [port, { ...port, hostAddress: everyIpv6 }] : [port]));
 }
 
-/** Where the kernel does not translate itself, the node answers for containers, and does not speak SCTP. */
+/**
+ * Rejects SCTP ports that the kernel cannot translate. The node's proxy would have to handle them, and it does not
+ * support SCTP.
+ */
 export function refuseUnreachable(
   ports: readonly ContainerPort[],
   interfaces: readonly ContainerInterface[],
@@ -181,7 +184,7 @@ export function refuseUnreachable(
   }
 }
 
-/** `127.0.0.1:80`, `[::]:80`. */
+/** Formats an address and port as `127.0.0.1:80` or `[::]:80`. */
 export function addressAndPort(address: string, port: number): string {
   return isIpv6(address) ? `[${address}]:${port}` : `${address}:${port}`;
 }

@@ -8,7 +8,7 @@ import { addressAndPort, type HostPort } from './port-bindings.js';
 
 export const portInUse = 'address already in use';
 
-/** Why a program of the node could not listen there: `portInUse`, other words, or undefined. */
+/** Tries to bind the port. Returns `portInUse` or another reason if that fails, and undefined otherwise. */
 export async function bindFailure({
   protocol,
   hostAddress = '0.0.0.0',

@@ -1,9 +1,12 @@
-/** Addresses that containers of this node have or were promised: asked at every create, among thousands. */
+/**
+ * The addresses that this node's containers have or have reserved. Lookups must be fast: every create does one, and
+ * there may be thousands of containers.
+ */
 import type { ContainerId } from '#libs/model';
 
 export class TakenAddresses {
   readonly #of = new Map<ContainerId, readonly string[]>();
-  /** How many have it: after a change of networks, two containers may for a while. */
+  /** The number of containers with each address. After a network change, two containers may briefly share one. */
   readonly #owners = new Map<string, number>();
 
   has(address: string): boolean {

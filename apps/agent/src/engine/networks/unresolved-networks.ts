@@ -1,8 +1,14 @@
-/** Unresolved networks do not exist yet when a container is made. Its start finds them, or fails. */
+/**
+ * An unresolved network is one that does not exist when a container is created. The container's start resolves it, or
+ * fails.
+ */
 import { interfaceIndexOf, type ContainerInterface } from '#libs/model';
 import { placeOf, type AttachRequest } from './container-interfaces.js';
 
-/** Interface that keeps a request until its network is there. `gateway`: where the node is reached until then. */
+/**
+ * Returns a placeholder interface that stores the request until its network exists. `gateway` is the node's address
+ * until then.
+ */
 export function unresolvedInterface(
   request: AttachRequest,
   index: number,
@@ -32,7 +38,7 @@ export function unresolvedInterface(
   };
 }
 
-/** The request that `unresolvedInterface` was made of. */
+/** Recovers the request that was passed to `unresolvedInterface`. */
 export function requestOfUnresolved(link: ContainerInterface): { request: AttachRequest; index: number } {
   const { network, address, ipv6, linkLocalAddresses, macAddress, gatewayPriority, driverOptions } = link;
   const { name = '', aliases = [], links } = network ?? {};

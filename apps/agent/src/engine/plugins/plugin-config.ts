@@ -77,7 +77,7 @@ export class PluginConfigDto {
 interface Named {
   Name: string;
   Description: string;
-  /** Null or fields that `docker plugin set` may change. */
+  /** The fields that `docker plugin set` may change, or null. */
   Settable: string[] | null;
 }
 
@@ -92,12 +92,12 @@ export interface PluginDevice extends Named {
   Path: string | null;
 }
 
-/** With every field, as Docker shows and stores it. */
+/** A plugin's configuration with all fields filled in, as Docker shows and stores it. */
 export interface PluginConfig {
   DockerVersion?: string;
   Description: string;
   Documentation: string;
-  /** `docker.volumedriver/1.0` */
+  /** `Types` has entries such as `docker.volumedriver/1.0`. */
   Interface: { Types: string[]; Socket: string; ProtocolScheme?: string };
   Entrypoint: string[];
   WorkDir: string;
@@ -110,7 +110,7 @@ export interface PluginConfig {
   Mounts: PluginMount[] | null;
   Env: (Named & { Value: string | null })[] | null;
   Args: Named & { Value: string[] | null };
-  /** Its layers, once it is made. */
+  /** The plugin's layers. Set once the plugin has been created. */
   rootfs?: { type?: string; diff_ids?: string[] };
 }
 
@@ -125,7 +125,7 @@ export function readPluginConfig(bytes: Buffer): PluginConfig {
   const given = validateBody(PluginConfigDto, document);
   const { Interface: face = {}, Linux: linux = {}, Args: args = {} } = given;
   const socket = face.Socket ?? '';
-  // It becomes a part of a path on the node.
+  // The name becomes part of a path on the node.
   if (socket.includes('/') || socket === '..')
     throw new EnxameError(
       'invalid-argument',
@@ -170,7 +170,7 @@ function named({ Name = '', Description = '', Settable }: NamedDto): Named {
   return { Name, Description, Settable: Settable ?? null };
 }
 
-/** `volumedriver` of `docker.volumedriver/1.0`. */
+/** Returns the capability names, such as `volumedriver` for `docker.volumedriver/1.0`. */
 export function capabilitiesOf({ Interface: { Types } }: PluginConfig): string[] {
   return Types.flatMap((type) => /^docker\.([^/]+)/.exec(type)?.[1]?.toLowerCase() ?? []);
 }

@@ -6,15 +6,15 @@ import { tmpfsOf } from '../containers/request/tmpfs-options.js';
 import type { PluginMount } from './plugin-config.js';
 import type { PluginRecord } from './plugin-disk.js';
 
-/** Folders of the node. */
+/** A plugin's directories on the node. */
 export interface PluginPlaces {
-  /** The plugin's own files. */
+  /** The plugin's root file system. */
   root: string;
-  /** With its socket. */
+  /** Holds the plugin's socket. */
   run: string;
-  /** With the pipes of logs that it gets. */
+  /** Holds the pipes through which a log plugin receives logs. */
   logs: string;
-  /** Where what the plugin mounts shows on the node. */
+  /** Where the plugin's mounts are propagated to on the node. */
   propagated: string;
   /** Stands in for `/var/lib/docker/plugins`, where many plugins keep their state. */
   state: string;
@@ -28,7 +28,7 @@ const variables = ['PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin
 const stopGraceMs = 10_000;
 const logBytesMax = 1024 * 1024;
 
-/** Throws `invalid-argument` for what cannot be mounted. */
+/** Throws `invalid-argument` for an invalid mount. */
 export function containerOfPlugin(
   { id, name, config, settings }: PluginRecord,
   places: PluginPlaces,
@@ -72,7 +72,7 @@ export function containerOfPlugin(
     security: {
       capabilitiesAdd: config.Linux.Capabilities ?? [],
       capabilitiesDrop: [],
-      // As with Docker: a plugin's rights are those that were granted to it.
+      // As in Docker, a plugin is limited only by the privileges that were granted to it.
       seccomp: { mode: 'unconfined' },
       appArmorProfile: 'unconfined',
       noNewPrivileges: false,

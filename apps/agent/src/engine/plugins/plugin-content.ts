@@ -1,4 +1,4 @@
-/** Plugins as registries and `docker plugin create` have them: a configuration and layers below a manifest. */
+/** A plugin's content, as in registries and `docker plugin create`: a manifest with a configuration and layers. */
 import { dockerVersion } from '#libs/configuration';
 import {
   choosePlatform,
@@ -27,7 +27,7 @@ const configBytesMax = 4 * 1024 * 1024;
 const membersMax = 1_000_000;
 const indexDepthMax = 4;
 
-/** What is stored of a plugin, for as long as `work` holds it. */
+/** A plugin's stored blobs, which are kept as long as `work` holds them. */
 export interface PluginContent {
   config: PluginConfig;
   manifest: Digest;
@@ -50,7 +50,7 @@ export async function createContent(work: ImageWork, archive: AsyncIterable<Buff
   const config: PluginConfig = {
     ...readPluginConfig(found.config),
     DockerVersion: dockerVersion,
-    // As Docker's own: the digest of what is compressed.
+    // Like Docker, use the digest of the compressed layer.
     rootfs: { type: 'layers', diff_ids: [layer.digest] },
   };
   const bytes = Buffer.from(JSON.stringify(config));
@@ -68,7 +68,7 @@ export async function createContent(work: ImageWork, archive: AsyncIterable<Buff
   return { config, manifest, layers: [layer.digest], blobs: [digest, layer.digest] };
 }
 
-/** The files below `rootfs/` as a tar of their own; `found` gets what is beside it. */
+/** Yields the files under `rootfs/` as a separate tar. Stores the content of `config.json` in `found`. */
 async function* rootOf(
   members: AsyncIterable<ArchiveMember>,
   found: { config?: Buffer },
@@ -140,7 +140,7 @@ export async function remoteConfig(images: ImageStore, call: RegistryCall): Prom
   return readPluginConfig((await findRemote(images, call)).configBytes);
 }
 
-/** `accept` throws for a plugin that is not wanted, before its layers come. */
+/** `accept` is called before the layers are downloaded, and throws to reject the plugin. */
 export async function pullContent(
   parts: { images: ImageStore; work: ImageWork },
   call: RegistryCall & { progress(line: Progress): void },

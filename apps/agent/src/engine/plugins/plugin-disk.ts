@@ -1,6 +1,7 @@
 /**
- * The node's plugins on the disk: a folder each, `<stateDir>/plugins/<id>`, with a record, the plugin's files and what it
- * mounts. A folder has its name once it is whole, and an upgrade replaces the record, which says where the files are.
+ * Stores the node's plugins on disk. Each has a directory, `<stateDir>/plugins/<id>`, with its record, its files and
+ * its mounts. The directory gets its final name only when it is complete. An upgrade takes effect by replacing the
+ * record, which points to the files.
  */
 import { makeFolderSync, replaceDurably, syncFolder } from '#libs/files';
 import type { Digest, ServiceId } from '#libs/model';
@@ -19,21 +20,21 @@ export interface PluginRecord {
   format: 1;
   /** 64 hex digits. */
   id: string;
-  /** With its tag. */
+  /** Includes the tag. */
   name: string;
-  /** Where it came from. */
+  /** The reference that the plugin was installed from. */
   reference: string;
   isEnabled: boolean;
   config: PluginConfig;
   settings: PluginSettings;
   manifest: Digest;
-  /** Its configuration and layers, for a push. */
+  /** The configuration and layers, which a push needs. */
   blobs: Digest[];
-  /** Folder with its files. */
+  /** The name of the directory with the plugin's files. */
   root: string;
-  /** Of the cluster, which installed it. Absent: somebody did. */
+  /** The service that installed the plugin. Absent if a user installed it. */
   serviceId?: ServiceId;
-  /** How long it may take to answer. Absent: as others. */
+  /** The timeout for calls to the plugin. If absent, the default applies. */
   answerMsMax?: number;
 }
 
@@ -43,7 +44,7 @@ const idPattern = /^[0-9a-f]{64}$/;
 
 export class PluginDisk {
   readonly #folder: string;
-  /** For the plugins' own state files. It outlives each of them. */
+  /** The directory for the plugins' own state files. It is kept when a plugin is removed. */
   readonly stateFolder: string;
 
   constructor(stateDir: string) {
@@ -51,7 +52,7 @@ export class PluginDisk {
     this.stateFolder = join(stateDir, 'plugin-state');
   }
 
-  /** What cannot be read stays where it is, and is told of. */
+  /** An unreadable record is logged and skipped, and its files are kept. */
   load(log: (error: unknown, what: string) => void): PluginRecord[] {
     makeFolderSync(this.#folder);
     return readdirSync(this.#folder).flatMap((id) => {
@@ -65,7 +66,7 @@ export class PluginDisk {
     });
   }
 
-  /** Removes what an agent that was killed has left of plugins that it made, upgraded or removed. */
+  /** Removes the leftovers of a creation, upgrade or removal during which the agent was killed. */
   async sweep(records: readonly PluginRecord[]): Promise<void> {
     for (const name of await readdir(this.#folder)) {
       if (name.startsWith('.')) await removeUnmounted(join(this.#folder, name));
@@ -87,7 +88,7 @@ export class PluginDisk {
     return join(this.#folder, id, propagatedFolder);
   }
 
-  /** `unpack` brings the plugin's files into `folder`/fs. */
+  /** `unpack` must write the plugin's files to `folder`/fs. */
   async add(record: PluginRecord, unpack: (folder: string) => Promise<void>): Promise<void> {
     const making = join(this.#folder, `.new-${record.id}`);
     try {
@@ -103,7 +104,7 @@ export class PluginDisk {
     }
   }
 
-  /** As `add`, over what is there: the record has another `root`. */
+  /** Like `add`, for an existing plugin. The record must have a new `root`. */
   async upgrade(record: PluginRecord, unpack: (folder: string) => Promise<void>): Promise<void> {
     const folder = join(this.#folder, record.id, record.root);
     try {
@@ -129,7 +130,7 @@ export class PluginDisk {
     await removeUnmounted(leaving);
   }
 
-  /** What the plugin mounts in its folder for that shows on the node from now on. */
+  /** Makes the plugin's propagated directory a shared mount, so that the plugin's mounts in it appear on the node. */
   async share(record: PluginRecord): Promise<void> {
     const folder = this.propagatedOf(record);
     if ((await mountedPaths()).has(folder)) return;
@@ -137,24 +138,24 @@ export class PluginDisk {
     await run('mount', ['--make-rshared', '--', folder]);
   }
 
-  /** Ends `share`, with all that the plugin has left mounted. */
+  /** Undoes `share`, and unmounts everything that the plugin has left mounted there. */
   async unshare(record: PluginRecord): Promise<void> {
     await unmountBelow(this.propagatedOf(record));
   }
 }
 
-/** Lazily: who still looks at a file there keeps it. */
+/** Unmounts lazily, so that processes keep the files that they have open. */
 async function unmountBelow(folder: string): Promise<void> {
   const isBelow = (path: string): boolean => path === folder || path.startsWith(`${folder}/`);
   for (;;) {
     const paths = [...(await mountedPaths())].filter(isBelow).toReversed();
     if (paths.length === 0) return;
-    // One place may have several mounts, one over the other.
+    // Several mounts may be stacked on one path.
     for (const path of paths) await run('umount', ['--lazy', '--', path]);
   }
 }
 
-/** Never what somebody has mounted there. */
+/** Unmounts first, so that the content of a mounted file system is never deleted. */
 async function removeUnmounted(folder: string): Promise<void> {
   await unmountBelow(folder);
   await rm(folder, { recursive: true, force: true });

@@ -52,7 +52,7 @@ export function pluginRoutes(plugins: Plugins): Route[] {
         await streamProgress(
           response,
           ({ write }) => plugins.pull({ ...remote, progress: write }, name, granted),
-          // By this name the CLI sets and enables it next.
+          // The CLI uses this name to configure and enable the plugin next.
           { headers: { 'Docker-Plugin-Name': familiarString(name) } },
         );
       },

@@ -1,4 +1,4 @@
-/** Runs the programs of plugins: a container each, which outlives the agent and is started again when it ends. */
+/** Runs each plugin in a container that outlives the agent and is restarted when it exits. */
 import { describeError, EnxameError, type ContainerId } from '#libs/model';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 import { existsSync } from 'node:fs';
@@ -17,7 +17,7 @@ import type { PluginDisk, PluginRecord } from './plugin-disk.js';
 
 const listenMsMax = 10_000;
 const listenStepMs = 20;
-/** A program that ends as often as this will not listen either. */
+/** Stop waiting for a plugin's socket once it has been restarted this often. */
 const restartsMax = 5;
 
 export interface PluginRunnerOptions {
@@ -49,7 +49,10 @@ export class PluginRunner {
     };
   }
 
-  /** Throws `failed-precondition` for a path by which the plugin would hand over files of the node. */
+  /**
+   * Maps a path in the plugin to the node. Throws `failed-precondition` if it leads outside the plugin, which would
+   * expose the node's files.
+   */
   async pathOnNode(record: PluginRecord, path: string): Promise<string> {
     const { root, logs, propagated } = this.#placesOf(record);
     if (path.startsWith(`${logFolder}/`)) return join(logs, path.slice(logFolder.length));
@@ -57,7 +60,7 @@ export class PluginRunner {
     const isShared = shared !== '' && (path === shared || path.startsWith(`${shared}/`));
     const folder = isShared ? propagated : root;
     const asked = join(folder, isShared ? path.slice(shared.length) : path);
-    // Volumes have a folder only while they are mounted.
+    // A volume's directory exists only while the volume is mounted.
     const found = await realpath(asked).catch(() => asked);
     if (found === folder || found.startsWith(`${folder}/`)) return found;
     throw new EnxameError(
@@ -74,7 +77,7 @@ export class PluginRunner {
     return this.#options.runtime.plugins().find(({ config }) => config.id === id);
   }
 
-  /** Resolves when the program listens. Rejects when it does not; it may still run then. */
+  /** Resolves when the plugin is listening on its socket. If it rejects, the plugin may still be running. */
   async start(record: PluginRecord): Promise<void> {
     const { runtime, disk, nowMs } = this.#options;
     const places = this.#placesOf(record);
@@ -130,7 +133,10 @@ export class PluginRunner {
       await rm(folder, { recursive: true, force: true });
   }
 
-  /** Ends containers of plugins that are not `wanted`: an agent was killed while it disabled or removed them. */
+  /**
+   * Removes the containers of plugins that are not `wanted`. They remain if the agent was killed while disabling or
+   * removing a plugin.
+   */
   async removeOthers(wanted: ReadonlySet<string>): Promise<void> {
     for (const { config } of this.#options.runtime.plugins())
       if (!wanted.has(config.id)) await this.#removeContainer(config.id);

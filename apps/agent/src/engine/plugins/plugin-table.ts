@@ -6,7 +6,7 @@ import type { PluginRecord } from './plugin-disk.js';
 export class PluginTable {
   readonly #records = new Map<string, PluginRecord>();
 
-  /** In place of the one with its id. */
+  /** Adds the record, or replaces the one with the same ID. */
   put(record: PluginRecord): void {
     this.#records.set(record.id, record);
   }
@@ -27,7 +27,7 @@ export class PluginTable {
     return name === undefined ? undefined : this.list().find((record) => record.name === name);
   }
 
-  /** By id, name or the beginning of an id. Throws `not-found`, and `invalid-argument` for several. */
+  /** Finds a plugin by ID, name or ID prefix. Throws `not-found`, or `invalid-argument` if the prefix is ambiguous. */
   find(reference: string): PluginRecord {
     const exact = this.named(reference);
     if (exact !== undefined) return exact;
@@ -38,7 +38,7 @@ export class PluginTable {
   }
 }
 
-/** `vieux/sshfs:latest` for `vieux/sshfs`; undefined for what is no name, and for digests. */
+/** Expands `vieux/sshfs` to `vieux/sshfs:latest`. Undefined for an invalid name or a digest reference. */
 function nameIn(text: string): string | undefined {
   try {
     const reference = withDefaultTag(parseReference(text));

@@ -1,4 +1,6 @@
-/** The plugins that this node runs itself: what `docker plugin` makes of them, and who else finds them by name. */
+/**
+ * The plugins that this node runs itself. Implements `docker plugin`, and lets the rest of the agent find them by name.
+ */
 import {
   canonicalString,
   familiarString,
@@ -29,7 +31,7 @@ import { carriedSettings, changedSettings, initialSettings, withEnvironment } fr
 
 export interface PluginsOptions {
   runtime: ContainerRuntime;
-  /** For those who look for a plugin by its name. */
+  /** The lookup through which the rest of the agent finds a plugin by name. */
   found: NodePlugins['managed'];
   images: ImageStore;
   stateDir: string;
@@ -42,7 +44,7 @@ export interface PluginsOptions {
 
 type Pull = RegistryCall & { progress: Parameters<typeof pullContent>[1]['progress'] };
 
-/** Between tries to start an enabled plugin. */
+/** The pause between attempts to start an enabled plugin. */
 const startPauseMs = 5_000;
 
 export class Plugins {
@@ -50,12 +52,12 @@ export class Plugins {
   readonly #disk: PluginDisk;
   readonly #runner: PluginRunner;
   readonly #records = new PluginTable();
-  /** Hold what the registry would want of each plugin. */
+  /** Keeps each plugin's blobs in the image store, so that it can be pushed. */
   readonly #contents = new Map<string, ImageWork>();
   readonly #turns = new Map<string, Turns>();
   readonly #namesBeingMade = new Set<string>();
   readonly #listeners = new Set<() => void>();
-  /** First starts since the agent's: who needs such a plugin waits for it, and nobody else. */
+  /** Each plugin's first start after the agent's own. Only callers that need that plugin wait for it. */
   readonly #starts = new Map<string, Promise<void>>();
   #isClosed = false;
 
@@ -65,7 +67,7 @@ export class Plugins {
     this.#runner = new PluginRunner({ ...options, disk: this.#disk });
   }
 
-  /** To be called before the image store starts, which else removes what no image needs. */
+  /** Call it before the image store starts, which would otherwise remove the plugins' blobs as unused. */
   load(): void {
     for (const record of this.#disk.load((error, what) => this.#options.log(error, what))) {
       this.#records.put(record);
@@ -82,7 +84,7 @@ export class Plugins {
     this.#contents.set(id, work);
   }
 
-  /** Begins to start enabled plugins that do not run. */
+  /** Starts the enabled plugins that are not running, without waiting for them. */
   async start(): Promise<void> {
     const enabled = this.list().filter(({ isEnabled }) => isEnabled);
     await this.#runner.removeOthers(new Set(enabled.map(({ id }) => id)));
@@ -94,7 +96,10 @@ export class Plugins {
       );
   }
 
-  /** What a plugin needs may come after the agent: a file system, a socket. */
+  /**
+   * Retries until the plugin starts, because a file system or socket that it needs may appear after the agent has
+   * started.
+   */
   async #startAgain(id: string): Promise<void> {
     if (this.#isClosed || this.#records.named(id) === undefined) return;
     try {
@@ -107,12 +112,12 @@ export class Plugins {
     }
   }
 
-  /** Plugins run on. */
+  /** Leaves the plugins running. */
   close(): void {
     this.#isClosed = true;
   }
 
-  /** The node goes down, and its containers have ended. Plugins that are enabled start with the node again. */
+  /** Called at node shutdown, after the containers have exited. Enabled plugins start again with the node. */
   async stopAll(): Promise<void> {
     const enabled = this.list().filter(({ isEnabled }) => isEnabled);
     await Promise.all(enabled.map((record) => this.#runner.stop(record)));
@@ -126,7 +131,7 @@ export class Plugins {
     return this.#records.find(reference);
   }
 
-  /** Names of those that are enabled and have the capability. */
+  /** Returns the names of the enabled plugins that have the capability. */
   namesFor(capability: string): string[] {
     const able = this.list().filter(({ config }) => capabilitiesOf(config).includes(capability));
     return able.filter(({ isEnabled }) => isEnabled).map(({ name }) => name);
@@ -159,7 +164,7 @@ export class Plugins {
     this.#tell('create', record.id, record.name);
   }
 
-  /** `granted` is what the user has agreed to. */
+  /** `granted` lists the privileges that the user has accepted. */
   async pull(call: Pull, name: Reference, granted: unknown, serviceId?: ServiceId): Promise<void> {
     const bring = (work: ImageWork): Promise<PluginContent> =>
       pullContent({ ...this.#options, work }, call, (config) => checkGranted(config, granted));
@@ -250,7 +255,7 @@ export class Plugins {
     });
   }
 
-  /** For a plugin that is disabled. */
+  /** Sets environment variables. The plugin must be disabled. */
   async giveEnvironment(reference: string, env: readonly string[]): Promise<void> {
     if (env.length === 0) return;
     await this.#inTurn(reference, (record) =>
@@ -258,7 +263,7 @@ export class Plugins {
     );
   }
 
-  /** `answerSeconds`: how long it may take to answer; 0: as others. */
+  /** `answerSeconds` is the timeout for calls to the plugin. 0 means the default. */
   async enable(reference: string, answerSeconds: number): Promise<void> {
     await this.#inTurn(reference, async ({ answerMsMax: _before, ...record }) => {
       if (record.isEnabled) throw refusal(`plugin already enabled: plugin ${record.name} is enabled`);
@@ -295,7 +300,7 @@ export class Plugins {
         this.#refuseUsed(record);
         if (record.isEnabled) throw refusal(`plugin ${record.name} is enabled`);
       }
-      // Nothing is written: a removal is to work on a full disk, too.
+      // Do not save the record, because removal must also work on a full disk.
       if (record.isEnabled) await this.#runner.stop(record);
       await this.#disk.remove(record);
       this.#records.drop(record);
@@ -316,7 +321,7 @@ export class Plugins {
     this.#records.put(record);
   }
 
-  /** One change of a plugin after the other, each with the record as the one before has left it. */
+  /** Serializes the changes to a plugin. Each change gets the record that the previous one left. */
   async #inTurn(reference: string, change: (record: PluginRecord) => Promise<void>): Promise<void> {
     const { id } = this.find(reference);
     const turns = this.#turns.get(id) ?? new Turns();
@@ -324,7 +329,7 @@ export class Plugins {
     await turns.take(() => change(this.find(id)));
   }
 
-  /** Called after each change of a plugin that others may notice. */
+  /** Calls `listener` after each plugin event. Returns a function that unsubscribes. */
   watch(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -1,4 +1,7 @@
-/** What a plugin asks for beyond a usual container: shown before it is installed, and granted with the request. */
+/**
+ * The privileges that a plugin needs beyond an ordinary container's. They are shown before installation, and granted in
+ * the install request.
+ */
 import { invalidArgument } from '#libs/model';
 import type { PluginConfig } from './plugin-config.js';
 

@@ -4,7 +4,7 @@ import { EnxameError, type PluginSpec, type RegistryAuth, type ServiceId } from 
 import type { PluginRecord } from './plugin-disk.js';
 import type { Plugins } from './plugins.js';
 
-/** As Docker's managers give them. */
+/** The same timeout that Docker uses for the plugins of services. */
 const answerSeconds = 30;
 
 export class ServicePlugins {
@@ -18,7 +18,7 @@ export class ServicePlugins {
     return this.#plugins.list().find((record) => record.serviceId === serviceId);
   }
 
-  /** Brings the service's plugin to what `spec` says, but for its being enabled. */
+  /** Installs or upgrades the service's plugin to match `spec`, but does not enable it. */
   async install(
     serviceId: ServiceId,
     spec: PluginSpec,
@@ -54,7 +54,7 @@ export class ServicePlugins {
     else await this.#plugins.disable(record.id, false);
   }
 
-  /** Undefined: there is none of this service any more. */
+  /** Undefined if the service no longer has a plugin on this node. */
   isEnabled(serviceId: ServiceId): boolean | undefined {
     return this.#find(serviceId)?.isEnabled;
   }

@@ -1,4 +1,7 @@
-/** What `docker plugin set` may change: variables, arguments, sources of mounts and devices that the plugin's author has let go. */
+/**
+ * The settings that `docker plugin set` can change: the variables, arguments, mount sources and devices that the
+ * plugin's author has made settable.
+ */
 import { invalidArgument } from '#libs/model';
 import type { PluginConfig, PluginDevice, PluginMount } from './plugin-config.js';
 
@@ -9,7 +12,7 @@ export interface PluginSettings {
   Devices: PluginDevice[];
 }
 
-/** The plugin's own values. */
+/** Returns the defaults from the plugin's configuration. */
 export function initialSettings({ Mounts, Env, Args, Linux }: PluginConfig): PluginSettings {
   return {
     Mounts: Mounts ?? [],
@@ -19,7 +22,7 @@ export function initialSettings({ Mounts, Env, Args, Linux }: PluginConfig): Plu
   };
 }
 
-/** With variables that a service gives, also those that nobody else may set. Entries without a value are none, as in Docker. */
+/** Adds a service's variables, even those that are not settable. As in Docker, entries without a value are ignored. */
 export function withEnvironment(settings: PluginSettings, entries: readonly string[]): PluginSettings {
   const env = entries.filter((entry) => entry.includes('='));
   const nameOf = (entry: string): string => entry.split('=', 1)[0] ?? '';
@@ -27,7 +30,7 @@ export function withEnvironment(settings: PluginSettings, entries: readonly stri
   return { ...settings, Env: [...settings.Env.filter((entry) => !given.has(nameOf(entry))), ...env] };
 }
 
-/** Settings of a plugin that gets another version: what was set stays as far as it may still be set. */
+/** Returns the settings after an upgrade. Previous values are kept if the new version still makes them settable. */
 export function carriedSettings(config: PluginConfig, before: PluginSettings): PluginSettings {
   const own = initialSettings(config);
   const settable = (list: readonly Settable[] | null, name: string, field: string): boolean =>
@@ -58,7 +61,7 @@ interface Settable {
 
 interface Change {
   name: string;
-  /** `value`, `source` or `path`; empty: the only one that may be set. */
+  /** `value`, `source` or `path`. Empty means the only settable field. */
   field: string;
   value: string;
 }

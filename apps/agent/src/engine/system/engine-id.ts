@@ -1,10 +1,13 @@
-/** What monitoring tells engines apart by: `ID` of `docker info`, in a file of Docker's name beside the node's data. */
+/**
+ * The engine ID that monitoring tools use to tell engines apart: `ID` in `docker info`. It is stored in the state
+ * directory, under the same file name as in Docker.
+ */
 import { isMissing, replaceDurablySync } from '#libs/files';
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Made at the first call. Whoever wants another writes it into the file. */
+/** Generates the ID at the first call. To change the ID, edit the file. */
 export function engineIdOf(stateDir: string): string {
   const file = join(stateDir, 'engine-id');
   try {
@@ -16,7 +19,7 @@ export function engineIdOf(stateDir: string): string {
   try {
     replaceDurablySync(file, id);
   } catch {
-    // On a full disk it is another one at the next call: the rest of the answer matters more.
+    // On a full disk, each call returns a new ID. That is better than failing `docker info`.
   }
   return id;
 }

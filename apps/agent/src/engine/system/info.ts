@@ -1,4 +1,4 @@
-/** Docker's `GET /info`: this node, and what its manager says of the cluster. */
+/** Docker's `GET /info`: describes this node, and the cluster as this node's manager reports it. */
 import { proxySettings, withoutCredentials } from '#libs/http';
 import { insecureEntry, loopbackRanges } from '#libs/images';
 import {
@@ -20,7 +20,7 @@ export interface ClusterInfo {
   /** Docker's ClusterInfo, as in `GET /swarm` without the join tokens. */
   cluster: Record<string, unknown>;
   remoteManagers: { nodeId: string; address: string }[];
-  /** Why the figures may be old: the cluster has no leader now. */
+  /** Set if the figures may be stale because the cluster has no leader. */
   error?: string;
 }
 
@@ -31,7 +31,7 @@ export interface InfoSource {
   status(): NodeStatus;
   counts(): NodeCounts;
   warnings(): string[];
-  /** Encrypted part of the traffic with other nodes, in words; undefined: none. */
+  /** Describes which traffic with other nodes is encrypted. Undefined if none is. */
   encrypted(): string | undefined;
   cluster: ClusterInfo | undefined;
   /** Names of enabled plugins that the node runs, by capability. */
@@ -39,7 +39,7 @@ export interface InfoSource {
   nowMs(): number;
 }
 
-/** Begins with Docker's words. */
+/** Starts with Docker's message. */
 const noMemoryLimits = `WARNING: No memory limit support. Until you ${memoryControllerAdvice}, ${warningEndings.noMemoryLimits}`;
 
 export function presentInfo(source: InfoSource): Record<string, unknown> {
@@ -129,7 +129,7 @@ export function presentInfo(source: InfoSource): Record<string, unknown> {
       ...(config.usernsRemap === undefined ? [] : ['name=userns']),
       ...(config.containerDefaults?.['CgroupnsMode'] === 'host' ? [] : ['name=cgroupns']),
       ...(security.includes('no-new-privileges') ? ['name=no-new-privileges'] : []),
-      // `docker info` prints the name as it is; of fields after a comma it prints `profile` alone.
+      // Put the details in the name, because `docker info` prints no other field except `profile`.
       ...(encrypted === undefined ? [] : [`name=wireguard (${encrypted})`]),
     ],
     DefaultAddressPools: (config.network.own?.addressPools ?? []).map(({ base, size }) => ({
@@ -142,7 +142,7 @@ export function presentInfo(source: InfoSource): Record<string, unknown> {
   };
 }
 
-/** The configuration has a profile's text in place of its file. */
+/** The configuration holds a profile's content rather than its path, so the profile is shown as `custom`. */
 function seccompProfileOf(security: readonly string[]): string {
   const profile = security.find((option) => option.startsWith('seccomp='));
   if (profile === undefined) return 'builtin';
@@ -169,7 +169,7 @@ function logDriverOf({ containerDefaults }: NodeConfig): unknown {
   return (containerDefaults?.['LogConfig'] as { Type?: string } | undefined)?.Type ?? 'json-file';
 }
 
-/** Docker's words and line breaks. */
+/** Docker's message, including its line breaks. */
 const twoManagers = `WARNING: Running Swarm in a two-manager configuration. This configuration provides
          no fault tolerance, and poses a high risk to lose control over the cluster.
          Refer to https://docs.docker.com/engine/swarm/admin_guide/ to configure the

@@ -29,22 +29,22 @@ export function readMachine(): Machine {
     goArchitecture: goNames[architecture] ?? architecture,
     cpus: os.availableParallelism(),
     memoryBytes: os.totalmem(),
-    // The controllers file at the top is there only when version 2 rules the whole hierarchy.
+    // The root has a controllers file only if the whole hierarchy is cgroup v2.
     cgroupVersion: existsSync('/sys/fs/cgroup/cgroup.controllers') ? '2' : '1',
     hasMemoryController: hasMemoryController(),
   };
 }
 
 /**
- * The configuration with what depends on the machine. As with Docker, containers on cgroup v1 share the node's cgroup namespace
- * unless somebody says otherwise: programs find their container's id in /proc/self/cgroup.
+ * Adds the defaults that depend on the machine. As in Docker, containers on cgroup v1 share the node's cgroup namespace
+ * by default, so that programs can find their container's ID in /proc/self/cgroup.
  */
 export function withMachineDefaults(config: NodeConfig, machine: Pick<Machine, 'cgroupVersion'>): NodeConfig {
   const CgroupnsMode = machine.cgroupVersion === '1' ? 'host' : 'private';
   return { ...config, containerDefaults: { CgroupnsMode, ...config.containerDefaults } };
 }
 
-/** Docker's names by the kernel's magic numbers. */
+/** Docker's file system names, by the kernel's magic number. */
 const fileSystemNames: Readonly<Record<number, string>> = {
   0xef53: 'extfs',
   0x58465342: 'xfs',

@@ -22,7 +22,7 @@ export interface SystemDependencies {
   warnings(): string[];
   encrypted(): string | undefined;
   pluginsFor: InfoSource['pluginsFor'];
-  /** Figures of the cluster; undefined where this node has no manager, or it does not answer now. */
+  /** Returns the cluster's figures. Undefined if this node has no manager, or its manager is not responding. */
   clusterInfo(): Promise<ClusterInfo | undefined>;
   nowMs(): number;
 }
@@ -32,7 +32,7 @@ export function systemRoutes(deps: SystemDependencies): Route[] {
     const output = response.stream(200, {
       'Content-Type': 'text/plain; charset=utf-8',
       'Content-Length': String(Buffer.byteLength(body)),
-      // The docker CLI up to 22 builds by BuildKit's rules then, also without buildx.
+      // Makes the docker CLI up to version 22 use BuildKit, even without buildx.
       'Builder-Version': '2',
       'Cache-Control': 'no-cache, no-store, must-revalidate',
       Pragma: 'no-cache',
@@ -79,7 +79,7 @@ function presentVersion({ machine }: SystemDependencies): Record<string, unknown
   };
   return {
     Platform: { Name: `${productName} ${productVersion}` },
-    // The CLI prints the first one in full.
+    // The CLI prints the first component in full.
     Components: [
       { Name: 'Engine', Version: dockerVersion, Details: details },
       { Name: productName.toLowerCase(), Version: productVersion, Details: { GitCommit: productCommit } },

@@ -1,4 +1,4 @@
-/** `GET /system/df`: what images, containers, volumes and the build cache take of this node's disk. */
+/** `GET /system/df`: the disk space that images, containers, volumes and the build cache use on this node. */
 import { queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import type { Image } from '#libs/images';

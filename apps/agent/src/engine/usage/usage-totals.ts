@@ -1,4 +1,7 @@
-/** The totals per kind that `GET /system/df` has from API 1.52 on. Before, clients added them up from the lists. Pure. */
+/**
+ * Computes the totals per kind that `GET /system/df` returns since API 1.52. Older clients add them up from the lists.
+ * Pure.
+ */
 
 export interface UsageLists {
   LayersSize?: number;
@@ -8,7 +11,7 @@ export interface UsageLists {
   BuildCache: readonly { InUse: boolean; Size: number }[] | null;
 }
 
-/** Kinds without a list are left out. `isVerbose`: the totals carry their lists. */
+/** Omits kinds without a list. With `isVerbose`, each total includes its list. */
 export function usageTotals(lists: UsageLists, isVerbose: boolean): Record<string, object> {
   const { LayersSize, Images, Containers, Volumes, BuildCache } = lists;
   function totals<Item>(

@@ -40,7 +40,7 @@ export async function backUp(
     volume: currentVolume(deps, each.name),
     repository: new Repository(each.repository, { signal, cacheDirectory, lowerWeight: deps.lowerWeight }),
   }));
-  // This comes first, so that a dead target or a wrong key never pauses the service.
+  // Check the repositories first, so that an unreachable target or a wrong key never pauses the service.
   const sources: Source[] = [];
   for (const source of wantedSources) sources.push(await prepareSource(source, job, deps.nowMs()));
   const container = job.taskId && deps.runtime.get(containerIdOf(job.taskId));
@@ -51,7 +51,8 @@ export async function backUp(
         ? await uploadFiles(deps, sources, job, signal)
         : [await uploadOutput(deps, sources[0]!, container, job.command)];
   } catch (error) {
-    // The daily prune follows only a good backup, so a failed upload would keep the target full for every volume.
+    // The daily prune runs only after a successful backup, so without this a failed upload would leave the target full
+    // for every volume.
     if (error instanceof ResticError && error.kind === 'full')
       for (const { repository, isShared } of sources)
         if (!isShared) await repository.makeRoom().catch(() => undefined);
@@ -114,7 +115,10 @@ async function uploadOutput(
   };
 }
 
-/** In a damaged repository: the snapshots that the upload has not made whole. Throws if the new one is among them. */
+/**
+ * If the repository was damaged, returns the snapshots that the upload did not repair. Throws if the new snapshot is
+ * among them.
+ */
 async function lostBackupsAfter({ source, id }: Upload): Promise<string[]> {
   if (!source.wasDamaged) return [];
   const damaged = await damagedSnapshots(source.repository);

@@ -13,7 +13,7 @@ const listsAtOnce = 2;
 export function backupRoutes(deps: BackupDependencies & RestoreDependencies): Route[] {
   const lists = new Limiter(listsAtOnce);
   const jobs = new Map<string, { controller: AbortController; ended: Promise<unknown> }>();
-  // The connection of a leader that lost power stays open, so the next leader's job must end that leader's.
+  // If a leader loses power, its connection stays open. So a new job on a volume must cancel the previous one.
   const replacing =
     <Job>(work: (job: Job, signal: AbortSignal, name: string) => Promise<unknown>) =>
     async (name: string, request: ApiRequest): Promise<unknown> => {

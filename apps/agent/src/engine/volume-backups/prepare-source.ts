@@ -1,4 +1,4 @@
-/** Gets a volume's repository ready for an upload, or refuses the backup. */
+/** Prepares a volume's repository for an upload. Throws if the backup must not be made. */
 import { EnxameError, type BackupJob, type Writer } from '#libs/model';
 import {
   backupsIn,
@@ -22,7 +22,10 @@ export type Source = Wanted &
     isShared: boolean;
   };
 
-/** A leader with version 0.6.0 names no writer. Its backups then record none, and continue those without one. */
+/**
+ * A leader with version 0.6.0 sends no writer. Its backups then record none, and continue the line of backups without a
+ * writer.
+ */
 export const unnamedWriter: Writer = { id: '', host: '', ancestors: [], sinceMs: 0 };
 
 export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Promise<Source> {
@@ -35,7 +38,7 @@ export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Pr
   if (snapshots.length === 0) await repository.ensure();
   if (isShared(situation)) await repository.removeStaleLocks();
   else if (mayBeLocked) await repository.unlock();
-  // A backup refers to the data of earlier ones, so it is only as good as the repository.
+  // A backup reuses the data of earlier ones, so any damage in the repository would affect it too.
   const damage = await findDamage(repository, isSuspect ? Infinity : 0);
   if (damage !== undefined) await prepareReupload(repository, damage);
   const tags = job.writer === undefined ? [incompleteTag] : [incompleteTag, writerTag(writer.id)];

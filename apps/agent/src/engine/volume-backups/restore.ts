@@ -1,4 +1,7 @@
-/** Restores backups into new directories: beside a volume for a restore, or in scratch space for a drill. Neither touches the volume. */
+/**
+ * Restores backups into new directories: next to the volume for a restore, or in scratch space for a drill. Neither
+ * touches the volume.
+ */
 import { parseReference, type ImageStore } from '#libs/images';
 import {
   chooseVolumeBackup,
@@ -20,7 +23,7 @@ import { measureTree } from '../volumes/volume-tree.js';
 import { unnamedWriter } from './prepare-source.js';
 
 export interface RestoreDependencies {
-  /** For drills only: somebody is waiting for a restore. */
+  /** Lowers a process's priority. Used only for drills, because a user is waiting for a real restore. */
   lowerWeight: (pid: number) => void;
   volumes: Pick<VolumeStore, 'get'>;
   staging: Pick<VolumeStaging, 'fill' | 'discard'>;
@@ -51,7 +54,7 @@ export async function stageRestore(
     if (job.mustBeNew && volumes.get(name) !== undefined)
       throw new EnxameError('conflict', `volume ${name} already exists`);
   });
-  // The labels would make a copy under a new name pass for the project's own volume.
+  // A copy under a new name gets no labels, because they would make it look like the project's own volume.
   return { digest, labels: job.mustBeNew ? {} : backup.labels };
 }
 
@@ -82,7 +85,7 @@ export async function drill(
     chosen.find(({ backup }) => backup.service === serviceName)?.backup.image ?? {};
   const ended = await drills.run(
     {
-      // A tag may have moved to a version that cannot read these files.
+      // Prefer the image ID, because the tag may have moved to a version that cannot read these files.
       spec: { ...spec, Image: id !== undefined && images.find(id) !== undefined ? id : reference },
       serviceName,
       memoryBytes: taskTemplate.Resources?.Limits?.MemoryBytes,
@@ -99,7 +102,10 @@ export async function drill(
   return ended.outcome === 'healthy' ? { result: 'healthy' } : { result: 'restored', detail: ended.reason };
 }
 
-/** restic verifies the contents. The count matters too: a database image initialises an empty directory, and then looks healthy. */
+/**
+ * restic verifies the contents. The file count is checked too, because a database image would initialize an empty
+ * directory and then look healthy.
+ */
 async function restoreInto(
   directory: string,
   { name, repository, backup }: Chosen,

@@ -1,4 +1,6 @@
-/** Reads a file out of one backup, and marks one as kept for good. Only managers may call these routes. */
+/**
+ * Routes that read a file from a backup, and that mark a backup to be kept permanently. Only managers may call them.
+ */
 import type { Route } from '#libs/docker-api';
 import { EnxameError, nodeVolumes, type FileJob, type KeepJob, type VolumeBackup } from '#libs/model';
 import { backupsIn, keepTag, Repository, type RepositoryAccess } from '#libs/restic';
@@ -16,7 +18,7 @@ export function singleBackupRoutes(): Route[] {
         const { repository, backupId, path } = (await request.json()) as FileJob<RepositoryAccess>;
         const content = new PassThrough();
         const dumped = new Repository(repository, { signal: request.signal }).dump(backupId, path, content);
-        // The response begins with the first byte, so that a wrong path gets an error and not an empty file.
+        // Wait for the first byte before responding, so that a wrong path gets an error instead of an empty file.
         await Promise.race([dumped, once(content, 'readable')]).catch((error: unknown) => {
           const isMissing = error instanceof Error && error.message.includes('not found in snapshot');
           throw isMissing
@@ -33,7 +35,10 @@ export function singleBackupRoutes(): Route[] {
   ];
 }
 
-/** restic writes the snapshot anew, so the result has another ID. `restic tag` can exit with 0 although it has changed nothing. */
+/**
+ * restic rewrites the snapshot, so the result has a new ID. The result is verified, because `restic tag` can exit with
+ * 0 without changing anything.
+ */
 async function keep(
   { repository: access, backup, isKept }: KeepJob<RepositoryAccess>,
   signal: AbortSignal,

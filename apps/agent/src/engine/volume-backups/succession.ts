@@ -1,4 +1,6 @@
-/** Where a new backup goes: which line it continues or begins, and whether a scheduled job may make it at all. Pure. */
+/**
+ * Decides which line of backups a new backup continues or starts, and whether a scheduled job may make it at all. Pure.
+ */
 import {
   lineOf,
   nextSequence,
@@ -12,7 +14,7 @@ import type { LocalVolume } from '#libs/runtime';
 
 export interface Situation {
   volume: Pick<LocalVolume, 'name' | 'createdAtMs' | 'moveId'>;
-  /** All that the repository has, in written order. */
+  /** All backups in the repository, in the order in which they were written. */
   backups: readonly VolumeBackup[];
   writer: Writer;
   nowMs: number;
@@ -23,7 +25,10 @@ export interface Situation {
 export interface Succession {
   /** For the manifest. */
   place: Pick<VolumeBackup, 'writer' | 'line' | 'sequence' | 'parent' | 'isBranch'>;
-  /** Why only a user may ask for this backup: it would become the one that a restore picks, or hide a loss. */
+  /**
+   * Set if only a manual backup is allowed, because this backup would become the default for restores or would hide a
+   * loss. Gives the reason.
+   */
   objection?: string | undefined;
   notice?: string | undefined;
 }
@@ -58,10 +63,13 @@ export function planSuccession(situation: Situation): Succession {
   };
 }
 
-/** A move brings the data along, and so does a restore of the latest backup. Any other copy has data of its own. */
+/**
+ * Returns whether the volume holds the data of the latest backup. It does after a move, and after a restore of that
+ * backup. Any other copy has unrelated data.
+ */
 function continuesData({ volume, restoredFrom }: Situation, latest: VolumeBackup): boolean {
   if (latest.volumeCreatedAtMs === volume.createdAtMs) return true;
-  // Nobody knows which cluster made a backup without a writer, so only the same copy may take over its line.
+  // A backup without a writer could come from any cluster, so only the same copy of the volume may continue its line.
   if (latest.writer === undefined || volume.moveId === undefined) return false;
   return restoredFrom === undefined ? volume.createdAtMs > latest.atMs : restoredFrom === latest.id;
 }
@@ -82,7 +90,10 @@ function whyNotNext(
     : undefined;
 }
 
-/** Plain restic finds the data of the cluster that backed the volume up first. A restored copy takes that place once its original is gone. */
+/**
+ * Returns whether the backup is a branch, outside the main series that plain restic finds. The main series belongs to
+ * the cluster that backed the volume up first. A restored copy of that cluster takes it over once the original is gone.
+ */
 function isBranch({ volume, backups, writer, nowMs }: Situation): boolean {
   const main = backups.filter((backup) => !backup.isBranch);
   const holder = main.at(-1);

@@ -55,7 +55,10 @@ export function archiveRoutes({
   ];
 }
 
-/** Not with tar, because the archive may come from a limited token. `directory` must be alone in its parent. */
+/**
+ * Does not use the `tar` program, because the archive may come from a limited token. `directory` must be the only entry
+ * in its parent.
+ */
 export async function unpackImport(
   directory: string,
   input: AsyncIterable<Buffer>,

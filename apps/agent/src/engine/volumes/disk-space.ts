@@ -5,7 +5,7 @@ import { join } from 'node:path';
 
 const reserveShare = 0.05;
 const reserveBytesMax = 2e9;
-/** XFS and btrfs, by the numbers of statfs(2). */
+/** The statfs(2) magic numbers of XFS and btrfs. */
 const cloningFileSystems = [0x58465342, 0x9123683e];
 
 const reserveOf = (diskBytes: number): number =>
@@ -33,13 +33,15 @@ export async function canClone(source: string, scratch: string): Promise<boolean
   }
 }
 
-/** What a copy may take without touching the reserve. */
+/** Returns how many bytes a copy can use without touching the reserve. */
 export async function spareBytes(directory: string): Promise<number> {
   const { bavail, blocks, bsize } = await statfs(directory);
   return Math.max(0, bavail * bsize - reserveOf(blocks * bsize));
 }
 
-/** Throws `resource-exhausted` unless `bytes` fit beside the reserve. `action` follows "cannot". */
+/**
+ * Throws `resource-exhausted` unless `bytes` fit in addition to the reserve. `action` follows "cannot" in the message.
+ */
 export async function requireSpace(
   directory: string,
   bytes: number,

@@ -66,7 +66,7 @@ export function liveMoveRoutes(deps: LiveMoveDependencies): Route[] {
 }
 
 function sourceRoutes(deps: TransferDependencies): Route[] {
-  /** Both by ticket. */
+  /** Both maps are keyed by ticket. */
   const offers = new Map<string, { name: string; targetId: string }>();
   const senders = new Map<string, TreeSender>();
   return [
@@ -143,7 +143,7 @@ function fetchRoute({ staging, cluster }: LiveMoveDependencies): Route {
         input.on('data', (chunk: Buffer) => (progress.bytes += chunk.length));
         const onPass = (): void => tell({ ...progress, passes: ++progress.passes });
         await receiveTree(directory, input, onPass, signal).catch(async (error: unknown) => {
-          // If the source gave up first, it knows the cause.
+          // If the source failed first, report its error instead.
           if (!input.destroyed || (await verdict) === undefined) throw error;
         });
         input.resume();

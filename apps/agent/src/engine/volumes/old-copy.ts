@@ -1,7 +1,10 @@
 import { EnxameError } from '#libs/model';
 import type { LocalVolume } from '#libs/runtime';
 
-/** Also a reader is refused: a backup script would save the old data night after night. */
+/**
+ * Throws if the volume is the old copy of a moved volume. Read-only use is rejected too, or a backup script would keep
+ * saving the stale data.
+ */
 export function refuseOldCopy(volume: LocalVolume | undefined): void {
   if (volume?.notes?.movedTo === undefined || !volume.notes.isClosed) return;
   const { name, notes } = volume;

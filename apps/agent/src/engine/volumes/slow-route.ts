@@ -15,7 +15,7 @@ export function slowRoute(
     path: nodeVolumes + path,
     async handler(request, response) {
       const output = response.stream(200, { 'Content-Type': 'application/json' });
-      // While a request body arrives, its bytes are the sign of life.
+      // While a request body is being uploaded, its progress serves as the keep-alive.
       const keepAlive = setInterval(
         () => (method !== 'PUT' || request.raw.readableEnded) && output.write('\n'),
         keepAliveMs,

@@ -1,7 +1,7 @@
 /**
- * A snapshot is what a program would find in its volumes after being killed. The volumes are read while it runs, and the
- * last changes while every writer is frozen. A snapshot is used once and never outlives the agent, so a half-updated one
- * cannot be taken for complete.
+ * A snapshot is what a program would find in its volumes after being killed. The volumes are read while the program
+ * runs, and the last changes are read while every writer is frozen. A snapshot is used once and never outlives the
+ * agent, so a partial one cannot be mistaken for a complete one.
  */
 import { ClockEpochs, TreeMirror, TreeView, unmountView, ViewUnavailable, type TreeSize } from '#libs/images';
 import type { Log } from '#libs/log';
@@ -15,9 +15,9 @@ import { readTopAttributes } from './tree-archive.js';
 import { measureTree, removeVolumeTree } from './volume-tree.js';
 
 export interface SnapshotRequest {
-  /** All are taken at the same instant. */
+  /** All volumes are captured at the same instant. */
   volumes: readonly string[];
-  /** By volume: normalised relative paths that are left out, with all that is below them. */
+  /** By volume: the normalized relative paths to exclude, including everything below them. */
   exclude?: ReadonlyMap<string, readonly string[] | undefined>;
   maxPauseMs: number;
   signal: AbortSignal;
@@ -33,7 +33,7 @@ export interface VolumeSnapshot extends TreeSize {
 export interface Snapshot {
   takenAtMs: number;
   pauseMs: number;
-  /** Has each copy under its volume's name, beside those of other snapshots. */
+  /** Contains each copy under its volume's name. It may also contain the copies of other snapshots. */
   directory: string;
   volumes: VolumeSnapshot[];
 }
@@ -45,9 +45,9 @@ export interface SnapshotDependencies {
   log: Log;
 }
 
-/** One request, while it is its turn. */
+/** A request that is being processed. */
 interface Work extends SnapshotRequest {
-  /** Follows "cannot". */
+  /** Follows "cannot" in error messages. */
   action: string;
   trees: {
     name: string;
@@ -67,18 +67,20 @@ const shortPassMs = 20;
 /** A live pass competes with the service for the machine, so the frozen one may be this much faster. */
 const frozenSpeedupMax = 3;
 const viewAttemptsMax = 3;
-/** When everything is read, files that have changed this recently are expected to change again. */
+/** Without a previous view, files that changed within this time are expected to change again. */
 const recentMs = 86_400_000;
-/** A view has its files read again by the next one if they changed within a second before it. */
+/** A safety margin. Files that changed within a second before a view are read again from the next view. */
 const settlingMs = 2_000;
 const dumpAdvice = 'back up a dump with enxame.backup.command instead';
 
 export class Snapshots {
   readonly #deps: SnapshotDependencies;
-  /** By volume: the end of the last snapshot that was asked for. */
+  /** By volume: a promise for the end of the last requested snapshot. */
   readonly #queues = new Map<string, Promise<unknown>>();
   readonly #epochs = new ClockEpochs();
-  /** By volume: its last view that was read. This decides only what is worth copying, never what is up to date. */
+  /**
+   * By volume: the last view that was read. It only decides which files are worth copying, never which are up to date.
+   */
   readonly #lastViews = new Map<string, { epoch: string; beganMs: number }>();
   #swept: Promise<void> | undefined;
 
@@ -86,7 +88,7 @@ export class Snapshots {
     this.#deps = deps;
   }
 
-  /** Removes the copies and views that a killed agent has left. */
+  /** Removes the copies and views that a killed agent left behind. */
   start(): void {
     this.#swept = readdir(this.#directory).then(
       (names) => this.#discard(names.map((name) => join(this.#directory, name))),
@@ -196,7 +198,10 @@ export class Snapshots {
     }
   }
 
-  /** The reader skips what it knows from the last view, so only newer files can spoil this one by changing. */
+  /**
+   * Chooses which files to copy. The reader skips files that are unchanged since the last view, so only newer files can
+   * invalidate this view by changing.
+   */
   async #chooseCopies(
     work: Work,
     isLastAttempt: boolean,
@@ -213,7 +218,7 @@ export class Snapshots {
     return { copySinceMs: Math.min(...times), budgetBytes: spare / 2 };
   }
 
-  /** Makes the live passes, and then the frozen one. */
+  /** Runs the live passes, and then the frozen pass. */
   async #capture(
     copier: Copier,
     { action, trees, maxPauseMs, signal }: Work,
@@ -221,7 +226,7 @@ export class Snapshots {
     const { runtime, nowMs } = this.#deps;
     try {
       const expectedMs = await copyLive(copier, signal);
-      // Short passes are mostly noise, and trying costs little.
+      // The timing of short passes is mostly noise, and an attempt costs little, so give up only above one second.
       if (expectedMs > Math.max(frozenSpeedupMax * maxPauseMs, 1_000))
         throw new EnxameError(
           'deadline-exceeded',
@@ -296,7 +301,7 @@ async function makeEmpty(directories: readonly string[]): Promise<void> {
   }
 }
 
-/** The space for complete copies. Reflinks need next to none. */
+/** Returns the disk space that complete copies need. Reflinks need almost none. */
 async function bytesToCopy({ trees, scratch, signal }: Work): Promise<number> {
   let bytes = 0;
   for (const { source, exclude } of trees)
@@ -304,7 +309,7 @@ async function bytesToCopy({ trees, scratch, signal }: Work): Promise<number> {
   return bytes;
 }
 
-/** Makes passes while they get clearly shorter, and returns the time of the shortest. */
+/** Repeats live passes while they get clearly shorter. Returns the duration of the shortest. */
 async function copyLive(copier: Copier, signal: AbortSignal): Promise<number> {
   await copier.pass('live', signal);
   let lastMs = Infinity;

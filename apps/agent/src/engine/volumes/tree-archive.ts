@@ -10,7 +10,7 @@ const preserve = ['--numeric-owner', '--acls', '--xattrs', '--xattrs-include=*',
 const extract = ['--extract', '--same-owner', '--same-permissions', '--warning=no-timestamp'];
 const env = { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C' };
 
-/** Does not end `output`: the caller must be able to tell its reader of a failure. */
+/** Does not end `output`, so that the caller can still report a failure to the reader. */
 export async function packTree(directory: string, output: Writable, signal: AbortSignal): Promise<void> {
   const options = ['--create', '--format=posix', '--sparse', '--warning=no-file-ignored'];
   const tar = spawn('tar', [...options, ...preserve, `--directory=${directory}`, '.'], { env });
@@ -29,13 +29,16 @@ export async function unpackTree(directory: string, input: Readable, signal: Abo
   try {
     await finished(tar, signal);
   } finally {
-    // The sender can read the response only if its request is not stuck.
+    // Drain the input, because the sender can read the response only if its request is not blocked.
     input.unpipe(tar.stdin).resume();
   }
   await syncTree(directory);
 }
 
-/** Without `--acls`, which stores user names that may mean other numbers on another machine. An ACL is also an extended attribute. */
+/**
+ * Omits `--acls`, which stores user names that may have other IDs on another machine. ACLs are still copied, as
+ * extended attributes.
+ */
 const topOnly = [...preserve.filter((option) => option !== '--acls'), '--no-recursion'];
 
 /** The extended attributes of the directory itself, which restic leaves out. Undefined if it has none. */

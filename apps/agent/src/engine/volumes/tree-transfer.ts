@@ -12,7 +12,7 @@ export interface TreeSender {
   ended: Promise<void>;
 }
 
-/** Begins the first pass. Does not end `output`. */
+/** Starts the first pass. Does not end `output`. */
 export function sendTree(directory: string, output: Writable, signal: AbortSignal): TreeSender {
   const sender = spawn(defaultUnpackProgram(), ['send', directory], { env: {} });
   // If the program exits early, its own message says why.

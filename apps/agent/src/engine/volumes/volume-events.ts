@@ -1,8 +1,8 @@
-/** `mount` and `unmount` of volumes: what starts and ends of containers mean for them. */
+/** The `mount` and `unmount` events of volumes, emitted when a container starts or exits. */
 import type { ContainerConfig, ContainerRuntime } from '#libs/runtime';
 import type { Notify } from '../events/notices.js';
 
-/** Returns the way to stop. */
+/** Returns a function that unsubscribes. */
 export function watchVolumeUse(runtime: Pick<ContainerRuntime, 'watch' | 'get'>, notify: Notify): () => void {
   return runtime.watch((event) => {
     if (event.type !== 'start' && event.type !== 'die') return;

@@ -38,7 +38,7 @@ export interface VolumeRouteDependencies {
 const listFilterNames = ['dangling', 'driver', 'label', 'name'] as const;
 const pruneFilterNames = ['all', 'label', 'label!'] as const;
 const anonymousNameBytes = 32;
-/** API version since which a prune leaves named volumes; before, it removed every unused one. */
+/** From this API version on, a prune keeps named volumes by default. Earlier versions remove every unused volume. */
 const pruneAnonymousSince = [1, 42] as const;
 
 export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
@@ -119,7 +119,10 @@ export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
   ];
 }
 
-/** The tasks that a move has stopped stay as history, and would keep the user from removing the old copy. */
+/**
+ * Removes the exited task containers that use the volume. They remain as history after a move, and would prevent
+ * removing the old copy.
+ */
 async function removeEndedTasks(deps: VolumeRouteDependencies, name: string): Promise<void> {
   for (const { phase, config } of deps.runtime.list()) {
     const isUser = config.mounts.some((mount) => mount.type === 'volume' && mount.name === name);
@@ -136,7 +139,7 @@ function notice(
   notify({ type: 'volume', action, id: name, attributes: { driver } });
 }
 
-/** Containers that mount it, running or not. */
+/** Counts the containers that mount the volume, running or not. */
 export function usersOf(runtime: Pick<ContainerRuntime, 'list'>, name: string): number {
   return runtime
     .list()
@@ -157,7 +160,7 @@ function matches(
   );
 }
 
-/** Docker takes the text for a regular expression; an invalid one is taken word for word. */
+/** As in Docker, the pattern is a regular expression. An invalid one is matched literally. */
 function nameMatches(name: string, pattern: string): boolean {
   try {
     return pattern.length <= 200 && new RegExp(pattern).test(name);
@@ -172,7 +175,7 @@ async function prune(
   all: boolean,
 ): Promise<Record<string, unknown>> {
   const { volumes, runtime, notify } = deps;
-  // Volumes have no `until`.
+  // Volumes have no `until` filter, so the time is irrelevant.
   const isPrunable = prunableBy(filters, 0);
   const isUnused = (volume: LocalVolume | undefined): boolean =>
     volume !== undefined &&

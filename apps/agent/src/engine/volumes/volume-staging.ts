@@ -1,4 +1,4 @@
-/** New data for a volume is assembled beside it, and replaces it only when it is complete and on the disk. */
+/** New data for a volume is assembled next to it, and replaces it only when it is complete and on disk. */
 import { Turns } from '#libs/concurrency';
 import { EnxameError } from '#libs/model';
 import type { VolumeStore } from '#libs/runtime';
@@ -18,7 +18,10 @@ export class VolumeStaging {
     this.#volumes = volumes;
   }
 
-  /** Has `write` fill an empty directory, which is deleted if that fails. Returns the receipt that `adopt` needs. */
+  /**
+   * Calls `write` to fill an empty directory, which is deleted if `write` fails. Returns the receipt that `adopt`
+   * needs.
+   */
   fill(name: string, write: (directory: string) => Promise<unknown>): Promise<string> {
     return this.fillDurably(name, async (directory) => {
       await write(directory);
@@ -27,7 +30,7 @@ export class VolumeStaging {
     });
   }
 
-  /** For a `write` that syncs its files itself, and returns the receipt. */
+  /** Like `fill`, for a `write` that syncs its own files and returns the receipt. */
   fillDurably(name: string, write: (directory: string) => Promise<string>): Promise<string> {
     const directory = this.#volumes.stagingOf(name);
     return this.#inTurn(name, async () => {
@@ -44,7 +47,10 @@ export class VolumeStaging {
     });
   }
 
-  /** Returns the new name of the volume that the node had, if that had files. */
+  /**
+   * Replaces the volume with the staged data. If the previous volume had files, it is kept under a new name, which is
+   * returned.
+   */
   adopt(volume: Parameters<VolumeStore['adoptStaged']>[0], receipt: string): Promise<string | undefined> {
     const { name } = volume;
     if (this.#receipts.get(name) !== receipt)

@@ -2,7 +2,7 @@
 import { rfc3339Nano } from '#libs/docker-api';
 import type { LocalVolume } from '#libs/runtime';
 
-/** Docker's mark of a volume that was made without a name. */
+/** Docker's label for a volume that was created without a name. */
 const anonymousLabel = 'com.docker.volume.anonymous';
 
 export function volumeLabels(volume: LocalVolume): Record<string, string> {
@@ -20,7 +20,7 @@ export function presentVolume(
       : { CreatedAt: rfc3339Nano(Math.floor(volume.createdAtMs / 1_000) * 1_000) }),
     Driver: volume.driver ?? 'local',
     Labels: Object.keys(labels).length === 0 ? null : labels,
-    // A plugin says it when it is asked.
+    // Only the plugin knows the mount point of its volumes.
     Mountpoint: volume.driver === undefined ? volume.source : '',
     Name: volume.name,
     Options: volume.options ?? null,
