@@ -1,7 +1,7 @@
 /**
- * `node agent.js [--config <file>]`: the daemon of one node. The launcher is started first, while this process is
- * small: a fork copies the page tables of what is there (1 ms at 55 MB, 83 ms at 900 MB). Runs as a bundle, beside
- * the other programs.
+ * `node agent.js [--config <file>]`: a node's daemon. The launcher is started first, while this process is small,
+ * because a fork copies the page tables (1 ms at 55 MB, 83 ms at 900 MB). This file runs as a bundle, next to the other
+ * programs.
  */
 import { ProcessFaults } from '#libs/faults';
 import { isServed } from '#libs/files';
@@ -26,8 +26,9 @@ const managerMain = fileURLToPath(new URL('./manager.js', import.meta.url));
 const exitWaitMs = 15_000;
 
 async function main(): Promise<void> {
-  // Users' filters and log options are regular expressions, and one such as `(a+)+$` would block this process for hours. With
-  // this flag V8 switches to its linear-time engine, which covers what Go's expressions can say.
+  // Users' filters and log options are regular expressions, and one such as `(a+)+$` would block this process for
+  // hours. With this flag, V8 falls back to its linear-time engine, which supports everything that Go's expressions can
+  // express.
   setFlagsFromString('--enable-experimental-regexp-engine-on-excessive-backtracks');
   const { values } = parseArgs({ options: { config: { type: 'string' } } });
   const warnings: string[] = [];
@@ -95,7 +96,7 @@ async function main(): Promise<void> {
   const stop = (signal: string): void => {
     log('info', 'received a stop signal', { signal });
     const stopping = readMachineStop().then((reason) => {
-      // Containers have their own timeouts, and systemd has the last word.
+      // No exit timeout here: containers have their own timeouts, and systemd enforces the final one.
       if (reason !== undefined) return agent.shutDownWithMachine(reason);
       setTimeout(() => process.exit(1), exitWaitMs).unref();
       return agent.stop();

@@ -1,6 +1,6 @@
 /**
- * The agent of a node, put together: the engine that serves the Docker API, and the node's part in a cluster while it has
- * one. Construct, then `start()`, then `stop()`.
+ * Assembles a node's agent: the engine that serves the Docker API, and the cluster member while the node is in a
+ * cluster. Construct, then `start()`, then `stop()`.
  */
 import { engineVersion } from '#libs/configuration';
 import type { Route } from '#libs/docker-api';
@@ -56,7 +56,7 @@ import { channelRoute, wakeRoute } from './commands/command-routes.js';
 
 export interface NodeAgentOptions {
   config: NodeConfig;
-  /** Of `enxame-probe`, for the self-test. */
+  /** The path of `enxame-probe`, for the self-test. */
   probePath: string;
   portsPath: string;
   runtime: ContainerRuntime;
@@ -68,14 +68,14 @@ export interface NodeAgentOptions {
   datagrams: DatagramRelay;
   /** This node's own events, in process. */
   telemetry: Telemetry;
-  /** Where this node may have a manager; it is started only when the node's role says so. */
+  /** The node's manager process, which is started only if the node's role is manager. */
   manager: ManagerProcess;
   nowMs(): number;
   /** A random number in [0, 1). */
   fraction(): number;
   log: Log;
   faults: ProcessFaults;
-  /** The process is to end: everything has been stopped, or nothing can be done. */
+  /** Exits the process, after everything has stopped or after a fatal error. */
   exit(code: number): void;
 }
 
@@ -260,12 +260,15 @@ export class NodeAgent {
       const { status, body } = await callManager(this.#options.config.managerSocket, call);
       return status === 200 ? (body as SwarmCounts) : undefined;
     } catch {
-      // The node's own metrics are there while its manager is away.
+      // The node's own metrics are still served while its manager is down.
       return undefined;
     }
   }
 
-  /** The runtime has started. Resolves when the node's API answers; it comes to its cluster after that. */
+  /**
+   * Call it after the runtime has started. Resolves when the node's API is serving. The node connects to its cluster
+   * afterwards.
+   */
   async start(): Promise<void> {
     const { config, network, images, volumes, telemetry, log } = this.#options;
     this.#engine.startNetworks();
@@ -275,7 +278,7 @@ export class NodeAgent {
     this.#engine.start();
     this.#gateway.start();
     this.#swarm.start();
-    // Without a cluster nobody sends a program, and containers need the node's own network all the same.
+    // Without a cluster, no leader sends a network program, but containers still need the node's own network.
     if (this.#swarm.status().state === 'inactive')
       await Promise.all([network.apply(idleProgram()), this.#gateway.apply(undefined)]);
     await this.#frontDoor.start();
@@ -285,12 +288,12 @@ export class NodeAgent {
     log('info', 'agent started', { socket: config.apiSocket });
   }
 
-  /** The configuration is another one now. */
+  /** Applies a reloaded configuration. */
   follow(next: NodeConfig): void {
     const { config, log } = this.#options;
     const changed = followChanges(config, next);
     log('info', 'configuration reloaded', { changed });
-    // The cluster hears of them at the beginning of a session.
+    // These are sent to the leader only at the start of a session.
     if (changed.includes('labels') || changed.includes('genericResources')) this.#swarm.rejoin();
     if (changed.includes('runtimes')) nameRuntimes(config.runtimes);
     this.#events.notice({
@@ -301,17 +304,21 @@ export class NodeAgent {
     });
   }
 
-  /** Ends the processes of this node; containers keep running and the kernel keeps balancing. */
+  /** Stops this node's processes. Containers keep running, and the kernel keeps balancing traffic. */
   async stop(): Promise<void> {
     await this.#end({ stopContainers: false });
   }
 
-  /** The machine is going down: moves the tasks away and stops every container, while the network and the disks are still there. */
+  /**
+   * Called when the machine shuts down. Drains the node and stops every container while the network and the disks are
+   * still available.
+   */
   async shutDownWithMachine(reason: MachineStop): Promise<void> {
     const { log } = this.#options;
     log('info', 'the machine is shutting down; stopping all containers', { reason });
     const { member } = this.#swarm;
-    // Containers do not wait for the load balancer: a cloud may cut the power soon, and their data comes first.
+    // Stop the containers without waiting for the load balancer. A cloud may cut the power soon, and their data matters
+    // more.
     const announced = this.#gateway.announceShutdown();
     await member
       ?.evacuate(reason)
@@ -364,7 +371,7 @@ export class NodeAgent {
     });
   }
 
-  /** Shuts down once: a second request waits for the first. */
+  /** Shuts down once. A second call waits for the first. */
   #end(how: { stopContainers: boolean }): Promise<void> {
     this.#ending ??= this.#endOnce(how);
     return this.#ending;
@@ -402,7 +409,7 @@ export class NodeAgent {
       await attempt('closing the container runtime', () => runtime.close());
     }
     await attempt('closing telemetry', () => telemetry.close());
-    // The request that asked for this is answered first; the process ends when it has been.
+    // Let the shutdown request get its response before the process exits.
     setImmediate(() => {
       this.#frontDoor.close().then(
         () => exit(0),

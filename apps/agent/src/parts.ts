@@ -1,4 +1,7 @@
-/** Makes the agent's other parts. Imported after the launcher has started: forking it is cheap only from a small process. */
+/**
+ * Creates the rest of the agent. It is imported after the launcher has started, because forking is cheap only from a
+ * small process.
+ */
 import 'reflect-metadata';
 import { proxySettings, useProxies } from '#libs/http';
 import { productName, productVersion } from '#libs/configuration';
@@ -18,12 +21,12 @@ import { NodeAgent } from './node-agent.js';
 export interface AgentParts {
   config: NodeConfig;
   managerMain: string;
-  /** The launcher's binary, which sends datagrams as well. */
+  /** The launcher's binary, which also serves as the datagram relay. */
   launcherPath: string;
   /** The program that answers IPv6 clients of published ports. */
   portsPath: string;
   probePath: string;
-  /** Where shims bring the questions of their containers. */
+  /** The socket to which shims forward their containers' DNS queries. */
   resolverSocket: string;
   runtime: ContainerRuntime;
   plugins: NodePlugins;
@@ -52,7 +55,7 @@ export function createAgent(parts: AgentParts): NodeAgent {
       clock: { nowMs: parts.nowMs },
       log: (message, error) => parts.failed(error, message),
       faults,
-      // Read at each use: they may change while the node runs.
+      // Use getters, because a reload may change these settings.
       registry: {
         get insecureHosts() {
           return config.insecureRegistries;

@@ -5,14 +5,15 @@ export type LogRecord = Pick<FoundLine, 'time' | 'stream' | 'text'>;
 
 export const newline = 0x0a;
 
-/** The filter takes whole records, each with its newline. */
+/** The returned filter must be given whole records, each with its newline. */
 export function lineFilter({
   grep = '',
   ignoreCase = false,
   after = '',
 }: Pick<LogSearch, 'grep' | 'ignoreCase' | 'after'>): (records: Buffer) => LogRecord[] {
   const pattern = new RegExp(literal(grep), ignoreCase ? 'i' : '');
-  // The longest part of the text that looks the same in the file: JSON escapes some characters, and only ASCII bytes have a case.
+  // Search for the longest part of the text that appears unchanged in the file. JSON escapes some characters, and a
+  // byte search can ignore case only for ASCII.
   const [needle = ''] = grep
     .split(ignoreCase ? /["\\]|[^ -~]/ : /["\\\p{Cc}\ufffd]/u)
     .sort((a, b) => b.length - a.length);

@@ -6,9 +6,14 @@ import type { TimeRange } from './history-folder.js';
 import { newline } from './line-filter.js';
 
 const chunkBytes = 512 * 1024;
-/** A crash loop leaves thousands of small files, for which a stream would cost more than the reading. */
+/**
+ * Smaller files are read in one go. A crash loop leaves thousands of them, and a stream would cost more than the read.
+ */
 const smallFileBytes = 8 * 1024;
-/** Enough for a usual record, and for a torn record beside the longest one. */
+/**
+ * How much to read at a file's edge: first enough for a typical record, then for a torn record plus the longest
+ * possible one.
+ */
 const edgeBytes = [1024, 256 * 1024];
 const recordEnd = /"time":"([\d.:T-]{29}Z)"\}\n/g;
 
@@ -53,7 +58,7 @@ export async function* compressedChunks(path: string, from: number): AsyncGenera
   }
 }
 
-/** Cuts chunks at the ends of records, and copies only the records that span two chunks. */
+/** Splits chunks at record boundaries, copying only the records that span two chunks. */
 export async function* wholeRecords(
   chunks: Iterable<Buffer> | AsyncIterable<Buffer>,
 ): AsyncGenerator<Buffer> {

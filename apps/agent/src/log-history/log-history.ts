@@ -1,4 +1,7 @@
-/** Keeps the logs of tasks after their containers are gone. The agent's own thread only links files; another one reads them. */
+/**
+ * Keeps the logs of tasks after their containers are gone. The agent's main thread only links files, and a worker
+ * thread reads them.
+ */
 import { Limiter } from '#libs/concurrency';
 import { replaceWhole } from '#libs/files';
 import type { Log } from '#libs/log';
@@ -39,7 +42,7 @@ export class LogHistory {
   readonly #upkeep = new Limiter(1);
   /** By container: the modification time of the newest rotated file that has been linked. */
   readonly #rotatedAtMs = new Map<string, number>();
-  /** An upper bound: infinite while files have not been counted. */
+  /** An upper bound on the history's size. Infinite until the files have been counted. */
   #bytes = Infinity;
   #dueAtMs = 0;
   #searches = 0;

@@ -3,7 +3,7 @@ const mebibyte = 1024 * 1024;
 
 export const keptMs = 7 * 24 * 3_600_000;
 export const serviceBytesMax = 256 * mebibyte;
-/** The newest logs stay even on a full disk: removing them would gain little, and they may tell what filled it. */
+/** The newest logs are kept even on a full disk. Removing them would gain little, and they may show what filled it. */
 export const reservedBytes = 16 * mebibyte;
 /** Towards a service's limit, a file counts as at least this much. That bounds the number of files that a crash loop leaves. */
 const fileBytesMin = 16 * 1024;

@@ -70,7 +70,7 @@ export class Scan {
       const unread = segments.flatMap((segment) => {
         const before = this.#positions.get(keyOf(segment));
         if (before?.last === segment.last && (segment.size ?? 0) <= before.bytes) return [];
-        // This stays the position of a segment that is too old to be read.
+        // Set now, so that a segment that is too old to be read also has a position.
         this.#positions.set(keyOf(segment), { last: segment.last, bytes: segment.size ?? 0 });
         if (segment.last <= after) return [];
         return [
@@ -91,8 +91,8 @@ export class Scan {
   }
 
   /**
-   * No file escapes on its way through the history: live logs are opened first and are linked before they are removed, and
-   * compression runs on this thread, so it cannot finish in between.
+   * No file is missed while it moves through the history. Live logs are opened first, and are linked before they are
+   * removed. Compression runs on this thread, so it cannot finish in between.
    */
   #open(live: readonly LiveLog[]): { services: LoggedService[]; segments: Segment[] } {
     const segments = new Map<string, Segment>();
@@ -141,7 +141,7 @@ export class Scan {
           stream,
           text,
         }));
-        // Other searches share this thread.
+        // Yield, because other searches share this thread.
         await turn();
         if (this.#isCancelled) return;
       }
@@ -153,7 +153,10 @@ export class Scan {
   }
 }
 
-/** `time` is that of a source's last line. Sources that end before all the lines found so far are not read. */
+/**
+ * Returns the last `count` lines. `time` is the time of a source's last line. Sources that end before all the lines
+ * found so far are not read.
+ */
 async function lastLines(
   sources: { time: string; batches: AsyncIterable<FoundLine[]> }[],
   count: number,

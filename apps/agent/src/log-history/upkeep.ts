@@ -53,7 +53,7 @@ async function compress(link: HistoryFile, partial: string): Promise<void> {
     const target = range && join(dirname(link.path), compressedName(link, range));
     if (target !== undefined && !existsSync(target)) {
       await pipeline(
-        // Of a log that never rotates, only the end fits.
+        // Keep only the end of a log that exceeds the service's limit because it never rotates.
         plainChunks(descriptor, Math.max(0, size - serviceBytesMax), size),
         createGzip({ chunkSize: 128 * 1024 }),
         createWriteStream(partial, { mode: 0o600, flush: true }),
@@ -71,7 +71,7 @@ async function compress(link: HistoryFile, partial: string): Promise<void> {
   }
 }
 
-/** Returns the size of what is left. */
+/** Returns the total size of the remaining files. */
 function trim(root: string, nowMs: number, bytesToFree: number): number {
   const files = serviceFolders(root).flatMap((folder) =>
     filesIn(folder).map(({ path }) => {

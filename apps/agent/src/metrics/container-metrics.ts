@@ -1,4 +1,4 @@
-/** Containers under cAdvisor's names. Pure: what they use is an argument. */
+/** Container metrics under cAdvisor's names. Pure: the usage is an argument. */
 import type { ContainerCounters, ContainerState } from '#libs/runtime';
 import {
   containerLabelName,
@@ -11,7 +11,9 @@ import {
 /** Docker's default period of a CPU quota, in microseconds. */
 const quotaPeriod = 100_000;
 
-/** Labels of `com.docker.` alone: one careless label of a user would make a series for each of its values. */
+/**
+ * Exports only the `com.docker.` labels, because a careless user label would create a series for each of its values.
+ */
 export function containerLabels({ config }: Pick<ContainerState, 'config'>): Labels {
   const swarm = Object.entries(config.labels).filter(([name]) => name.startsWith('com.docker.'));
   return {
@@ -26,7 +28,7 @@ export function containerLabels({ config }: Pick<ContainerState, 'config'>): Lab
 export function addContainer(out: Exposition, state: ContainerState, counters: ContainerCounters): void {
   const own = containerLabels(state);
   const labels = labelsText(own);
-  // Figures that this kernel does not count are left out: a zero would be a wrong answer.
+  // Omit the figures that this kernel does not count, because zero would be misleading.
   const add = (kind: FamilyKind, name: string, value: number | undefined): void => {
     if (value !== undefined) out.add(kind, `container_${name}`, labels, value);
   };

@@ -1,4 +1,4 @@
-/** The engine under dockerd's names: what it has, what it did, and how long that took. */
+/** Engine metrics under dockerd's names: object counts, actions and their durations. */
 import type { Route } from '#libs/docker-api';
 import type { Machine } from '../engine/system/machine.js';
 import type { NodeCounts, NodeStatus } from '../node/node-status.js';
@@ -25,13 +25,13 @@ const eventStream = 'GET /events';
 export class EngineMetrics {
   readonly #actions = new Map<string, { family: string; action: string; histogram: HistogramState }>();
   #events = 0;
-  /** Requests that follow events now. */
+  /** The number of open event streams. */
   #subscribers = 0;
   readonly #probes = { all: 0, failed: 0 };
   readonly #builds = { all: 0, failed: 0 };
 
   constructor() {
-    // Create all series at the beginning: rates of a later one miss its first step.
+    // Create all series up front, because a rate misses the first increase of a series that appears later.
     for (const [family, action] of Object.values(timed)) this.#actionOf(family, action);
   }
 
@@ -66,7 +66,7 @@ export class EngineMetrics {
     };
   }
 
-  /** Counts what this node's containers do. */
+  /** Counts a container event or a health probe. */
   count(event: RuntimeEvent): void {
     if (event.type !== 'probe') {
       this.#events++;
@@ -110,7 +110,7 @@ export class EngineMetrics {
       builder_builds_triggered_total: this.#builds.all,
     };
     for (const [name, value] of Object.entries(counters)) out.add('counter', name, '', value);
-    // dockerd has more reasons, all of them for faults of the Dockerfile.
+    // dockerd has more reasons, all of which are Dockerfile errors.
     const reason = labelsText({ reason: 'error_processing_commands_error' });
     out.add('counter', 'builder_builds_failed_total', reason, this.#builds.failed);
     for (const { family, action, histogram } of this.#actions.values()) {

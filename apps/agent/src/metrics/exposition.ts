@@ -5,7 +5,7 @@ export type FamilyKind = 'counter' | 'gauge' | 'histogram';
 
 const escapes: Readonly<Record<string, string>> = { '\\': '\\\\', '"': '\\"', '\n': '\\n' };
 
-/** `{a="1",b="2"}`, or nothing. Made once for all samples of one thing. */
+/** Formats labels as `{a="1",b="2"}`, or as an empty string. Call it once for all samples with the same labels. */
 export function labelsText(labels: Labels): string {
   const pairs = Object.entries(labels).map(
     ([name, value]) =>
@@ -14,32 +14,34 @@ export function labelsText(labels: Labels): string {
   return pairs.length === 0 ? '' : `{${pairs.join(',')}}`;
 }
 
-/** A label of Docker's as cAdvisor names it: `com.docker.stack.namespace` becomes `container_label_com_docker_...`. */
+/**
+ * Converts a Docker label name as cAdvisor does: `com.docker.stack.namespace` becomes `container_label_com_docker_...`.
+ */
 export function containerLabelName(name: string): string {
   return `container_label_${name.replace(/[^a-zA-Z0-9_]/g, '_')}`;
 }
 
 interface Family {
   kind: FamilyKind;
-  /** Two items for each sample: what follows the family's name in its line (suffix, labels), and its value. */
+  /** Two items for each sample: the text after the family's name (suffix and labels), and the value. */
   samples: (string | number)[];
 }
 
 const valueBytesMax = 32;
 
 /**
- * Gathers samples from many sources; those of one family stand together, as the format demands. A thousand containers make
- * 14 MB of text, nearly all of it their labels: these become bytes once, and are copied for each sample.
+ * Collects samples from many sources and groups them by family, as the format requires. A thousand containers produce
+ * 14 MB of text, nearly all of it labels. So each label set is encoded once, and copied for each sample.
  */
 export class Exposition {
   readonly #families = new Map<string, Family>();
 
-  /** `labels` as `labelsText` gives them. */
+  /** `labels` is the result of `labelsText`. */
   add(kind: FamilyKind, name: string, labels: string, value: number): void {
     this.#family(kind, name).samples.push(labels, value);
   }
 
-  /** Adds a histogram, whose samples have suffixes of the family's name. */
+  /** Adds a histogram. Its sample names are the family's name with a suffix. */
   addHistogram(name: string, labels: Labels, { counts, sum, bounds }: HistogramState): void {
     const { samples } = this.#family('histogram', name);
     let total = 0;

@@ -14,7 +14,7 @@ const bounds = [0.1, 0.3, 1.2, 5];
 const methods = new Set(['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'CONNECT', 'OPTIONS', 'TRACE']);
 /** Requests that would need more series are not counted. */
 export const seriesMax = 50_000;
-/** Removed services and old revisions get no requests, so their series end after this time. */
+/** Series expire after this idle time, which removes those of deleted services and old revisions. */
 export const seriesIdleMs = 60 * 60_000;
 
 interface Series {

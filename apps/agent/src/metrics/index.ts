@@ -1,4 +1,4 @@
-/** Everything that this node tells Prometheus, in the names that existing boards and alerts read. */
+/** This node's Prometheus metrics, under the names that existing dashboards and alerts use. */
 import type { SwarmCounts } from '#libs/model';
 import type { Log } from '#libs/log';
 import type { ContainerRuntime } from '#libs/runtime';
@@ -28,13 +28,13 @@ export interface MetricsSources {
   counts(): NodeCounts;
   /** Faults by kind of domain. */
   faults(): ReadonlyMap<string, number>;
-  /** Undefined where this node has no manager, or it does not answer. */
+  /** Undefined if this node has no manager, or its manager is not responding. */
   clusterCounts(): Promise<SwarmCounts | undefined>;
   nowMs(): number;
   log: Log;
 }
 
-/** About a millisecond: requests go on between two turns. */
+/** Takes about a millisecond. Other requests are served between the batches. */
 const containersPerTurn = 10;
 
 export async function renderMetrics(sources: MetricsSources): Promise<Buffer> {
@@ -60,7 +60,7 @@ export async function renderMetrics(sources: MetricsSources): Promise<Buffer> {
     try {
       addContainer(out, state, runtime.counters(state.config.id));
     } catch (error) {
-      // A container that ends while it is read has no more to tell.
+      // The container exited while it was being read.
       log('debug', "cannot read a container's metrics", { container: state.config.id, error });
     }
   }

@@ -1,4 +1,4 @@
-/** `GET /metrics` for Prometheus, on an address of its own as dockerd's `metrics-addr`. */
+/** Serves `GET /metrics` for Prometheus on a separate address, like dockerd's `metrics-addr`. */
 import type { Log } from '#libs/log';
 import type { FaultDomains } from '#libs/model';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -16,7 +16,7 @@ const contentType = 'text/plain; version=0.0.4; charset=utf-8';
 export class MetricsServer {
   readonly #options: MetricsServerOptions;
   readonly #server: Server;
-  /** Scrapes that come together share one reading. */
+  /** Concurrent scrapes share one result. */
   #rendering: Promise<Buffer> | undefined;
 
   constructor(options: MetricsServerOptions) {
@@ -41,7 +41,7 @@ export class MetricsServer {
     response.writeHead(200, { 'content-type': contentType }).end(bytes);
   }
 
-  /** A failure to listen is logged and does not keep the node from its work. */
+  /** A failure to listen is logged, and does not stop the node. */
   start(): void {
     const { address, log } = this.#options;
     const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];

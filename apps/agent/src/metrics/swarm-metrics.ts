@@ -1,9 +1,9 @@
-/** The node's part in its cluster under Swarm's names. Pure. */
+/** Cluster metrics under Swarm's names. Pure. */
 import { swarmCountNouns, type SwarmCounts } from '#libs/model';
 import type { NodeStatus } from '../node/node-status.js';
 import { labelsText, type Exposition } from './exposition.js';
 
-/** `cluster` is what the manager beside this agent says, where there is one. */
+/** `cluster` comes from this node's manager, if it has one. */
 export function addSwarm(
   out: Exposition,
   { status, hostname, cluster }: { status: NodeStatus; hostname: string; cluster: SwarmCounts | undefined },

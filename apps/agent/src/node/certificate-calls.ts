@@ -1,9 +1,9 @@
-/** Calls of a node to the managers of its cluster: for their root, and for certificates. */
+/** Calls from a node to its cluster's managers, for the root certificate and for node certificates. */
 import { EnxameError } from '#libs/model';
 import { ca, callUnary, createRpcClient, type ClientTls } from '#libs/rpc';
 import { callTimeoutMs, type IssuedPems } from './own-manager.js';
 
-/** host:port; each attempt asks the next one. */
+/** Returns a manager's host:port. Each attempt gets the next manager. */
 export function managerInTurn({ managers }: { managers(): readonly string[] }, attempt: number): string {
   const known = managers();
   const target = known[attempt % known.length];
@@ -12,7 +12,7 @@ export function managerInTurn({ managers }: { managers(): readonly string[] }, a
   return target;
 }
 
-/** Root certificate that a server shows, to be checked before it is trusted. */
+/** Fetches a server's root certificate. The caller must verify it before trusting it. */
 export async function rootShownBy(target: string): Promise<string> {
   const { rootCertificatePem } = await callCa(target, { kind: 'unverified' }, (client) =>
     callUnary<ca.RootCertificateRequest, ca.RootCertificateReply>(
@@ -24,7 +24,7 @@ export async function rootShownBy(target: string): Promise<string> {
   return rootCertificatePem;
 }
 
-/** `tls` says what the caller shows: its present certificate, or none with a join token. */
+/** Requests a certificate. `tls` has the caller's current certificate, or none when the request has a join token. */
 export function issuedBy(target: string, tls: ClientTls, request: ca.IssueRequest): Promise<IssuedPems> {
   return callCa(target, tls, (client) =>
     callUnary<ca.IssueRequest, ca.IssueReply>(client.issueCertificate.bind(client), request, {

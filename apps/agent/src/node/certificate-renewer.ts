@@ -22,7 +22,7 @@ import type { IdentityOptions } from './identity.js';
 import type { IssuedPems, ObtainedIdentity } from './own-manager.js';
 
 const renewalBackoff = { firstMs: 500, maxMs: 3_600_000 };
-/** A session, which says what to trust, is there sooner as a rule. */
+/** The first delay is long because a session, which supplies the trusted root, is usually established sooner. */
 const trustBackoff = { firstMs: 2_000, maxMs: 60_000 };
 
 const notJoining = {
@@ -35,7 +35,10 @@ const notJoining = {
   features: [],
 };
 
-/** Renews the certificate at 50 to 80 % of its life, when it is not valid yet, and when asked, for as long as the process lives. */
+/**
+ * Renews the certificate at 50 to 80 % of its lifetime, when it is not valid yet, and on request, for as long as the
+ * process runs.
+ */
 export class CertificateRenewer {
   readonly #options: IdentityOptions;
   readonly #onRenewed: (identity: NodeIdentity) => void;
@@ -45,7 +48,7 @@ export class CertificateRenewer {
   #retry: NodeJS.Timeout | undefined;
   #renewing: Promise<void> | undefined;
   #attempts = 0;
-  /** Certificate that the leader last asked for. */
+  /** The issuer and trusted root that the leader last asked for. */
   #wanted: HeldTls | undefined;
   /** Key that seals the private key on disk. */
   #unlockKey: string | undefined;
@@ -81,8 +84,9 @@ export class CertificateRenewer {
   }
 
   /**
-   * Finds the cluster's root for a node that missed a whole root rotation: no manager's certificate leads to the root that it
-   * trusts. It takes the root that issued its own certificate, which lies between the two.
+   * Recovers the cluster's root for a node that missed the rest of a root rotation, so that no manager's certificate
+   * chains to the root that it trusts. It accepts only the root that issued its own certificate, which links the old
+   * and the new root.
    */
   async findTrust(): Promise<void> {
     const { log, fraction, trustFound } = this.#options;
@@ -107,7 +111,7 @@ export class CertificateRenewer {
     clearTimeout(this.#retry);
   }
 
-  /** Does not wait for the time to come: what the certificate says has changed. Never rejects. */
+  /** Renews ahead of schedule, because the certificate's content has to change. Never rejects. */
   renewNow(): Promise<void> {
     clearTimeout(this.#retry);
     this.#renewing ??= this.#renew().finally(() => {
@@ -116,7 +120,10 @@ export class CertificateRenewer {
     return this.#renewing;
   }
 
-  /** The cluster's root is being replaced: first comes another certificate, and when all have theirs another trust. */
+  /**
+   * Follows a root rotation. The node first gets a certificate from the new issuer, and trusts the new root once all
+   * nodes have theirs.
+   */
   follow(wanted: HeldTls): void {
     this.#wanted = wanted;
     if (this.#renewing !== undefined) return;
@@ -131,7 +138,7 @@ export class CertificateRenewer {
     void this.renewNow();
   }
 
-  /** Seals the private key on disk. A key that has lain there open is replaced. */
+  /** Seals the private key on disk. A key that was stored unsealed is also replaced. */
   seal(unlockKey: string | undefined): void {
     if (unlockKey === this.#unlockKey) return;
     const layOpen = this.#unlockKey === undefined;
@@ -166,7 +173,7 @@ export class CertificateRenewer {
     this.#retry = setTimeout(() => void this.renewNow(), this.#backoff.next()).unref();
   }
 
-  /** Compares with the newest wish, which may have changed while the certificate was on its way. */
+  /** Compares with the leader's latest request, which may have changed during the renewal. */
   #isAsWanted(): boolean {
     const held = heldTls(this.#identity);
     const wanted = this.#wanted;
@@ -183,7 +190,7 @@ export class CertificateRenewer {
       const target = managerInTurn(this.#options, this.#attempts++);
       const { restoredAtMs, ...pems } = await this.#request(target);
       if (this.#stopped) return;
-      // A manager of a restored copy may count this one as a worker.
+      // A manager of a restored copy of the cluster may consider this node a worker.
       if (this.#options.isFollowed?.(restoredAtMs) === false) {
         throw new EnxameError(
           'conflict',
@@ -201,15 +208,15 @@ export class CertificateRenewer {
     } catch (error) {
       this.#options.log('warn', "cannot renew this node's certificate; retrying", { error });
       const isRefused = isEnxameError(error) && error.code === 'unauthorized';
-      // Certificate and manager agree that it has expired, so it is not only this machine's clock.
+      // The manager also considers the certificate expired, so this is not just a wrong local clock.
       if (isRefused && this.#identity.notAfterMs <= nowMs()) expired?.();
-      // A manager's clock may be corrected at any moment: no growing pauses.
+      // Retry without backoff, because a manager's clock may be corrected at any moment.
       else if (this.#identity.notBeforeMs > nowMs() && !this.#stopped) this.#renewal.follow(this.#identity);
       else this.#tryAgain();
     }
   }
 
-  /** True when a certificate differs from the present one only in key and dates. */
+  /** True if a certificate differs from the current one only in its key and dates. */
   #isOnlyNewer(pems: Omit<IssuedPems, 'restoredAtMs'>): boolean {
     const { subject } = new X509Certificate(pems.certificatePem);
     return (
@@ -218,7 +225,10 @@ export class CertificateRenewer {
     );
   }
 
-  /** Shows the present certificate in TLS. One that the manager refuses as not valid yet goes in the request instead, with its key kept. */
+  /**
+   * Authenticates with the current certificate in TLS. If the manager rejects it as not yet valid, sends it in the
+   * request instead and keeps its key.
+   */
   async #request(target: string): Promise<IssuedPems & { keyPem: string }> {
     const present = this.#identity;
     const server = { serverName: managerServerName, refuseServer: this.#options.refuseServer };

@@ -1,4 +1,4 @@
-/** The way to the cluster's leader, for parts of the agent that are there before the node has a cluster. */
+/** Access to the cluster's leader, for parts of the agent that exist before the node joins a cluster. */
 import type { ClusterImages, Image, LocatedImage } from '#libs/images';
 import type { ClusterHistory, NodeLocalNetwork, ReportKind, TaskStatus } from '#libs/model';
 import type { session } from '#libs/rpc';
@@ -8,33 +8,33 @@ export interface FoundNetwork {
   id: string;
   name: string;
   attachable: boolean;
-  /** Settings of a network that each node makes for itself. */
+  /** The settings, if each node creates its own instance of the network. */
   nodeLocal?: NodeLocalNetwork;
 }
 
-/** What the leader says of a node that wants to fetch an image. */
+/** The leader's answer about a node that wants to fetch an image. */
 export interface ImageAccess {
   isMember: boolean;
-  /** One of its tasks uses the image, or it must keep a spare copy. */
+  /** True if one of the node's tasks uses the image, or if the node must keep a spare copy. */
   hasTask: boolean;
 }
 
 export interface LeaderSession extends ClusterImages {
   /** True while the node is registered with a leader. */
   readonly connected: boolean;
-  /** Undefined when the cluster has no such network, or nobody can be asked. */
+  /** Undefined if the cluster has no such network, or if no leader answers. */
   findNetwork(reference: string): Promise<FoundNetwork | undefined>;
   /** `references`: the names of a private image. Undefined when no leader can be asked. */
   imageAccess(nodeId: string, references: string[]): Promise<ImageAccess | undefined>;
   /** Asks which of these images and volumes the cluster still needs. Undefined when no leader answers. */
   askCleanup(images: session.UnusedImage[], volumes: string[]): Promise<session.ImageCleanup | undefined>;
-  /** Other containers than before are to be on networks of the cluster. */
+  /** Called when the set of containers on cluster networks changes. */
   claimsChanged(): void;
   /** Sends JSON to the leader's `NodeReports`. It is dropped while there is no session. */
   publishReport(kind: ReportKind, body: unknown): void;
-  /** A manager says that it leads now. */
+  /** Called when a manager announces that it is the new leader. */
   leaderIs(address: string, history?: ClusterHistory): void;
-  /** Tells the leader that this agent is restarted. */
+  /** Tells the leader that this agent is restarting. */
   restarting(): Promise<void>;
 }
 
@@ -51,7 +51,7 @@ export class ClusterAccess
   session: LeaderSession | undefined;
   /** Set and cleared together with `session`. */
   builtImages?: { isNeeded(image: Image): boolean; copiesWanted(reference: string): number } | undefined;
-  /** What this node shows when it calls another node. */
+  /** The credentials that this node presents when it calls another node. */
   identity?: Record<'keyPem' | 'certificatePem' | 'rootCertificatePem', string>;
 
   /** Set and cleared together with `session`. */
@@ -69,7 +69,7 @@ export class ClusterAccess
     return this.session?.imageAccess(nodeId, references);
   }
 
-  /** Ids of the images that the cluster can do without on this node. None when no leader answers. */
+  /** Returns the IDs of the images that the cluster does not need on this node. Empty if no leader answers. */
   async removableImages(images: session.UnusedImage[]): Promise<string[]> {
     return (await this.session?.askCleanup(images, []))?.removableIds ?? [];
   }

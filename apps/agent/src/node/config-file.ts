@@ -1,4 +1,4 @@
-/** Reads the node's configuration file and checks it whole: the field and the rule are named, never the value. */
+/** Reads and validates the node's configuration file. Errors name the field and the rule, never the value. */
 import { machineNode, settingsFile } from '#libs/configuration';
 import { EnxameError, type NodeConfig } from '#libs/model';
 import { isIP, isIPv4 } from 'node:net';
@@ -117,7 +117,7 @@ const rules: Rule[] = [
   ],
 ];
 
-/** Reads a node's configuration, by default that of this machine's node. `warn` is told of fields without effect. */
+/** Reads a node's configuration, by default this machine's. `warn` is called for fields that have no effect. */
 export function readNodeConfig(file?: string, warn?: (words: string) => void): NodeConfig {
   const { config, warnings } = machineNode({ file });
   const broken = rules.filter(([, holds]) => !holds(config)).map(([field, , rule]) => `${field} ${rule}`);

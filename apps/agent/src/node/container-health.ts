@@ -1,4 +1,4 @@
-/** What only the node can see of its running containers, for its health report. */
+/** Facts about running containers that only the node can see, for its health report. */
 import type { ContainerId, NodeHealth } from '#libs/model';
 import { listeningPorts } from '#libs/network';
 import type { ContainerRuntime } from '#libs/runtime';
@@ -9,7 +9,7 @@ const containersPerTurn = 10;
 export class ContainerHealth {
   readonly #runtime: Pick<ContainerRuntime, 'get' | 'list' | 'counters'>;
   readonly #nowMs: () => number;
-  /** By task. The kernel keeps only a count, so the time is when the count was seen to change. */
+  /** Out-of-memory kills by task. The kernel keeps only a count, so `atMs` is when the count was seen to change. */
   #kills = new Map<string, { count: number; atMs: number }>();
 
   constructor(runtime: Pick<ContainerRuntime, 'get' | 'list' | 'counters'>, nowMs: () => number) {

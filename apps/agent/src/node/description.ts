@@ -1,4 +1,4 @@
-/** Description of a node for its cluster. */
+/** Describes a node to its cluster. */
 import { parseGenericResources, supportedFeatures, type NodeConfig, type NodeDescription } from '#libs/model';
 import os from 'node:os';
 
@@ -6,7 +6,7 @@ export function describeNode(config: NodeConfig, engineVersion: string): NodeDes
   const generic = parseGenericResources(config.genericResources ?? []) ?? {};
   return {
     hostname: config.nodeName,
-    // The kernel's own name, as Docker reports it: constraints match both spellings.
+    // Use the kernel's name, as Docker does. Constraints match both spellings.
     platform: { os: 'linux', architecture: os.machine() },
     resources: {
       nanoCpus: os.availableParallelism() * 1e9,
@@ -18,7 +18,7 @@ export function describeNode(config: NodeConfig, engineVersion: string): NodeDes
   };
 }
 
-/** `disk=ssd`, or a name alone. */
+/** Parses labels such as `disk=ssd`, or a name without a value. */
 function labelsOf(texts: readonly string[] = []): Record<string, string> {
   return Object.fromEntries(
     texts.map((text) => [

@@ -1,4 +1,4 @@
-/** How the node comes by its first certificate, and by another one after the last has ended. */
+/** Obtains the node's first certificate, or a new one after the previous one has expired. */
 import { describeError, EnxameError, isEnxameError, supportedFeatures, type NodeConfig } from '#libs/model';
 import {
   createCertificateRequest,
@@ -28,29 +28,32 @@ import {
 
 export interface IdentityOptions {
   config: NodeConfig;
-  /** host:port of the managers that may be asked, as far as they are known now. */
+  /** Returns the host:port of each currently known manager. */
   managers(): readonly string[];
-  /** Returns why a server is not taken for a manager although its certificate says so. */
+  /** Returns an error if the server must not be trusted as a manager, although it has a manager's certificate. */
   refuseServer?(certificate: PeerCertificate): Error | undefined;
-  /** Of the node's encrypted links; undefined where it can have none. */
+  /** Returns the node's public key for encrypted links. Undefined if the node cannot have them. */
   linkKey?(): string | undefined;
-  /** How long a first join may go without reaching any manager; absent: for ever. */
+  /** How long a first join may take without reaching any manager. If absent, there is no limit. */
   joinWaitMsMax?: number;
   nowMs(): number;
   fraction(): number;
   log: Log;
-  /** Told why there is no certificate yet, at every try. */
+  /** Called at every attempt, with the reason why there is no certificate yet. */
   waitsFor?(reason: string): void;
-  /** How often it is looked whether the certificate is to be renewed. */
+  /** How often to check whether the certificate is due for renewal. */
   renewalLookIntervalMs?: number;
   /**
-   * The certificate has ended while this process ran, as when the machine slept for months: only who has just started can
-   * come by another one.
+   * Called if the certificate expires while this process runs, for example because the machine was suspended for
+   * months. An expired certificate can be replaced only at startup.
    */
   expired?(): void;
-  /** False for a certificate of a cluster that this node does not follow; absent: of any. */
+  /**
+   * Returns false if a certificate comes from a copy of the cluster that this node does not follow. If absent, every
+   * copy is accepted.
+   */
   isFollowed?(restoredAtMs: number | undefined): boolean;
-  /** Called when this node has found the cluster's new root by itself: its manager must restart to read it. */
+  /** Called when this node has found the cluster's new root by itself. Its manager must restart to read it. */
   trustFound?(): void;
 }
 
@@ -59,8 +62,9 @@ export const notInSwarm = 'This node is not part of a swarm';
 const joinBackoff = { firstMs: 100, maxMs: 5_000 };
 
 /**
- * The identity on disk, or a new one: from the manager beside this agent where the node makes the cluster, by join
- * token elsewhere. Tries until it has one, or the signal aborts; what trying again cannot heal rejects.
+ * Returns the identity on disk, or obtains a new one: from this node's manager if the node creates the cluster, and
+ * otherwise with the join token. Retries until it succeeds or the signal aborts. Rejects on errors that a retry cannot
+ * fix.
  */
 export async function obtainIdentity(
   options: IdentityOptions,
@@ -88,7 +92,7 @@ export async function obtainIdentity(
   }
   const { membership } = config;
   if (membership.kind === 'none') throw new EnxameError('failed-precondition', notInSwarm);
-  // The key goes to disk first: a join whose answer is lost is tried again as the same node.
+  // Save the key first, so that a join whose response is lost is retried as the same node.
   const { keyPem, requestPem } = await createCertificateRequest(readPendingKey(config.stateDir));
   writePendingKey(config.stateDir, keyPem);
   const backoff = new Backoff({
@@ -115,7 +119,7 @@ export async function obtainIdentity(
   }
 }
 
-/** The token of long ago may have been rotated since: the user has a newer one. */
+/** The original join token may have been rotated since, so the error tells the user to get a new one. */
 function expiredFor({ notAfterMs }: NodeIdentity, cause: EnxameError): EnxameError {
   const at = new Date(notAfterMs).toISOString();
   return new EnxameError(
@@ -152,7 +156,10 @@ async function join(
   return issuedBy(target, tls, { requestPem, joinToken, earlyCertificatePem: '', ...facts });
 }
 
-/** A target that answers without TLS, or not at all, is no manager's cluster port. Certificates are not checked yet. */
+/**
+ * A target that answers without TLS, or not at all, is not a manager's cluster port. Certificates are not checked at
+ * this stage.
+ */
 function explained(error: unknown, target: string): unknown {
   if (!(error instanceof NoAnswerError)) return error;
   const words = `${target} is not the cluster port of a manager (${error.message})`;

@@ -1,6 +1,6 @@
 /**
- * Whether this node reaches the others: their ports, and their end of the overlay with packets of full size. A closed port
- * between two nodes breaks some connections of some services, and nothing else tells why.
+ * Checks that this node can reach the others: their ports, and their end of the overlay with full-size packets. A
+ * closed port between two nodes breaks some connections of some services, and nothing else explains why.
  */
 import { splitHostPort, warningEndings, type LinkFault, type LinkReport, type NodeId } from '#libs/model';
 import { heardByOverlay, tryOverlay, type OverlayResult, type PeerLink } from '#libs/network';
@@ -13,14 +13,14 @@ export interface LinkCheckOptions {
   enginePort: number;
   /** The path of `enxame-ports`, which sends the overlay's test packets. */
   portsPath: string;
-  /** Replaced by tests; absent: the node's own. */
+  /** Replaced by tests. Defaults to real network probes. */
   trials?: {
     port(host: string, port: number): Promise<PortAnswer>;
     overlay(link: PeerLink): Promise<OverlayResult>;
   };
   heard?: typeof heardByOverlay;
   fraction?(): number;
-  /** Shortened by tests; absent: as long as conntrack needs. */
+  /** Shortened by tests. Defaults to `settleMsDefault`. */
   settleMs?: number;
 }
 
@@ -28,12 +28,15 @@ type PortAnswer = 'open' | 'refused' | 'silent';
 
 const firstAfterMs = 20_000;
 const usualPauseMs = 10 * 60_000;
-/** While something is wrong, so that its end is seen soon. */
+/** A shorter pause while there is a fault, so that recovery is noticed soon. */
 const faultPauseMs = 15_000;
 const connectWaitMs = 2_000;
-/** conntrack tells ages in whole seconds: packets that came less than one before a question cannot be told from its own. */
+/**
+ * conntrack reports ages in whole seconds, so packets that arrived less than a second before a check cannot be told
+ * apart from the check's own.
+ */
 const settleMsDefault = 1_100;
-/** Limit for large clusters, where each turn tries other nodes. */
+/** In a large cluster, each check tests a random sample of this many nodes. */
 const nodesAtOnce = 32;
 
 export class LinkCheck {
@@ -70,10 +73,14 @@ export class LinkCheck {
     return isAnew ? this.#probe() : this.#report;
   }
 
-  /** Nodes whose packets have come since this one was asked to try, or began by itself: all are asked at once. */
+  /**
+   * Returns the nodes whose overlay packets have arrived since this node's last check began. All nodes are asked to
+   * check at the same time.
+   */
   async heard(): Promise<NodeId[]> {
     const { links, heard = heardByOverlay } = this.#options;
-    // The answer costs a process and a pass over all connections. It matters only for a closed overlay, which both ends notice.
+    // The answer needs a subprocess and a pass over all connections. It matters only if the overlay is blocked, which
+    // both ends notice.
     if (this.#report?.faults.length === 0 && this.#report.tried >= links().length) return [];
     const ageMs = performance.now() - this.#heardSinceMs;
     return Number.isFinite(ageMs) ? heard(links(), ageMs) : [];
@@ -88,7 +95,7 @@ export class LinkCheck {
     );
   }
 
-  /** Always a new check: one that is under way may have tried a port before that was closed. */
+  /** Always starts a new check, because a running one may have tested a port before it was closed. */
   #probe(): Promise<LinkReport> {
     const { settleMs = settleMsDefault } = this.#options;
     const sinceMs = performance.now() + settleMs;
@@ -145,7 +152,7 @@ function tryPort(host: string, port: number): Promise<PortAnswer> {
     const connection = connect({ host, port });
     const end = (answer: PortAnswer): void => {
       clearTimeout(deadline);
-      // A TLS port that keeps half-open connections would keep this one, too.
+      // Send a reset, because the TLS port would keep a half-closed connection open.
       connection.resetAndDestroy();
       resolve(answer);
     };

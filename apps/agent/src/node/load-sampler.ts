@@ -35,7 +35,7 @@ export class LoadSampler {
     this.#options = options;
   }
 
-  /** `requests` are by service id. */
+  /** `requests` is keyed by service ID. */
   follow(requests: ReadonlyMap<string, LoadRequestItem>): void {
     this.#requests = requests;
     if (requests.size === 0) this.stop();
@@ -57,7 +57,7 @@ export class LoadSampler {
       const { phase, health, config } = container;
       const request = this.#requests.get(config.labels['com.docker.swarm.service.id'] ?? '');
       const taskId = config.labels['com.docker.swarm.task.id'] as TaskId | undefined;
-      // What a program uses while it starts says nothing about the load.
+      // A program's usage during startup says nothing about the load.
       if (
         request === undefined ||
         taskId === undefined ||

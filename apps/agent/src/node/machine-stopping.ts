@@ -1,11 +1,17 @@
-/** Tells a restart of the service from a shutdown or reboot of the machine: systemd stops the daemon in both cases. */
+/**
+ * Distinguishes a restart of the service from a shutdown or reboot of the machine, because systemd stops the daemon in
+ * both cases.
+ */
 import type { MachineStop } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 
 const answerMsMax = 10_000;
 
-/** Undefined if only the service stops, and if systemd does not answer: a restart must never stop containers by mistake. */
+/**
+ * Undefined if only the service is stopping. Also undefined if systemd does not answer, because a restart must never
+ * stop containers by mistake.
+ */
 export function readMachineStop(): Promise<MachineStop | undefined> {
   // See sd_booted(3).
   if (!existsSync('/run/systemd/system')) return Promise.resolve(undefined);

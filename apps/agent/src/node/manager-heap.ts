@@ -1,15 +1,16 @@
-/** Sizes of the manager's heap. Small machines keep those of Node. */
+/** The manager's heap sizes. Small machines keep Node's defaults. */
 import { totalmem } from 'node:os';
 
-/** Node's own one on machines of less than 16 GB. */
+/** Node's default limit on machines with less than 16 GB. */
 const ownLimitMegabytes = 2048;
 /**
- * Grown into under load alone. With Node's 16 MB the objects of a plan survive two collections while they wait for the log, and
- * end in the old generation, whose collections take as long as the cluster is large.
+ * The young generation grows to this size only under load. With Node's 16 MB, a plan's objects survive two collections
+ * while they wait for the Raft log, and are promoted to the old generation, whose collection time grows with the
+ * cluster.
  */
 const semiSpaceMegabytes = 64;
 
-/** Half of the machine's memory, for a manager of millions of tasks: Node stops at 4 GB by itself. */
+/** Allows half of the machine's memory, for a manager with millions of tasks. Node's default is at most 4 GB. */
 export function managerHeapFlags(): string[] {
   const bytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
   const megabytes = Math.floor(bytes / 2 / 2 ** 20);

@@ -1,7 +1,6 @@
 /**
- * Keeps the manager process of this node running. It is a process of its own and outlives this one: an agent that
- * was killed finds it on its socket when it comes back, and leaves it as it is. After an upgrade it is one of another
- * build, and is replaced.
+ * Keeps this node's manager process running. The manager outlives the agent: a restarted agent finds it and leaves it
+ * running. After an upgrade, a manager from another build is replaced.
  */
 import { buildOf, LogLimiter, replaceWhole } from '#libs/files';
 import type { NodeConfig } from '#libs/model';
@@ -32,9 +31,9 @@ export class ManagerProcess {
   readonly #options: ManagerProcessOptions;
   readonly #backoff: Backoff;
   readonly #pidFile: string;
-  /** Build that the living process was started from. The first version wrote none. */
+  /** Records the build of the running process. The first Enxame version did not write this file. */
   readonly #buildFile: string;
-  /** The configuration it is started with: the node's own, with what the node has become. */
+  /** The manager's configuration: the node's own, plus the node's current cluster membership. */
   readonly #configFile: string;
   readonly #logFile: string;
   readonly #logLimiter: LogLimiter;
@@ -54,11 +53,11 @@ export class ManagerProcess {
   /** Writes the configuration for the next start of the process. */
   configure(config: NodeConfig): void {
     mkdirSync(config.stateDir, { recursive: true, mode: 0o700 });
-    // Written again before each start by an agent: a power cut may take it.
+    // Not synced to disk, because the agent rewrites the file whenever it starts the manager.
     replaceWhole(this.#configFile, `${JSON.stringify(config, null, 2)}\n`);
   }
 
-  /** Finds the living manager or starts one. */
+  /** Adopts the running manager, or starts one. */
   start(config: NodeConfig): void {
     this.configure(config);
     this.#wanted = true;
@@ -95,14 +94,14 @@ export class ManagerProcess {
     this.#watchAdopted(pid, performance.now());
   }
 
-  /** Stops watching; the process goes on. */
+  /** Stops supervising the process, but leaves it running. */
   release(): void {
     this.#wanted = false;
     this.#logLimiter.stop();
     clearTimeout(this.#timer);
   }
 
-  /** Ends the process: asked first, killed when it does not listen. Resolves when it is gone. */
+  /** Sends SIGTERM, then SIGKILL after a timeout. Resolves when the process has exited. */
   async stop(): Promise<void> {
     this.release();
     const pid = this.#livingPid();
@@ -118,7 +117,7 @@ export class ManagerProcess {
     rmSync(this.#pidFile, { force: true });
   }
 
-  /** Whether it answers is another question than whether it lives: it may be starting. */
+  /** Returns whether the manager is listening on its socket. A running manager may still be starting. */
   isAnswering(): Promise<boolean> {
     return isListening(this.#options.config.managerSocket);
   }
@@ -127,11 +126,12 @@ export class ManagerProcess {
     const { config, mainFile, log } = this.#options;
     mkdirSync(config.runDir, { recursive: true, mode: 0o700 });
     mkdirSync(config.stateDir, { recursive: true, mode: 0o700 });
-    // The journal has all that a node says, and bounds it. Its stream outlives this process.
+    // Under systemd, log to the journal, which collects all of the node's output and limits its size. Its stream
+    // outlives this process.
     const output = isJournal() ? 1 : openSync(this.#logFile, 'a', 0o600);
     const startedAt = performance.now();
     const child = spawn(process.execPath, [...managerHeapFlags(), mainFile, '--config', this.#configFile], {
-      // A session of its own: it must not end with this process or with the terminal.
+      // Start a new session, so that the manager does not exit with this process or its terminal.
       detached: true,
       stdio: ['ignore', output, output],
       env: {
@@ -156,7 +156,9 @@ export class ManagerProcess {
     child.unref();
   }
 
-  /** Restarts the manager: at once after a steady run, later when it ended soon after its start. */
+  /**
+   * Restarts the manager: at once if it had been running steadily, and with backoff if it exited soon after starting.
+   */
   #startAgain(startedAt: number): void {
     if (!this.#wanted) return;
     clearTimeout(this.#timer);
@@ -165,7 +167,7 @@ export class ManagerProcess {
     this.#timer = setTimeout(() => this.#findOrSpawn(), wasSteady ? 0 : this.#backoff.next());
   }
 
-  /** Polls a manager that another agent started: only a parent is told of an exit. */
+  /** Polls a manager that an earlier agent started, because only a parent is notified of an exit. */
   #watchAdopted(pid: number, foundAt: number): void {
     this.#timer = setTimeout(() => {
       if (!this.#wanted) return;
@@ -174,12 +176,12 @@ export class ManagerProcess {
     }, adoptedCheckMs);
   }
 
-  /** The pid on file, if that process is this node's manager and not another one that got its number. */
+  /** Returns the recorded PID if that process is still this node's manager, and not another that has reused the PID. */
   #livingPid(): number | undefined {
     const pid = Number(readIfPresent(this.#pidFile)?.trim());
     if (!Number.isInteger(pid) || pid <= 1) return undefined;
     const arguments_ = readIfPresent(`/proc/${pid}/cmdline`)?.split('\0') ?? [];
-    // The program may lie elsewhere: where another version was installed.
+    // Compare only the file name, because another version may have been installed in another directory.
     const isManager = arguments_.some((argument) => basename(argument) === basename(this.#options.mainFile));
     return isManager && arguments_.includes(this.#configFile) ? pid : undefined;
   }
@@ -189,7 +191,7 @@ function signal(pid: number, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name);
   } catch (error) {
-    // Gone between the look and the signal: that is what was wanted.
+    // The process has already exited.
     if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
   }
 }

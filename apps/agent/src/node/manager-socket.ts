@@ -1,4 +1,4 @@
-/** Calls to the manager process beside this agent, over its private socket. */
+/** Calls to this node's manager process, over its private socket. */
 import { readText, send } from '#libs/http';
 import { EnxameError, managerFailureFile, type ManagerFailure, type NodeConfig } from '#libs/model';
 import { readFileSync } from 'node:fs';
@@ -17,11 +17,14 @@ export interface ManagerCall {
 
 export interface ManagerAnswer {
   status: number;
-  /** Undefined for an empty answer. */
+  /** Undefined if the response body is empty. */
   body: unknown;
 }
 
-/** Sends and reads JSON. Rejects with `unavailable` when nobody listens or the answer is none; any status resolves. */
+/**
+ * Sends and receives JSON. Resolves for any HTTP status. Rejects with `unavailable` if the manager is not listening or
+ * the response is invalid.
+ */
 export async function callManager(
   socketPath: string,
   { method, path, body, waitMs }: ManagerCall,
@@ -41,12 +44,12 @@ export async function callManager(
   }
 }
 
-/** Why the manager could not go on. Undefined when it left no word, or is just writing it. */
+/** Returns why the manager failed. Undefined if it recorded no failure, or is still writing the file. */
 export function readManagerFailure(config: Pick<NodeConfig, 'managerSocket'>): ManagerFailure | undefined {
   try {
     return JSON.parse(readFileSync(managerFailureFile(config), 'utf8')) as ManagerFailure;
   } catch {
-    // No file is the usual case: the manager is running, or only starting.
+    // Usually the file does not exist, because the manager is running or starting.
     return undefined;
   }
 }

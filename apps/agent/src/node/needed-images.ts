@@ -8,8 +8,9 @@ export interface NeededImagesDependencies {
 }
 
 /**
- * A cron job, a sleeping service and a rollback need an image without having a container. While no leader can say which
- * images those are, only images that a registry can give back count as unneeded.
+ * Returns a test for whether an image is needed. A cron job, a sleeping service and a rollback need an image without
+ * having a container. While no leader can say which images those are, only images that can be pulled again count as
+ * unneeded.
  */
 export async function neededAmong(
   { images, cluster }: NeededImagesDependencies,

@@ -1,11 +1,14 @@
 /** Status of this node in its cluster, as the API shows it. */
 export interface NodeStatus {
-  /** `pending`: joining, or waiting for the cluster; `locked`: its manager waits for `docker swarm unlock`. */
+  /**
+   * `pending` means joining or waiting for the cluster. `locked` means that the manager is waiting for `docker swarm
+   * unlock`.
+   */
   state: 'inactive' | 'pending' | 'active' | 'error' | 'locked';
-  /** Why, for `error`; else what keeps the node from its cluster. */
+  /** The reason for the state `error`. In other states, the reason why the node is not connected to its cluster. */
   error?: string;
   nodeId?: string;
-  /** Where the cluster reaches this node. */
+  /** The address at which the cluster reaches this node. */
   address?: string;
   role?: 'manager' | 'worker';
   managers: { nodeId: string; address: string; enginePort?: number }[];

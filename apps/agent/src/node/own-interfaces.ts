@@ -1,6 +1,6 @@
 /**
- * The machine's interfaces with all their addresses. Node leaves out those without a carrier: a bridge without ports, a
- * cable that is unplugged for a moment. Their addresses are the machine's all the same.
+ * Lists the machine's interfaces with all their addresses. Node.js omits interfaces without a carrier, such as a bridge
+ * without ports or a briefly unplugged cable, although their addresses still belong to the machine.
  */
 import { readIpv6Addresses } from '#libs/configuration';
 import { readFileSync } from 'node:fs';
@@ -21,8 +21,8 @@ export function ownInterfaces(): OwnInterfaces {
 }
 
 /**
- * Cheap enough for frequent callers: listing interfaces takes milliseconds for a hundred containers, the table
- * microseconds.
+ * Cheap enough to call often. Reading the kernel's table takes microseconds, whereas listing the interfaces takes
+ * milliseconds with a hundred containers.
  */
 export function hasAddress(address: string): boolean {
   if (address.includes(':')) return readIpv6Addresses().some((own) => own.address === address);
@@ -35,7 +35,10 @@ function localAddresses(fibTrie: string): Set<string> {
   );
 }
 
-/** Adds what the kernel's table of local addresses has besides. Nothing there names the interface. */
+/**
+ * Adds the local addresses that only the kernel's table lists. The table does not name their interfaces, so they go
+ * under an empty name.
+ */
 export function withoutCarrier(
   listed: OwnInterfaces,
   fibTrie: string,

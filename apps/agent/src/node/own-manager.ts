@@ -1,4 +1,4 @@
-/** Calls to the manager process beside the agent: for certificates, and for the key that unlocks them. */
+/** Calls to this node's manager process, for certificates and for the unlock key. */
 import {
   describeError,
   EnxameError,
@@ -24,7 +24,7 @@ export interface OwnManagerOptions {
   config: NodeConfig;
   fraction(): number;
   log: Log;
-  /** Told why there is no certificate yet, at every try. */
+  /** Called at every attempt, with the reason why there is no certificate yet. */
   waitsFor?(reason: string): void;
 }
 
@@ -39,13 +39,13 @@ export interface ObtainedIdentity extends NodeIdentity {
 export interface IssuedPems {
   certificatePem: string;
   rootCertificatePem: string;
-  /** Time of the restore that the issuing cluster came from, where its manager tells. */
+  /** The time of the restore that created the issuing cluster, if its manager reports one. */
   restoredAtMs?: number;
 }
 
 /**
- * The manager beside this agent has been unlocked, once it answers, and knows every key that this one may be sealed
- * with. Where it does not after all, it signs another certificate.
+ * Unseals the stored identity. Once this node's manager responds, it has been unlocked and knows every key that the
+ * identity may be sealed with. If none of them works, the manager issues a new certificate.
  */
 export async function unsealed(
   { config, fraction, log }: OwnManagerOptions,
@@ -70,9 +70,9 @@ export async function unsealed(
 }
 
 /**
- * A manager's node does not need the others to let it in: its own log holds the key to sign for it, so that a cluster
- * comes back that was off as a whole. `forbidden` where that manager was removed meanwhile: a node that was taken out
- * does not come back by itself.
+ * Gets a certificate from this node's own manager, whose Raft log holds the signing key. This needs no other node, so a
+ * cluster can recover after being off as a whole. Throws `forbidden` if the manager has been removed meanwhile, because
+ * a removed node must not rejoin by itself.
  */
 export async function certifiedByOwnManager(
   { config, fraction, log, waitsFor }: OwnManagerOptions,
@@ -113,7 +113,7 @@ function obtained(identity: NodeIdentity, unlockKey: string | undefined): Obtain
 }
 
 interface UnlockKeys {
-  /** Key that seals the manager's file of keys; empty while managers do not lock themselves. */
+  /** The key that seals the manager's key file. Empty while autolock is off. */
   unlockKey: string;
   earlierUnlockKeys: string[];
 }
@@ -135,8 +135,8 @@ async function askUnlockKeys({ managerSocket }: Pick<NodeConfig, 'managerSocket'
 }
 
 /**
- * Resolves when the manager beside this agent has sealed its own file with this key. It is to be the first: its file
- * tells of the keys before, so who can open that one can open the node's identity, whenever both were killed.
+ * Resolves when this node's manager has sealed its own file with this key. The manager must go first: its file lists
+ * the earlier keys, so the node's identity can still be unsealed whenever the two processes are killed.
  */
 export async function untilManagerSeals(
   { config, fraction }: Pick<OwnManagerOptions, 'config' | 'fraction'>,
@@ -152,7 +152,9 @@ export async function untilManagerSeals(
   }
 }
 
-/** `forbidden` and `unauthorized` where the other managers refuse that one, `unavailable` while it cannot sign. */
+/**
+ * Throws `forbidden` or `unauthorized` if the other managers reject this one, and `unavailable` while it cannot sign.
+ */
 export async function askOwnManager(config: NodeConfig, requestPem: string): Promise<IssuedPems> {
   const { status, body } = await callManager(config.managerSocket, {
     method: 'POST',

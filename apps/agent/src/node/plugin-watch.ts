@@ -1,10 +1,13 @@
-/** Volume plugins of the node: services that need one are placed where it is. Programs beside the node come and go unasked. */
+/**
+ * Watches the node's volume plugins, so that services that need one are placed where it runs. It polls, because
+ * external plugins start and stop without notice.
+ */
 import type { NodeDescription } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 
 export interface PluginWatchOptions {
   names(): Promise<string[]>;
-  /** There are others now. */
+  /** Called when the list of plugins changes. */
   changed(): void;
   periodMs?: number;
 }
@@ -30,7 +33,7 @@ export class PluginWatch {
     clearTimeout(this.#timer);
   }
 
-  /** The description with the plugins that were found last. */
+  /** Returns the description with the most recently found plugins added. */
   added(description: NodeDescription): NodeDescription {
     if (this.#names === undefined) return description;
     return { ...description, engine: { ...description.engine, volumePlugins: this.#names } };

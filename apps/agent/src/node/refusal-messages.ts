@@ -1,9 +1,9 @@
-/** Advice in `docker info` where a cluster does not accept its node any more. Pure. */
+/** The advice that `docker info` shows when the cluster no longer accepts this node. Pure. */
 import type { EnxameError } from '#libs/model';
 import { notYetValid, type NodeIdentity, type NodeRole } from '#libs/pki';
 import { isClockError } from '#libs/rpc';
 
-/** `refusal`: a manager's words, which knows nothing of what this node has missed. */
+/** Adds advice to a manager's refusal, because the manager does not know what this node has missed. */
 export function refusalMessage({ code, message }: EnxameError, role: NodeRole): string {
   if (code !== 'forbidden' && code !== 'unauthorized') return `the cluster refuses this node: ${message}`;
   const leave = role === 'manager' ? 'docker swarm leave --force' : 'docker swarm leave';
@@ -13,7 +13,9 @@ export function refusalMessage({ code, message }: EnxameError, role: NodeRole): 
   return `the cluster refuses this node (${message}). ${isRemoved ? 'To rejoin,' : when} ${remedy}`;
 }
 
-/** Undefined unless a clock keeps the node from its cluster, or would at the next connection. */
+/**
+ * Returns a message if a wrong clock keeps the node from connecting to its cluster, or would at the next connection.
+ */
 export function clockMessage(
   identity: NodeIdentity,
   refusal: EnxameError | undefined,

@@ -1,7 +1,7 @@
-/** SIGHUP, as with dockerd: the fields that need no start are followed; the others count from the next one. */
+/** Reloads the configuration on SIGHUP, as dockerd does. Fields that need a restart take effect at the next start. */
 import type { NodeConfig } from '#libs/model';
 
-/** Fields of a node's configuration that a reload follows (`reloads` in the table of settings). */
+/** The configuration fields that a reload applies (`reloads` in the table of settings). */
 const followed = [
   'labels',
   'genericResources',
@@ -14,7 +14,7 @@ const followed = [
   'logLevel',
 ] as const;
 
-/** Changes `config` in place, where everybody reads it. Returns which fields are others now. */
+/** Updates `config` in place, because the whole agent shares that object. Returns the names of the changed fields. */
 export function followChanges(config: NodeConfig, next: NodeConfig): string[] {
   const isChanged = (name: keyof NodeConfig): boolean =>
     JSON.stringify(config[name]) !== JSON.stringify(next[name]);

@@ -1,6 +1,7 @@
 /**
- * Fetches the number that a task reports for `enxame.scale.url`. Whoever may deploy chooses the port and the path, so the request
- * must reach nothing but the task: the address is the container's own, and redirects are not followed.
+ * Fetches the number that a task reports for `enxame.scale.url`. Anyone who may deploy chooses the port and the path,
+ * so the request must be able to reach only the task: the address is the container's own, and redirects are not
+ * followed.
  */
 import { readBytes, send } from '#libs/http';
 import type { ContainerNetwork } from '#libs/runtime';
@@ -16,7 +17,10 @@ export interface NumberQuestion {
 
 const answerBytesMax = 1_000;
 
-/** An address of the container that the node routes to it. One that the node has too would lead to the node. */
+/**
+ * Returns a container address that the node routes to the container. An address that the node also has is skipped,
+ * because it would reach the node itself.
+ */
 export function taskAddressOf(
   { interfaces }: ContainerNetwork,
   isOfNode: (address: string) => boolean,

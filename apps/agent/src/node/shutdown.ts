@@ -1,4 +1,4 @@
-/** Taking a node down for good: its containers, its network and its processes, in that order. */
+/** Shuts a node down completely: its containers, its network and its processes, in that order. */
 import type { Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
@@ -7,8 +7,9 @@ import type { Log } from '#libs/log';
 const usualGraceMsMax = 10_000;
 
 /**
- * Stops every container of the node with its own stop signal and grace period, at most `graceMsMax`. All stop concurrently, so the
- * slowest one decides how long it takes. Restart policies apply again at the next start. Returns those that it stopped.
+ * Stops every container on the node with its own stop signal and grace period, capped at `graceMsMax`. All stop
+ * concurrently, so the slowest one decides how long it takes. Restart policies apply again at the next start. Returns
+ * the stopped containers.
  */
 export async function stopAllContainers(
   runtime: Pick<ContainerRuntime, 'list' | 'stop'>,
@@ -34,7 +35,7 @@ export async function stopAllContainers(
   return stopped;
 }
 
-/** `POST /_enxame/shutdown?containers=stop|keep`, for who runs this node; never for another node. */
+/** `POST /_enxame/shutdown?containers=stop|keep`. Only local clients may call it, never another node. */
 export function shutdownRoute(shutDown: (options: { stopContainers: boolean }) => Promise<void>): Route {
   return {
     method: 'POST',

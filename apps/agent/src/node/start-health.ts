@@ -1,17 +1,18 @@
 /**
- * Whether this node can start containers. A failed start may be the fault of an image, of a command or of the node: a start
- * without any of the former tells. While that fails the cluster sends no tasks here; it is tried again until it works.
+ * Tracks whether this node can start containers. A failed start may be caused by the image, the command or the node, so
+ * a probe container that has no user image or command decides. While the probe fails, the cluster sends no tasks here,
+ * and the probe is retried.
  */
 import { describeError } from '#libs/model';
 import type { Log } from '#libs/log';
 
 export interface StartHealthOptions {
-  /** Throws with the node's reason. */
+  /** Throws with the reason if the node cannot start a container. */
   probe(): Promise<void>;
-  /** `fault` is another one now. */
+  /** Called when `fault` changes. */
   changed(): void;
   log: Log;
-  /** Pauses between tries while there is a fault; doubled each time. */
+  /** The pause between probes while there is a fault. It doubles each time. */
   pauseMs?: { first: number; max: number };
 }
 
@@ -34,7 +35,7 @@ export class StartHealth {
     return this.#fault;
   }
 
-  /** A container has not started. Nothing to do while the next try is on its way. */
+  /** Called when a container fails to start. Does nothing if a probe is already running or scheduled. */
   suspect(): void {
     if (this.#isProbing || this.#isStopped || this.#fault !== undefined) return;
     void this.#probe();

@@ -21,7 +21,7 @@ export interface StatsSamplerOptions {
   log: Log;
 }
 
-/** One reading. All but memory are totals since the start. */
+/** One reading. All values except memory are cumulative. */
 export interface Counters {
   atMs: number;
   cpuNanoseconds: number;
@@ -65,7 +65,10 @@ export class StatsSampler {
     clearTimeout(this.#timer);
   }
 
-  /** Undefined: the leader wants no stats. A new leader or a new watcher gets the last measurement without waiting a period. */
+  /**
+   * Undefined means that the leader wants no stats. A new leader or watcher gets the last measurement without waiting
+   * for the next period.
+   */
   follow(request: StatsRequestItem | undefined): void {
     this.#request = request;
     this.#publish();
@@ -129,7 +132,7 @@ function readMachine(): Counters {
   };
 }
 
-/** Rates are 0 for a first reading, and for a counter that started again because its container restarted. */
+/** Rates are 0 for a first reading, and for a counter that was reset by a container restart. */
 export function usageBetween(before: Counters | undefined, now: Counters): Usage {
   const perSecond = (name: keyof Counters): number =>
     before === undefined || now.atMs <= before.atMs

@@ -1,4 +1,7 @@
-/** User namespaces of containers: the node's `usernsRemap`, as dockerd's `--userns-remap`, and `usernsPool`. */
+/**
+ * User namespace settings for containers: the node's `usernsRemap`, which is like dockerd's `--userns-remap`, and
+ * `usernsPool`.
+ */
 import type { NodeConfig } from '#libs/model';
 import {
   checkedRange,
@@ -10,7 +13,7 @@ import { readFileSync } from 'node:fs';
 
 const defaultUser = 'dockremap';
 
-/** The user `containers` is podman's, for the same purpose. */
+/** The default pool is that of the user `containers`, which podman uses for the same purpose. */
 export function usersOfNode(
   config: Pick<NodeConfig, 'usernsRemap' | 'usernsPool'>,
   read = readText,
@@ -28,8 +31,8 @@ export function usersOfNode(
 }
 
 /**
- * `default`, `user`, `user:group` (names or numbers) for what /etc/subuid and /etc/subgid give them, or the ids themselves:
- * `300000-365535`. Throws `failed-precondition`.
+ * Parses a remap setting. `default`, `user` and `user:group` (names or numbers) select ranges from /etc/subuid and
+ * /etc/subgid. `300000-365535` gives the IDs directly. Throws `failed-precondition`.
  */
 export function usersOfContainers(remap: string, read = readText): UserNamespace {
   const [, first, last] = /^(\d+)-(\d+)$/.exec(remap) ?? [];
@@ -48,7 +51,7 @@ function rangesOf(
   from: { file: string; accounts: string; wanted: string },
   read: (file: string) => string,
 ): UserNamespace['uids'] {
-  // Lines may have the name where the option has the number, and the other way round.
+  // The file may use the name where the option uses the number, or vice versa.
   const account = read(from.accounts)
     .split('\n')
     .map((line) => line.split(':'))

@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers';
 import { getSystemErrorMap, promisify } from 'node:util';
 
 export const probePort = 8080;
-/** The probe exits by itself after this, whatever happens to the agent. */
+/** The probe exits by itself after this time, whatever happens to the agent. */
 export const probeLifeSeconds = 1800;
 
 const outcomes: Readonly<Record<number, string>> = {
@@ -44,7 +44,7 @@ export async function run(command: string, ...args: string[]): Promise<string> {
  * with the process, which dies with the agent.
  */
 export class Neighbour {
-  /** A /31 from 198.18.0.0/15, which RFC 2544 reserves for tests. */
+  /** One half of a /31 from 198.18.0.0/15, which RFC 2544 reserves for tests. */
   readonly machineAddress: string;
   readonly address: string;
   /** Does not start with "e", which network managers match as Ethernet. */
@@ -59,7 +59,7 @@ export class Neighbour {
     this.#probePath = probePath;
   }
 
-  /** It answers with `token` on `probePort`. */
+  /** Starts the neighbour, which answers with `token` on `probePort`. */
   async start(token: string): Promise<void> {
     const probe = spawn(this.#probePath, ['outside', `${probePort}`, token, `${probeLifeSeconds}`]);
     this.#process = probe;
@@ -83,7 +83,7 @@ export class Neighbour {
   }
 
   async stop(): Promise<void> {
-    // The kernel would remove the pair only some time after the process.
+    // Delete the veth pair now, because the kernel would remove it only some time after the process exits.
     await run('ip', 'link', 'delete', this.#device).catch(() => undefined);
     this.#process?.kill('SIGKILL');
   }

@@ -1,4 +1,4 @@
-/** The node proves that it works: it runs containers with the default sandbox, and tests what they can do and reach. */
+/** The node's self-test: it runs containers with the default sandbox, and tests what they can do and reach. */
 import {
   describeError,
   EnxameError,
@@ -40,7 +40,7 @@ interface Run {
 
 const patienceSecondsMin = 8;
 const patienceSecondsMax = 60;
-/** A kept container is removed after this if its manager never finishes the test. */
+/** A kept container is removed after this time if its manager never finishes the test. */
 const keepMs = 600_000;
 
 export class SelfTest {
@@ -121,7 +121,7 @@ export class SelfTest {
     const steps: [SelfTestStep, () => Promise<unknown>][] = [
       ['image', () => this.#record(id).then(() => container.createImage())],
       ['network', () => container.createNetwork()],
-      // A node that publishes on one address by default would not answer the neighbour.
+      // Publish on all addresses, because the neighbour could not reach a node's default publish address.
       [
         'start',
         async () => (port = await container.start(this.#options.config.publishAddress ? '0.0.0.0' : '')),

@@ -76,7 +76,7 @@ function trafficSuspects(
   return suspects;
 }
 
-/** Call while the container runs. `devicePrefix`: of the node's interfaces for containers. */
+/** Call it while the container is running. `devicePrefix` is the name prefix of the node's container interfaces. */
 export async function readSettings(devicePrefix: string): Promise<MachineSettings> {
   const isOn = async (name: string): Promise<boolean> =>
     (await readFile(`/proc/sys/net/ipv4/${name}`, 'utf8').catch(() => '0')).trim() !== '0';

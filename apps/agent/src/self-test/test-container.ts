@@ -14,7 +14,7 @@ const pollPauseMs = 50;
 const memoryLimitMiB = 32;
 const killedExitCode = 137;
 
-/** What real images do when they start. The probe has a command of each name. */
+/** Tests of what real images do when they start. The probe has a command for each. */
 export const startSteps = ['user', 'signal', 'shared-memory', 'memory-limit'] as const;
 
 export class TestContainer {
@@ -23,7 +23,7 @@ export class TestContainer {
   readonly #socket: string;
   readonly #probePath: string;
 
-  /** `id`: also the token that the container answers with. */
+  /** `id` is also the token that the container answers with. */
   constructor(id: string, { socket, probePath }: { socket: string; probePath: string }) {
     this.name = `${repository}-${id}`;
     this.#id = id;
@@ -47,12 +47,13 @@ export class TestContainer {
   }
 
   async createNetwork(): Promise<void> {
-    // With this option the network is routed, like those of services, instead of being a Linux bridge that rp_filter spares.
+    // With this option the network is routed, like those of services, instead of being a Linux bridge that rp_filter
+    // would not affect.
     const Options = { 'com.docker.network.bridge.enable_icc': 'false' };
     await this.#call('POST', '/networks/create', { Name: this.name, Driver: 'bridge', Options });
   }
 
-  /** Returns the published port. `hostAddress`: empty for the node's default. */
+  /** Returns the published port. An empty `hostAddress` means the node's default. */
   async start(hostAddress: string): Promise<number> {
     const port = `${probePort}/tcp`;
     await this.#call('POST', `/containers/create?name=${this.name}`, {
@@ -62,7 +63,7 @@ export class TestContainer {
       HostConfig: {
         NetworkMode: this.name,
         PortBindings: { [port]: [{ HostIp: hostAddress, HostPort: '' }] },
-        // The node's default log driver and DNS servers may be outside the cluster.
+        // Override the node's default log driver and DNS servers, which may be outside the cluster.
         LogConfig: { Type: 'none' },
         Dns: ['127.0.0.1'],
       },
@@ -120,7 +121,7 @@ export class TestContainer {
     return `${this.name}-step`;
   }
 
-  /** Removes whatever exists of it. */
+  /** Removes the test's containers, network and image, as far as they exist. */
   async remove(): Promise<void> {
     await this.#removeIfPresent(`/containers/${this.#stepName}`, '?force=1');
     await this.#removeIfPresent(`/containers/${this.name}`, '?force=1');

@@ -32,7 +32,7 @@ function emptyTables(): Tables {
 
 export class AssignmentSet {
   #tables = emptyTables();
-  /** Swarm's kinds and all others that have arrived, including those that nothing here consumes. */
+  /** The tables of Swarm's kinds and of all other kinds that have arrived, including those with no consumer here. */
   #byKind = byKind(this.#tables);
   #generation = 0;
 
@@ -50,8 +50,9 @@ export class AssignmentSet {
   }
 
   /**
-   * Applies a message and returns the kinds it changed. A complete message replaces everything. Throws `failed-precondition` for
-   * a generation that is not newer than the last one: it comes from a former leader.
+   * Applies a message and returns the kinds that it changed. A complete message replaces everything. Throws
+   * `failed-precondition` if the generation is not newer than the last one, which means that it comes from a former
+   * leader.
    */
   apply(delta: AssignmentDelta): ReadonlySet<AssignmentKind> {
     if (delta.generation <= this.#generation) {

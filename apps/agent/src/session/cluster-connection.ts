@@ -1,6 +1,6 @@
 /**
- * Everything a node does as a member of its cluster: the session, the network program and the tasks it was given.
- * Made once the node has an identity.
+ * Everything that a node does as a cluster member: the session, the network program and the assigned tasks. Created
+ * once the node has an identity.
  */
 import { ipv4Address } from '#libs/configuration';
 import type { ImageStore } from '#libs/images';
@@ -55,7 +55,7 @@ import type { TrafficCounter } from '../traffic/traffic-counter.js';
 export interface ClusterConnectionOptions {
   config: NodeConfig;
   identity: CertificateRenewer;
-  /** Gets the session while this connection lasts. */
+  /** Its `session` is set for the lifetime of this connection. */
   cluster: ClusterAccess;
   managers: KnownManagers;
   followed: FollowedCluster;
@@ -147,7 +147,7 @@ export class ClusterConnection {
       defaultLogDriver: () => this.#set.tables.settings.get('settings')?.taskLogDriver,
       payload: (kind, id) => this.#set.tables[kind].get(id),
       records: new TaskRecords({ stateDir: config.stateDir, log }),
-      // Session and start check serve all tasks: their timers must not belong to one task's domain.
+      // The session and the start check serve all tasks, so their timers must not belong to one task's fault domain.
       report: (report, isStep) => faults.outside(() => this.#session.report(report, isStep)),
       startFailed: () => faults.outside(() => this.#starts.suspect()),
       faults,
@@ -251,7 +251,10 @@ export class ClusterConnection {
     });
   }
 
-  /** Another manager takes over sooner than that; then the managers may know this node by its next key already. */
+  /**
+   * While disconnected, alternates between the node's WireGuard keys. A failover is quicker than the interval, so a
+   * longer outage may mean that the managers already know this node by its next key.
+   */
   #tryKeys(connected: boolean): void {
     clearInterval(this.#keysTimer);
     if (connected) return;
@@ -286,7 +289,7 @@ export class ClusterConnection {
     this.#session.start();
   }
 
-  /** The certificate or the trusted root of this node is another one now. */
+  /** Called when this node's certificate or trusted root changes. */
   tlsChanged(): void {
     this.#session.tlsChanged();
     // The WireGuard key is renewed together with the certificate.
@@ -302,7 +305,7 @@ export class ClusterConnection {
     return this.#starts.fault;
   }
 
-  /** Why the managers do not take this node now. */
+  /** Why the managers currently reject this node. */
   get refusal(): EnxameError | undefined {
     return this.#session.refusal;
   }
@@ -321,13 +324,16 @@ export class ClusterConnection {
     });
   }
 
-  /** Tells the leader that this node leaves for good. The leader replaces its tasks right away, so those that write data stop first. */
+  /**
+   * Tells the leader that this node is leaving permanently. The leader replaces its tasks at once, so those that write
+   * data are stopped first.
+   */
   async farewell(): Promise<void> {
     await this.#worker.stopWriters();
     await this.#session.farewell();
   }
 
-  /** Leaves the cluster's sight; containers and the kernel's network stay as they are. */
+  /** Disconnects from the cluster. Containers and the kernel's network configuration are left as they are. */
   stop(): void {
     const { cluster } = this.#options;
     if (cluster.session === this.#session) cluster.session = cluster.builtImages = cluster.runs = undefined;

@@ -7,10 +7,12 @@ import type { Log } from '#libs/log';
 import type { AssignmentSet } from './assignment-set.js';
 
 export interface Consumer {
-  /** For the log: "applying the assignment to NAME failed". */
+  /** The consumer's name in log messages. */
   name: string;
   kinds: readonly AssignmentKind[];
-  /** Called after every change of one of its kinds, also while an earlier call runs. If it rejects, it is called again. */
+  /**
+   * Called after every change to one of `kinds`, even while an earlier call is running. If it rejects, it is retried.
+   */
   apply(set: AssignmentSet): void | Promise<void>;
 }
 
@@ -25,7 +27,7 @@ export interface ConsumersOptions {
 
 export class Consumers {
   readonly #options: ConsumersOptions;
-  /** Each consumer's newest call. Resolves with whether it succeeded. */
+  /** Each consumer's latest call, which resolves with whether it succeeded. */
   readonly #attempts = new Map<Consumer, Promise<boolean>>();
   readonly #failing = new Set<Consumer>();
   #retry: NodeJS.Timeout | undefined;

@@ -1,8 +1,9 @@
 /**
- * Stops a node's tasks because its machine shuts down, without failing requests that other nodes balance to them.
+ * Stops a node's tasks when its machine shuts down, without failing the requests that other nodes balance to them.
  *
- * With a leader this is a drain: replacements start elsewhere, and each task leaves all balancers before its stop signal. Without one,
- * or if the drain takes too long, the node makes its peers drop its endpoints by itself, and then stops what is left.
+ * With a leader, this is a drain: replacements start elsewhere, and each task leaves all balancers before its stop
+ * signal. Without a leader, or if the drain takes too long, the node itself makes its peers drop its endpoints, and
+ * then stops the remaining tasks.
  */
 import type { Log } from '#libs/log';
 

@@ -1,22 +1,25 @@
 /**
- * Which of several clusters with this node's cluster id it follows. A backup that somebody tries out has the id, the CA and
- * the nodes of the cluster it was made of, and calls them; believed, it would take their tasks and make workers of the
- * living managers.
+ * Decides which cluster this node follows if several have its cluster ID. A trial restore of a backup has the ID, the
+ * CA and the node list of the original cluster, and contacts those nodes. If they trusted it, it would take over their
+ * tasks and demote the real managers to workers.
  */
 import type { ClusterHistory } from '#libs/model';
 
 export interface FollowedClusterOptions {
-  /** When the cluster that this node follows came from a backup; 0: never. */
+  /** When the followed cluster was restored from a backup. 0 if it never was. */
   restoredAtMs: number;
-  /** The node follows another one from now on. */
+  /** Called to save the change when the node switches to another copy of the cluster. */
   keep(restoredAtMs: number): void;
   /** Monotonic: never jumps with the machine's clock. */
   nowMs?(): number;
 }
 
-/** An election or the start of a manager is shorter. */
+/**
+ * How long the current leader must be silent before a restored copy is followed. Longer than an election or a manager's
+ * start.
+ */
 const quietMs = 10_000;
-/** A node that has just started first tries the managers it knows. */
+/** The same time just after the node has started, during which it tries the managers that it knows. */
 const quietMsAtStart = 2_000;
 
 export class FollowedCluster {
@@ -35,14 +38,17 @@ export class FollowedCluster {
     this.#heardAtMs = this.#nowMs();
   }
 
-  /** A manager that does not tell is of a version from before there was anything to tell. */
+  /**
+   * Returns whether to accept a manager with this history. A manager that sends none is from a version that predates
+   * this check.
+   */
   believes(told: ClusterHistory | undefined): boolean {
     if (told === undefined || told.atMs === this.#restoredAtMs) return true;
     if (told.atMs < this.#restoredAtMs) return false;
     return told.takesOver || this.#nowMs() - this.#heardAtMs >= quietMs;
   }
 
-  /** Follows a restored cluster. False, and without effect, for one that is not to be believed. */
+  /** Follows the cluster with this history. Returns false, and changes nothing, if `believes` rejects it. */
   follow(told: ClusterHistory | undefined): boolean {
     if (!this.believes(told)) return false;
     if (told !== undefined && told.atMs !== this.#restoredAtMs) {

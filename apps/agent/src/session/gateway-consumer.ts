@@ -24,7 +24,7 @@ export function gatewayConsumer(
   };
 }
 
-/** Undefined if this node is no gateway. */
+/** Undefined if this node is not a gateway. */
 function gatewayAssignmentOf(set: AssignmentSet, nodeId: NodeId): GatewayAssignment | undefined {
   const settings = set.items<GatewayItem>('gateway/settings').get('settings');
   return (
@@ -49,7 +49,8 @@ function publishersOf({ tables }: AssignmentSet): GatewayAssignment['publishers'
   const wanted: number[] = Object.values(gatewayPorts);
   return [...tables.balance.values()].flatMap((item) =>
     publishedPortsOf(item)
-      // A port on IPv4 addresses alone needs no socket, so the gateway keeps serving the node's other addresses.
+      // A port that is published only on IPv4 addresses needs no socket, so the gateway keeps serving the node's other
+      // addresses.
       .filter(({ addresses }) => addresses?.some((address) => address.includes(':')) ?? true)
       .filter(({ Protocol, PublishedPort }) => Protocol === 'tcp' && wanted.includes(PublishedPort))
       .filter(({ PublishMode }) => PublishMode !== 'host' || hasTaskHere(item.id))

@@ -40,7 +40,7 @@ export class ImageKeeper {
     clearTimeout(this.#timer);
   }
 
-  /** Until the leader has said what is needed, that may be any image that no registry has. */
+  /** Until the leader has said what is needed, every image that is in no registry counts as needed. */
   isNeeded({ manifestDigest, repoDigests }: Image): boolean {
     const { images, isInformed } = this.#options;
     if (!isInformed()) return repoDigests.some((name) => images.resolve(name)?.origin === 'local');

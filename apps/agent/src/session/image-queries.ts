@@ -1,4 +1,4 @@
-/** This node's side of the session about images: what it has, where others are, and who may fetch its own. */
+/** The image queries of this node's session: which images it has, where others are, and who may fetch its own. */
 import { isDigest, tagSources, type ImageStore, type LocatedImage, type TagClaim } from '#libs/images';
 import { joinHostPort, type ImageId } from '#libs/model';
 import type { NodeIdentity } from '#libs/pki';
@@ -18,11 +18,11 @@ export interface ImageQueriesOptions {
   isManager(nodeId: string): boolean;
 }
 
-/** How long a new leader may take to lead, and then to hear from all nodes which images they have. */
+/** How long a new leader may take to be elected, and then to learn which images each node has. */
 const nextLeaderWaitMs = 5_000;
 const imagesToldWaitMs = 2_000;
 const locationRetryMs = 100;
-/** Downloads go on through an election by the last leader's answers. */
+/** The leader's answers are cached for this long, so that downloads continue during an election. */
 const accessKeptMs = 60_000;
 const accessesKeptMax = 1_000;
 
@@ -30,7 +30,7 @@ export class ImageQueries {
   readonly #options: ImageQueriesOptions;
   /** Oldest first. */
   readonly #accesses = new Map<string, { access: ImageAccess; atMs: number }>();
-  /** Location queries that go out in the next turn of the event loop, by reference. */
+  /** Location queries that will be sent in the next turn of the event loop, by reference. */
   readonly #unsent = new Map<string, Promise<session.ImageLocations | undefined>>();
   /** False under a leader before 0.3.0, which cannot be asked who may fetch an image. */
   leaderChecksAccess = true;
@@ -39,7 +39,10 @@ export class ImageQueries {
     this.#options = options;
   }
 
-  /** Asks until a leader knows enough: otherwise an image that only nodes have would be looked for at a registry. */
+  /**
+   * Retries until a leader has enough information. Otherwise an image that exists only on nodes would be looked up in a
+   * registry.
+   */
   async locate(reference: string, { isHeld }: { isHeld: boolean }): Promise<LocatedImage | undefined> {
     const { sessionAgeMs, isStopped } = this.#options;
     const untilMs = performance.now() + nextLeaderWaitMs;
@@ -120,7 +123,7 @@ export class ImageQueries {
   }
 }
 
-/** The leader passes on what other nodes said; the digest ends up in a URL. */
+/** Validates a tag, because the leader only relays what other nodes reported, and the digest ends up in a URL. */
 function claimOf(tag: session.ImageTag): TagClaim | undefined {
   const { digest, namedAtMs, architecture, isManager } = tag;
   const source = tagSources.find((known) => known === tag.source);

@@ -1,4 +1,7 @@
-/** The managers this node may turn to (first the one it was sent to, then all in turn), and whose certificates it honors. */
+/**
+ * The managers that this node can contact, and whose certificates it accepts. It tries a redirect target first, then
+ * all managers in turn.
+ */
 import { judgeManager, type ManagerRoster } from '#libs/pki';
 import type { PeerCertificate } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
@@ -18,7 +21,9 @@ export class KnownManagers {
   #next: number;
   #roster: ManagerRoster;
 
-  /** `fraction` in [0, 1): nodes begin at different managers. `roster`: absent until a leader has sent one. */
+  /**
+   * `fraction`, in [0, 1), makes nodes start with different managers. `roster` is absent until a leader has sent one.
+   */
   constructor(peers: readonly ManagerPeer[], fraction: number, roster?: ManagerRoster) {
     this.#roster = roster ?? { managerIds: idsOf(peers), demotedAtMs: {} };
     this.#peers = peers;
@@ -33,7 +38,10 @@ export class KnownManagers {
     return this.#roster;
   }
 
-  /** Takes the leader's roster. A leader before 0.3.0 sends none: then its list of managers counts. False when nothing is new. */
+  /**
+   * Stores the leader's roster. A leader before 0.3.0 sends none, so its list of managers is used instead. Returns
+   * false if nothing changed.
+   */
   replaceRoster(told: ManagerRoster | undefined): boolean {
     const { managerIds, demotedAtMs } = told ?? { ...this.#roster, managerIds: idsOf(this.#peers) };
     if (isDeepStrictEqual({ managerIds, demotedAtMs }, this.#roster)) return false;
@@ -52,7 +60,7 @@ export class KnownManagers {
     return this.#peers.map(({ address }) => address);
   }
 
-  /** Takes the cluster's list. False when nothing is new; an empty list says nothing. */
+  /** Stores the cluster's list of managers. An empty list is ignored. Returns false if nothing changed. */
   replace(peers: readonly ManagerPeer[]): boolean {
     const sorted = [...peers].sort((a, b) => (a.address < b.address ? -1 : 1));
     if (sorted.length === 0 || JSON.stringify(sorted) === JSON.stringify(this.#peers)) return false;
@@ -60,7 +68,7 @@ export class KnownManagers {
     return true;
   }
 
-  /** The next address to try is this one. */
+  /** Makes this the next address to try. */
   sendTo(address: string): void {
     this.#sentTo = address;
   }

@@ -1,8 +1,8 @@
-/** `POST /_enxame/leader`, from a manager that has just begun to lead. */
+/** `POST /_enxame/leader`, which a manager calls when it becomes the leader. */
 import type { Route } from '#libs/docker-api';
 import { EnxameError, isHostPort, leaderOfNode, type ClusterHistory } from '#libs/model';
 
-/** `leaderIs` throws `conflict` where this node does not believe it. */
+/** `leaderIs` throws `conflict` if this node does not accept that leader. */
 export function leaderRoute(leaderIs: (address: string, history?: ClusterHistory) => void): Route {
   return {
     method: 'POST',

@@ -1,4 +1,4 @@
-/** Messages of a session: what the agent sends, and what the leader's mean in the agent's words. */
+/** Encodes the agent's session messages, and decodes the leader's into the agent's types. */
 import type {
   AssignmentDelta,
   AssignmentItem,
@@ -17,7 +17,7 @@ export function json(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value));
 }
 
-/** `parts`: messages that came one after the other, of which only the last one says that there is no more. */
+/** Joins an assignment that arrived in consecutive messages. Only the last of `parts` is marked as final. */
 export function assignmentOf(parts: readonly session.Assignment[]): AssignmentDelta {
   const put = parts.flatMap((part) => part.put.map((item) => parsed(item.body) as AssignmentItem));
   const changes = parts.flatMap((part) => part.changes.map((change) => parsed(change) as ItemChange));
@@ -36,7 +36,7 @@ function parsed(body: Buffer): unknown {
   return JSON.parse(body.toString('utf8'));
 }
 
-/** Undefined where the managers want no encrypted links, or do not know of them. */
+/** Undefined if the managers do not use encrypted links, or do not support them. */
 export function linksOf(items: readonly session.Item[], self: NodeId): LearnedLinks | undefined {
   const known = items.map((item) => JSON.parse(item.body.toString('utf8')) as AssignmentItem);
   const settings = known.find((item) => item.kind === 'settings');

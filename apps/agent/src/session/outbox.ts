@@ -1,19 +1,19 @@
-/** Statuses and events on their way to the leader: sent together, and kept while there is none. */
+/** Batches the statuses and events for the leader, and buffers them while there is no leader. */
 import type { ClusterEvent, TaskId, TaskStatusReport } from '#libs/model';
 import { json, type AgentBody } from './messages.js';
 
 const reportsPerMessageMax = 500;
-/** How long a step on a task's way may wait for the next one, told in its place: longer than most starts take. */
+/** How long an intermediate task state waits to be superseded by the next one. Longer than most starts take. */
 const stepWaitMs = 100;
 /**
- * Events of tasks wait this long for others, because each message costs work on the node and on the leader. Other events do not wait:
- * a script may read them right after the command that caused them.
+ * Task events are batched for this long, because each message costs work on the node and on the leader. Other events
+ * are sent at once, because a script may read them right after the command that caused them.
  */
 const taskEventWaitMs = 100;
 const eventsKeptMax = 256;
 
 export interface OutboxOptions {
-  /** A leader listens. */
+  /** True while a leader is connected. */
   isOpen(): boolean;
   send(body: AgentBody): void;
 }
@@ -33,8 +33,8 @@ export class Outbox {
   }
 
   /**
-   * Sent in this turn of the event loop, together with what else is reported in it; but steps that nobody waits for
-   * wait a little themselves: most tasks are past them before their news would have been read.
+   * Sends the report together with the others from this turn of the event loop. An intermediate state (`isStep`) is
+   * delayed briefly, because most tasks pass it before the report would be read.
    */
   report(report: TaskStatusReport, isStep: boolean): void {
     this.#reports.set(report.taskId, report);
@@ -54,7 +54,7 @@ export class Outbox {
     if (this.#events.length > eventsKeptMax) this.#events.shift();
   }
 
-  /** A session has begun: it is told the statuses of all tasks, and what happened meanwhile. */
+  /** Called when a session starts. Sends the statuses of all tasks, and the buffered events. */
   begin(statuses: readonly TaskStatusReport[]): void {
     for (const report of statuses) this.#reports.set(report.taskId, report);
     this.#flushReports();
@@ -82,7 +82,7 @@ export class Outbox {
     }
   }
 
-  /** Sends the waiting events now, if a leader listens. */
+  /** Sends the buffered events now, if a leader is connected. */
   flushEvents(): void {
     clearTimeout(this.#eventTimer);
     this.#eventTimer = undefined;

@@ -1,4 +1,4 @@
-/** Questions that wait for the leader's answer. */
+/** Queries that are waiting for the leader's answer. */
 import type { session } from '#libs/rpc';
 
 type Answer = session.ImageLocations | session.ImageAccess | session.ImageCleanup | session.NetworkAnswer;
@@ -9,7 +9,7 @@ export class Questions {
   readonly #waiting = new Map<number, (answer: Answer | undefined) => void>();
   #next = 1;
 
-  /** Undefined when nobody answers in time. `send` is called with the question under its number. */
+  /** Resolves with undefined if no answer arrives in time. `send` must send the query with the given ID. */
   async ask<T extends Answer>(send: (queryId: number) => void): Promise<T | undefined> {
     const queryId = this.#next++;
     const answer = new Promise<Answer | undefined>((resolve) => {
@@ -29,7 +29,7 @@ export class Questions {
     this.#waiting.get(answer.queryId)?.(answer);
   }
 
-  /** The leader is gone. */
+  /** Resolves all pending queries with undefined. Called when the leader is gone. */
   abandon(): void {
     for (const answer of this.#waiting.values()) answer(undefined);
   }

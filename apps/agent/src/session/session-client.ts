@@ -1,6 +1,6 @@
 /**
- * The agent's end of its session with the leader. It connects, registers, tells everything it knows, and from then
- * on only what changes; when the connection breaks it comes back and does so again. Nothing here touches a container.
+ * The agent's end of its session with the leader. It connects, registers, sends its full state, and from then on sends
+ * only changes. If the connection breaks, it reconnects and starts over. Nothing here touches a container.
  */
 import {
   EnxameError,
@@ -35,10 +35,13 @@ const otherCluster =
 /** Errors that the user has to act on, which `docker info` shows. */
 const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
 const registerTimeoutMs = 5_000;
-/** For a second attempt in a row at the same silent manager: on a slow machine, new handshakes only delay it further. */
+/**
+ * Used for a second consecutive attempt at the same unresponsive manager, because on a slow machine new handshakes only
+ * delay it further.
+ */
 const repeatedRegisterTimeoutMs = 15_000;
 const missedPeriodsMax = 3;
-/** Least silence after which the agent leaves a leader: a new one is busy at first. */
+/** The minimum silence before the agent gives up on a leader, because a new leader is busy at first. */
 const silenceMsMin = 6_000;
 const backoffLimits = { firstMs: 100, maxMs: 1_000 };
 const redirectSpreadMs = 100;
@@ -63,22 +66,22 @@ export class SessionClient implements LeaderSession {
   });
   #client: InstanceType<typeof session.AgentSessionClient> | undefined;
   #stream: Stream | undefined;
-  /** Where the stream goes to. */
+  /** The address of the manager that the stream is connected to. */
   #target = '';
   #registered = false;
   #registeredAtMs = 0;
   #refusal: EnxameError | undefined;
-  /** This node's certificate as last told to the leader. */
+  /** This node's certificate state as last reported to the leader. */
   #toldTls: HeldTls | undefined;
   #toldDescription: NodeDescription | undefined;
   #parts: session.Assignment[] = [];
-  /** Newest generation that the leader wants to hear of, and the newest it has heard of. */
+  /** The newest generation that the leader wants acknowledged, and the newest that has been acknowledged. */
   #awaitedGeneration = 0;
   #toldGeneration = 0;
   #heartbeatPeriodMs = registerTimeoutMs;
   #heartbeat: NodeJS.Timeout | undefined;
   #watchdog: NodeJS.Timeout | undefined;
-  /** The manager that the last attempt gave up on before it had registered this node. */
+  /** The manager on which the last attempt timed out before this node was registered. */
   #silentTarget: string | undefined;
   #reconnect: NodeJS.Timeout | undefined;
   #started = false;
@@ -107,7 +110,10 @@ export class SessionClient implements LeaderSession {
     this.#leave();
   }
 
-  /** Goes to a new leader at once, also from one that hangs; whoever does not lead sends it on. */
+  /**
+   * Switches to a new leader at once, even from one that is hanging. If that manager is not the leader, it redirects
+   * the node.
+   */
   leaderIs(address: string, history?: ClusterHistory): void {
     if (!this.#started || (this.#registered && this.#target === address)) return;
     if (!this.#options.followed.believes(history)) throw new EnxameError('conflict', otherCluster);
@@ -116,12 +122,15 @@ export class SessionClient implements LeaderSession {
     this.#reconnect = setTimeout(() => this.#connect(), redirectSpreadMs * this.#options.fraction());
   }
 
-  /** Tells the leader that this node does not come back, and waits a moment for it to have heard. */
+  /** Tells the leader that this node is leaving permanently, and waits briefly for the message to be received. */
   farewell(): Promise<void> {
     return this.#endWith({ $case: 'farewell', farewell: {} });
   }
 
-  /** Tells the leader that the agent is restarted while containers run, and waits a moment for it to have heard. */
+  /**
+   * Tells the leader that the agent is restarting while its containers keep running, and waits briefly for the message
+   * to be received.
+   */
   restarting(): Promise<void> {
     return this.#endWith({ $case: 'restart', restart: {} });
   }
@@ -148,12 +157,12 @@ export class SessionClient implements LeaderSession {
     });
   }
 
-  /** `isStep`: nobody waits for it, and the next one comes soon. */
+  /** `isStep` marks an intermediate state that nothing waits for and that is soon superseded. */
   report(report: TaskStatusReport, isStep: boolean): void {
     this.#outbox.report(report, isStep);
   }
 
-  /** Tells the leader, where it waits for this generation or for one before it. */
+  /** Acknowledges the generation, if the leader is waiting for it or for an earlier one. */
   applied(generation: number): void {
     if (!this.#registered || this.#awaitedGeneration > generation) return;
     if (this.#awaitedGeneration <= this.#toldGeneration) return;
@@ -180,7 +189,7 @@ export class SessionClient implements LeaderSession {
     if (this.#registered) this.#send({ $case: 'report', report: { kind, body: json(body) } });
   }
 
-  /** Why a manager has refused this node, since its last session. */
+  /** Why a manager has rejected this node since its last session, if one has. */
   get refusal(): EnxameError | undefined {
     return this.#refusal;
   }
@@ -191,7 +200,7 @@ export class SessionClient implements LeaderSession {
     if (this.#registered) this.#send({ $case: 'startFault', startFault: { reason } });
   }
 
-  /** Tells the leader of another certificate or trusted root of this node. */
+  /** Tells the leader that this node's certificate or trusted root has changed. */
   tlsChanged(): void {
     const tls = heldTls(this.#options.identity());
     if (!this.#registered || isDeepStrictEqual(tls, this.#toldTls)) return;
@@ -199,7 +208,7 @@ export class SessionClient implements LeaderSession {
     this.#send({ $case: 'tls', tls });
   }
 
-  /** Tells the leader what this node says of itself now. */
+  /** Sends this node's description to the leader if it has changed. */
   descriptionChanged(): void {
     const description = this.#options.describe();
     if (!this.#registered || isDeepStrictEqual(description, this.#toldDescription)) return;
@@ -218,7 +227,7 @@ export class SessionClient implements LeaderSession {
     if (this.#registered) this.#send({ $case: 'images', images: this.#options.images() });
   }
 
-  /** Tells the leader which containers are to be on networks of the cluster now. */
+  /** Sends the leader the current claims of this node's containers on cluster networks. */
   claimsChanged(): void {
     if (!this.#registered) return;
     this.#send({ $case: 'attachments', attachments: { claims: this.#options.claims().map(json) } });
@@ -369,13 +378,16 @@ export class SessionClient implements LeaderSession {
     return false;
   }
 
-  /** Turns to the leader at once, each node a little apart; where there is none, back to trying one after the other. */
+  /**
+   * Connects to the leader after a small random delay that spreads the nodes out. If there is no leader, goes back to
+   * trying the managers in turn.
+   */
   #redirected({ leaderAddress, managers, links }: session.Redirect): void {
     this.#options.managers.replace(managers);
     this.#leave();
     if (!this.#started) return;
     const learned = linksOf(links, this.#options.identity().identity.nodeId);
-    // The session's first packet finds the link, or goes once more.
+    // Do not wait: if the link is not ready for the session's first packet, that packet is retransmitted.
     if (learned !== undefined)
       this.#options
         .learnLinks?.(learned)
@@ -414,7 +426,7 @@ export class SessionClient implements LeaderSession {
     this.#options.onAssignment(assignmentOf(parts));
   }
 
-  /** Every 0.9 to 1 periods: nodes that came together drift apart, and none is late. */
+  /** Sends a heartbeat every 0.9 to 1 periods, so that nodes that connected together drift apart and none is late. */
   #scheduleHeartbeat(): void {
     const delayMs = this.#heartbeatPeriodMs * (0.9 + 0.1 * this.#options.fraction());
     this.#heartbeat = setTimeout(() => {
@@ -437,7 +449,7 @@ export class SessionClient implements LeaderSession {
   }
 
   #send(body: AgentBody): void {
-    // A write after the end is an error that takes the last word along.
+    // A write after the end is an error, which would discard the final message.
     if (this.#stream?.writableEnded === false) this.#stream.write({ body });
   }
 }

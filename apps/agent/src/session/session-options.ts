@@ -19,19 +19,22 @@ import { json } from './messages.js';
 export interface SessionClientOptions {
   managers: KnownManagers;
   followed: FollowedCluster;
-  /** Read at every connection: certificates are renewed. */
+  /** Called for every connection, because certificates are renewed. */
   identity(): NodeIdentity;
   address: string;
   enginePort: number;
-  /** Where overlay traffic to this node goes, where that is not its address. */
+  /** The address for overlay traffic to this node, if it differs from `address`. */
   dataPathAddress?: string;
-  /** MTU of the device that has that address. Absent: not told. */
+  /** Returns the MTU of the device with that address. If absent, no MTU is reported. */
   dataPathMtu?(): number;
-  /** Of its encrypted links; undefined where it can have none. */
+  /** Returns the node's public key for encrypted links. Undefined if the node cannot have them. */
   linkKey?(): string | undefined;
-  /** Where its own connections to IPv4 addresses come from, if overlay traffic goes by IPv6. */
+  /** Returns the source address of the node's IPv4 connections, if its overlay traffic uses IPv6. */
   ipv4Address?(): string | undefined;
-  /** A manager that does not lead tells how to reach the others. Resolves when the kernel has it. */
+  /**
+   * Sets up the encrypted links to the managers that a non-leader listed in its redirect. Resolves when they are in the
+   * kernel.
+   */
   learnLinks?(links: LearnedLinks): Promise<void>;
   describe(): NodeDescription;
   /** Newest generation this node has applied. */
@@ -39,7 +42,7 @@ export interface SessionClientOptions {
   /** Statuses of all tasks, which every session begins with. */
   statuses(): TaskStatusReport[];
   images(): session.ImageList;
-  /** Containers that are to be on networks of the cluster. */
+  /** Returns the claims of this node's containers on cluster networks. */
   claims(): readonly AttachmentClaim[];
   /** Tasks that have left this node's gateway but still have requests in flight there. */
   busyTasks?(): string[];
@@ -47,7 +50,7 @@ export interface SessionClientOptions {
   startFault(): string | undefined;
   onAssignment(delta: AssignmentDelta): void;
   onUnknownTasks(taskIds: TaskId[]): void;
-  /** Called with this node's directives. The managers are known to `managers` already. */
+  /** Called with this node's directives, after `managers` has been updated from them. */
   onDirectives(directives: NodeDirectives): void;
   onConnection(connected: boolean): void;
   nowMs(): number;
@@ -60,9 +63,9 @@ export interface SessionClientOptions {
 export interface NodeDirectives {
   role: NodeRole;
   managersChanged: boolean;
-  /** The certificate that the node is to have; absent where it may keep the one it has. */
+  /** The certificate that the node should have. Absent if it may keep its current one. */
   wantedTls?: HeldTls;
-  /** Key that is to seal the node's private key on disk, empty for none; absent where it is to stay as it is. */
+  /** The key that should seal the node's private key on disk. Empty means unsealed, and absent means no change. */
   unlockKey?: string;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Docker's listen, advertise and remote addresses: `IP`, `interface`, either with `:port`, IPv6 with and without brackets. Pure, but
- * for who asks.
+ * Parses Docker's listen, advertise and remote addresses: an IP address or an interface name, with an optional `:port`.
+ * IPv6 may be written with or without brackets. Pure: the caller supplies the interfaces.
  */
 import { EnxameError, joinHostPort } from '#libs/model';
 import { isIP, SocketAddress } from 'node:net';
@@ -11,9 +11,9 @@ export const clusterPortDefault = 2377;
 export type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>;
 
 export interface AddressRequest {
-  /** Empty: every address, the default port. */
+  /** Empty means every address and the default port. */
   listen: string;
-  /** Empty: the node's configured address. */
+  /** Empty means the node's configured address. */
   advertise: string;
 }
 
@@ -28,14 +28,14 @@ const badAdvertise =
 const badDataPath =
   'data path address must be a non-zero IP address or network interface (without a port number)';
 
-/** Of both families alike, as with Docker: whoever listens at `0.0.0.0` may be reached by IPv6. */
+/** As in Docker, either wildcard covers both families, so a node that listens on `0.0.0.0` may be reached over IPv6. */
 const isEvery = (address: string): boolean => address === '0.0.0.0' || address === '::';
-/** Known to this machine alone by its interface, which no other one can name. */
+/** A link-local address is usable only together with an interface, which other machines cannot name. */
 const isLinkLocal = (address: string): boolean => /^fe[89ab].:/i.test(address);
 
 /**
- * Where the node listens and is reached. This version listens on the advertised address alone, so that address has
- * to be one of the machine's own.
+ * Returns the address at which the node listens and is reached. This version listens only on the advertised address, so
+ * that must be one of the machine's own.
  */
 export function resolveClusterAddress(
   request: AddressRequest,
@@ -67,7 +67,10 @@ export function resolveClusterAddress(
   return { address, port };
 }
 
-/** Where the node's overlay traffic goes, by address or interface; undefined where that is the advertised address. */
+/**
+ * Resolves the address for overlay traffic, given as an IP address or interface. Undefined if it is the advertised
+ * address.
+ */
 export function resolveDataPathAddress(
   request: string,
   node: { address: string; interfaces: Interfaces },
@@ -79,7 +82,7 @@ export function resolveDataPathAddress(
   return address === node.address ? undefined : address;
 }
 
-/** `host:port` of a manager to join; the port may be left out. */
+/** Parses the `host:port` of a manager to join. The port is optional. */
 export function parseRemoteAddress(text: string): string {
   const words = `invalid remoteAddr ${JSON.stringify(text)}`;
   const { host, port } = splitPort(text, words);
@@ -124,7 +127,10 @@ function splitPort(text: string, words: string): { host: string; port: number | 
   return { host: withoutBrackets(text.slice(0, at)), port };
 }
 
-/** As the kernel writes it, so that two spellings are one address. Undefined for other words. */
+/**
+ * Normalizes an IP address as the kernel writes it, so that different spellings compare equal. Undefined if the text is
+ * not an IP address.
+ */
 function ipOf(text: string): string | undefined {
   const version = isIP(text);
   if (version === 0) return undefined;
@@ -133,7 +139,7 @@ function ipOf(text: string): string | undefined {
   return address.replace(/^::ffff:(?=\d+\.)/, '');
 }
 
-/** An interface of both families is its IPv4 address, as with Docker. */
+/** Resolves an IP address or interface name. As in Docker, IPv4 is preferred on an interface with both families. */
 function hostOf(host: string, interfaces: Interfaces, words: string): string {
   const named = interfaces[host];
   if (named === undefined) {

@@ -1,6 +1,6 @@
 /**
- * A node's life in a cluster, from its first certificate on: the session, the engine port for the other nodes, and
- * the manager process for as long as the node's certificate says manager.
+ * A node's membership of a cluster, from its first certificate on: the session, the engine port for other nodes, and
+ * the manager process while the node's certificate has the manager role.
  */
 import { untilAborted } from '#libs/concurrency';
 import {
@@ -44,13 +44,16 @@ export interface ClusterMemberOptions
   config: NodeConfig;
   managers: KnownManagers;
   manager: ManagerProcess;
-  /** The engine port for other nodes. */
+  /** Opens the engine port for other nodes, or updates its certificate. */
   useIdentity(identity: EngineIdentity): Promise<void>;
-  /** How long a first join may go without reaching any manager; absent: for ever. */
+  /** How long a first join may take without reaching any manager. If absent, there is no limit. */
   joinWaitMsMax?: number;
-  /** The node's certificate has ended while it ran: it is to come to its cluster as after a start. */
+  /**
+   * Called if the certificate expires while the node is running. The node must then reconnect to its cluster as it does
+   * at startup.
+   */
   expired(): void;
-  /** The list of managers or their roster has changed, and must be stored. */
+  /** Called to save the list of managers and the roster when either changes. */
   keepManagers(peers: readonly ManagerPeer[], roster: ManagerRoster): void;
 }
 
@@ -63,13 +66,13 @@ export class ClusterMember {
   #renewer: CertificateRenewer | undefined;
   #connection: ClusterConnection | undefined;
   #error: string | undefined;
-  /** Why it has no certificate yet. */
+  /** Why the node has no certificate yet. */
   #waitsFor: string | undefined;
   #managing = false;
-  /** The unlock key that the leader wants this node's key to be sealed with, empty for none. */
+  /** The unlock key with which the leader wants this node's key sealed. Empty means unsealed. */
   #toSeal: string | undefined;
   #sealing = new AbortController();
-  /** Changes of role follow each other. */
+  /** Serializes role changes. */
   #turn: Promise<void> = Promise.resolve();
 
   constructor(options: ClusterMemberOptions) {
@@ -90,8 +93,8 @@ export class ClusterMember {
   }
 
   /**
-   * Resolves when the node is in its cluster and, where it is one, its manager answers. Rejects with what trying
-   * again cannot heal; whatever passes is tried again until `stop()`.
+   * Resolves when the node is connected to its cluster and its manager, if it has one, is responding. Rejects on
+   * permanent errors. Temporary ones are retried until `stop()`.
    */
   async start(): Promise<void> {
     const { config, log, manager } = this.#options;
@@ -142,7 +145,10 @@ export class ClusterMember {
     return { ...common, state: 'pending', role: this.#begunAsManager() ? 'manager' : 'worker', ...why };
   }
 
-  /** Leaves the cluster's sight; containers, the kernel's network and the manager process stay as they are. */
+  /**
+   * Disconnects from the cluster. Containers, the kernel's network configuration and the manager process are left as
+   * they are.
+   */
   stop(): void {
     this.#stopping.abort();
     this.#renewer?.stop();
@@ -154,7 +160,7 @@ export class ClusterMember {
     await this.#connection?.evacuate(reason);
   }
 
-  /** Stops as `stop()` does, and tells the leader that the node does not come back. */
+  /** Like `stop()`, but first tells the leader that the node is leaving permanently. */
   async leave(): Promise<void> {
     await this.#connection?.farewell();
     this.stop();
@@ -240,7 +246,7 @@ export class ClusterMember {
     const signal = AbortSignal.any([this.#sealing.signal, this.#stopping.signal]);
     untilManagerSeals(this.#identityOptions(), unlockKey, signal).then(
       () => renewer?.seal(unlockKey),
-      // The sealing was cancelled: another key is wanted by now, or the node leaves.
+      // The sealing was cancelled, because another key is wanted by now or the node is leaving.
       () => undefined,
     );
   }
@@ -257,7 +263,7 @@ export class ClusterMember {
     if (this.#managing || this.#stopping.signal.aborted) return;
     this.#managing = true;
     const { config, manager, managers } = this.#options;
-    // A node that has an identity is part of a cluster: its manager joins that one, and never makes another.
+    // A node with an identity already belongs to a cluster, so its manager must join that one and never create another.
     const remoteAddresses = managers.addresses();
     const membership =
       readStoredIdentity(config.stateDir) === undefined
@@ -279,7 +285,7 @@ export class ClusterMember {
     });
   }
 
-  /** The forced new cluster is up: the manager's next start must not force it again. */
+  /** Called when a forced new cluster is up, so that the manager's next start does not force it again. */
   endForcing(): void {
     const { forceNewCluster: _done, ...config } = this.#options.config;
     this.#options.manager.configure({
@@ -290,15 +296,16 @@ export class ClusterMember {
 
   async #endManager(): Promise<void> {
     const { config, manager } = this.#options;
-    // State on disk counts as well: an earlier run may have ended between its new certificate and here.
+    // Check the disk too, because an earlier run may have exited after getting its worker certificate but before this
+    // cleanup.
     if (!this.#managing && !hasManagerState(config.stateDir)) return;
     this.#managing = false;
     await manager.stop();
-    // A member that was removed from the Raft group can not come back under its old name.
+    // A member that was removed from the Raft group cannot rejoin with its old ID.
     removeManagerState(config.stateDir);
   }
 
-  /** True for a node with a manager's certificate; before it has any, for the node that makes the cluster. */
+  /** True if the node has a manager's certificate or, before it has any certificate, if it is creating the cluster. */
   #begunAsManager(): boolean {
     const { config } = this.#options;
     const stored = readStoredIdentity(config.stateDir);
@@ -320,7 +327,7 @@ function removeManagerState(stateDir: string): void {
     rmSync(join(stateDir, name), { recursive: true, force: true });
 }
 
-/** State of a member of a cluster, beside `swarm.json`. */
+/** The files of a cluster member, other than `swarm.json`. */
 const memberState = [...managerState, 'certificates', 'tasks', unfinishedRestoreFile, restoredFile] as const;
 
 export function memberStateIn(stateDir: string): string[] {

@@ -1,12 +1,12 @@
-/** Options of `docker swarm init` for a new cluster: its networks' addresses, and who signs. */
+/** The options of `docker swarm init` for a new cluster: its address pools and its certificate authority. */
 import { EnxameError, trafficEncryptions, type NodeConfig, type TrafficEncryption } from '#libs/model';
 import { dataPathPort, subnetSizes, type SwarmInitDto } from '../engine/front-door/swarm-requests.dto.js';
 
 const defaults = { subnetSize: 24, dataPathPort: 4789 } as const;
 
 /**
- * `freePool`: addresses for a user who names none; `usual`: encryption where the request does not say. `invalid-argument`
- * names the field.
+ * `freePool` supplies an address pool if the request has none. `usual` is the default encryption. Throws
+ * `invalid-argument`, naming the field.
  */
 export function initMembership(
   request: SwarmInitDto,
@@ -65,7 +65,7 @@ function checkPool(pool: string, subnetSize: number): void {
   }
 }
 
-/** Docker takes one without a root of its own as well, and then no node can ever join. */
+/** Rejects an external CA without a root certificate. Docker accepts one, and then no node can ever join. */
 function checkExternalCas(spec: SwarmInitDto['Spec']): void {
   const { ExternalCAs } = (spec?.['CAConfig'] ?? {}) as { ExternalCAs?: unknown };
   if (!Array.isArray(ExternalCAs)) return;

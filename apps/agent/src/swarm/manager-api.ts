@@ -1,4 +1,4 @@
-/** Calls to the Docker API of the manager beside this agent, when the node comes to a cluster or leaves it. */
+/** Calls to the Docker API of this node's manager, used when the node joins or leaves a cluster. */
 import { EnxameError } from '#libs/model';
 import type { NodeStatus } from '../node/node-status.js';
 import { callManager, type ManagerAnswer } from '../node/manager-socket.js';
@@ -31,7 +31,7 @@ export class ManagerApi {
     this.#socketPath = socketPath;
   }
 
-  /** Brings a new cluster to the settings it was asked for with. */
+  /** Applies the settings of the init request to the new cluster. */
   async adjust(request: SwarmInitDto): Promise<void> {
     const asked = withoutZeros(request.Spec ?? {});
     if (asked !== undefined) {
@@ -44,7 +44,7 @@ export class ManagerApi {
     }
   }
 
-  /** Undefined when the managers cannot say. */
+  /** Undefined if the managers cannot answer. */
   async countManagers(): Promise<ManagerCounts | undefined> {
     try {
       const nodes = await this.#read<ApiNode[]>('/nodes', countWaitMs);
@@ -59,8 +59,8 @@ export class ManagerApi {
   }
 
   /**
-   * Hands this manager's part over to the others before it goes, so that they need not wait for one that never
-   * comes back. Nothing when it is the last one, or when they do not answer in time: the user has said `--force`.
+   * Demotes this manager before it leaves, so that the others do not wait for a member that never returns. Does nothing
+   * if it is the last manager or the others do not answer in time, because the user has passed `--force`.
    */
   async resign(status: NodeStatus): Promise<void> {
     const { nodeId } = status;
@@ -75,14 +75,15 @@ export class ManagerApi {
         await new Promise((resolve) => setTimeout(resolve, resignPollMs));
       }
     } catch (error) {
-      // Removed from the group, this manager can not read any more: that is the end that was waited for.
+      // A manager that has been removed from the Raft group can no longer read, so this error means that the demotion
+      // is complete.
       if (!(error instanceof EnxameError)) throw error;
     }
   }
 
   /**
-   * Resolves when this node's manager has a vote. Until then it counts for nothing: the loss of another manager may cost
-   * the cluster its leader, though there seem to be enough of them.
+   * Waits, up to a timeout, until this node's manager is a Raft voter. Until then it adds no fault tolerance: losing
+   * another manager may cost the cluster its leader, although there seem to be enough managers.
    */
   async untilVoting(nodeId: string): Promise<void> {
     const giveUpAt = performance.now() + voteWaitMs;
@@ -96,7 +97,7 @@ export class ManagerApi {
       const { ManagerStatus } = await this.#read<ApiNode>(`/nodes/${nodeId}`, countWaitMs);
       return ManagerStatus?.Reachability === 'reachable';
     } catch (error) {
-      // It has only begun.
+      // The manager is still starting.
       if (error instanceof EnxameError) return false;
       throw error;
     }
@@ -124,7 +125,10 @@ function checked({ status, body }: ManagerAnswer): unknown {
   throw new EnxameError(code, message ?? `the manager returned HTTP status ${status}`);
 }
 
-/** Docker's CLI sends every field; what is zero was not asked for. Undefined when nothing is left. */
+/**
+ * Removes zero values, because Docker's CLI sends every field, with zero for those that were not set. Undefined if
+ * nothing is left.
+ */
 export function withoutZeros(value: unknown): unknown {
   if (value === null || value === undefined || value === 0 || value === '' || value === false)
     return undefined;

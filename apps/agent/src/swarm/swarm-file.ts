@@ -1,6 +1,6 @@
 /**
- * Membership of this node, on disk: how it came to its cluster, where the others reach it, and the managers it knows. Once
- * the file is there it rules, and the configuration's `membership` and address are history.
+ * This node's membership, stored on disk: how it joined its cluster, where other nodes reach it, and the managers that
+ * it knows. Once the file exists, it overrides the configuration's `membership` and address.
  */
 import { makeFolderSync, replaceDurablySync } from '#libs/files';
 import { EnxameError, type NodeConfig } from '#libs/model';
@@ -14,16 +14,16 @@ export interface SwarmState {
   /** Advertised to the cluster. */
   address: string;
   clusterPort: number;
-  /** Where overlay traffic goes, where that is not the advertised address. */
+  /** The address for overlay traffic, if it differs from the advertised address. */
   dataPathAddress?: string;
   managers: ManagerPeer[];
-  /** Whose manager certificates are in force, as a leader last said. */
+  /** The managers whose certificates are valid, as last reported by a leader. */
   roster?: ManagerRoster;
-  /** When the cluster that this node follows came from a backup; absent: never. */
+  /** When the followed cluster was restored from a backup. Absent if it never was. */
   restoredAtMs?: number;
-  /** The node has left its cluster, and may not yet have removed all that was of it. */
+  /** True if the node has left its cluster, but may not have removed all of the cluster's state yet. */
   leaving?: boolean;
-  /** The manager of this node is to begin its next start as the only one, with all that its log holds. */
+  /** True if this node's manager must start as the only manager, keeping everything in its log. */
   forceNewCluster?: boolean;
 }
 
@@ -31,7 +31,7 @@ export function swarmFile(stateDir: string): string {
   return join(stateDir, 'swarm.json');
 }
 
-/** The file's content, or what the configuration says while there is none. */
+/** Reads the file, or derives the state from the configuration if there is no file. */
 export function readSwarmState(config: NodeConfig): SwarmState {
   const file = swarmFile(config.stateDir);
   let text: string;
@@ -59,14 +59,14 @@ function configuredState(config: NodeConfig): SwarmState {
   };
 }
 
-/** Whole or not at all, and on disk when it returns. */
+/** Writes the file atomically and durably. */
 export function writeSwarmState(stateDir: string, state: SwarmState): void {
   const file = swarmFile(stateDir);
   makeFolderSync(stateDir);
   replaceDurablySync(file, `${JSON.stringify(state, null, 2)}\n`);
 }
 
-/** The node's configuration as its cluster sees it. */
+/** Returns the node's configuration with its cluster membership and addresses applied. */
 export function memberConfig(config: NodeConfig, state: SwarmState): NodeConfig {
   const { membership, address, clusterPort, dataPathAddress, forceNewCluster } = state;
   const force = forceNewCluster === true ? { forceNewCluster } : {};

@@ -1,6 +1,6 @@
 /**
- * `docker swarm init`, `join` and `leave` on this node, one at a time. What the node becomes is on disk before it
- * acts on it, so that a restart at any moment goes on with it.
+ * `docker swarm init`, `join` and `leave` on this node, one at a time. The new state is saved to disk before the node
+ * acts on it, so that a restart at any moment continues the operation.
  */
 import {
   EnxameError,
@@ -34,19 +34,19 @@ export interface SwarmOptions {
   config: NodeConfig;
   manager: ManagerProcess;
   managerApi: ManagerApi;
-  /** The node's life in a cluster, not begun yet. */
+  /** Creates the cluster member, without starting it. */
   member(state: SwarmState, options: { joinWaitMsMax?: number }): ClusterMember;
   interfaces(): Interfaces;
-  /** Whether one of them has it now. */
+  /** Returns whether any interface currently has the address. */
   hasAddress(address: string): boolean;
   /**
-   * Address of the machine's default route now, or the configured one; undefined while there is none. `before`: one of the same
-   * family is wanted.
+   * Returns the address of the machine's current default route, or the configured address. Undefined if there is none.
+   * `before` asks for an address of the same family.
    */
   machineAddress(before?: string): string | undefined;
-  /** Addresses for the networks of a new cluster. */
+  /** Finds an address pool for the networks of a new cluster. */
   findAddressPool(): string;
-  /** The node's network is to use this underlay address. */
+  /** Makes the node's network use this underlay address. */
   useAddress(address: string, advertisedAddress?: string): void;
   /** Whether the kernel has WireGuard, for encrypted links to other nodes. */
   hasWireGuard(): boolean;
@@ -55,11 +55,11 @@ export interface SwarmOptions {
   /** Removes what the cluster has put on this node: the containers of its tasks and its networks. */
   clearWorkload(): Promise<void>;
   log: Log;
-  /** The membership gets a domain: a fault in it makes the node come to its cluster again. */
+  /** The membership runs in its own fault domain. After a fault, the node reconnects to its cluster. */
   faults: FaultDomains;
 }
 
-/** Docker's own patience with `swarm init` and `join`; the joining goes on after it. */
+/** Docker's timeout for `swarm init` and `join`. The join continues in the background after it. */
 const readyWaitMs = 20_000;
 /** A new cluster depends on no other machine: if its manager has not failed, the machine is only slow. */
 const slowInitWaitMs = 160_000;
@@ -87,7 +87,7 @@ export class Swarm {
   /** Serialises init, join, leave and the like. */
   #turn: Promise<unknown> = Promise.resolve();
   readonly #stopping = new AbortController();
-  /** The node belongs to a cluster and has no address to be there with. */
+  /** True while the node belongs to a cluster but has no usable address. */
   #isWaiting = false;
 
   constructor(options: SwarmOptions) {
@@ -95,7 +95,7 @@ export class Swarm {
     this.#state = readSwarmState(options.config);
   }
 
-  /** Goes on with what the node has become, or does as its configuration says. */
+  /** Resumes the saved membership, or else follows the configuration. */
   start(): void {
     this.#watchAddress();
     if (this.#state.membership.kind === 'none') {
@@ -113,7 +113,10 @@ export class Swarm {
     this.#begin({}).catch(() => undefined);
   }
 
-  /** Where the node can be reached now: at the address that its cluster knows, else at the machine's. */
+  /**
+   * Returns the node's current address: the one that its cluster knows if the machine still has it, and otherwise the
+   * machine's.
+   */
   #presentAddress(): string | undefined {
     const { hasAddress, machineAddress } = this.#options;
     if (hasAddress(this.#state.address)) return this.#state.address;
@@ -121,7 +124,10 @@ export class Swarm {
     return address !== undefined && hasAddress(address) ? address : undefined;
   }
 
-  /** An address may come long after the agent, and another one may come to a running node: from DHCP, with a cable, by hand. */
+  /**
+   * Polls for address changes. An address may appear long after the agent starts, or change while it runs, through
+   * DHCP, cabling or manual configuration.
+   */
   #watchAddress(): void {
     const timer = setInterval(() => {
       if (this.#hasNewAddress()) void this.#inTurn(() => this.#moveToAddress());
@@ -137,12 +143,12 @@ export class Swarm {
   }
 
   async #moveToAddress(): Promise<void> {
-    // An init, join or leave that had its turn meanwhile may have changed everything.
+    // Check again, because an init, join or leave may have run meanwhile.
     if (!this.#hasNewAddress()) return;
     this.#isWaiting = false;
     if (this.#member !== undefined) {
       this.#member.stop();
-      // Manager and engine port listen at the address that is gone.
+      // The manager and the engine port are listening on the old address.
       await this.#options.manager.stop();
       await this.#options.closeEnginePort();
     }
@@ -150,14 +156,17 @@ export class Swarm {
     this.#begin({}).catch(() => undefined);
   }
 
-  /** Finishes an interrupted leave. What fails is tried again at the next start: the node works without it. */
+  /** Finishes an interrupted leave. A failure is retried at the next start, and the node works in the meantime. */
   #endLeaving(): void {
     this.#inTurn(() => this.#leave()).catch((error: unknown) => {
       this.#options.log('error', 'cannot finish leaving the cluster', { error });
     });
   }
 
-  /** A node whose machine has got another address comes back to its cluster under the one it is configured with. */
+  /**
+   * If the machine's address has changed, updates the saved state so that the node rejoins its cluster at the new
+   * address.
+   */
   #followAddress(): void {
     const { interfaces, log } = this.#options;
     const own = addressesOf(interfaces());
@@ -174,7 +183,7 @@ export class Swarm {
     const now = this.#presentAddress();
     if (now === undefined || now === address) return;
     log('warn', "this node's address has changed", { before: address, now });
-    // The only manager of a cluster would else be looked for where it was.
+    // Otherwise a cluster's only manager would be looked for at its old address.
     const managers = this.#state.managers.map((manager) =>
       manager.address === joinHostPort(address, clusterPort)
         ? { ...manager, address: joinHostPort(now, clusterPort) }
@@ -183,7 +192,7 @@ export class Swarm {
     this.#keep({ ...this.#state, address: now, managers });
   }
 
-  /** Does what a start of the agent does, without one. */
+  /** Reconnects to the cluster as at startup, without restarting the agent. */
   rejoin(): void {
     void this.#inTurn(async () => {
       if (this.#member === undefined) return;
@@ -204,7 +213,7 @@ export class Swarm {
     return this.#member?.status() ?? { state: 'inactive', managers: [] };
   }
 
-  /** Stops the session and the watch on addresses; the node stays a member of its cluster. */
+  /** Stops the session and the address polling. The node stays a member of its cluster. */
   stop(): void {
     this.#stopping.abort();
     this.#member?.stop();
@@ -213,7 +222,7 @@ export class Swarm {
   /** Resolves with the id of this node. */
   init(request: SwarmInitDto): Promise<string> {
     return this.#inTurn(async () => {
-      // Where there is no cluster to go on with, it is an ordinary new one, as Docker has it.
+      // As in Docker, `--force-new-cluster` on a node without a cluster is an ordinary init.
       if (request.ForceNewCluster === true && this.#member !== undefined) {
         return this.#forceNewCluster(request);
       }
@@ -231,7 +240,7 @@ export class Swarm {
       try {
         await this.#options.managerApi.adjust(request);
       } catch (error) {
-        // A cluster that is not as it was asked for is not made.
+        // Undo the init if the requested settings cannot be applied.
         await this.#leave();
         throw error;
       }
@@ -244,7 +253,7 @@ export class Swarm {
       this.#requireInactive();
       parseJoinToken(request.JoinToken);
       const remoteAddresses = request.RemoteAddrs.map(parseRemoteAddress);
-      // A machine of both families is in its cluster by the one that leads there.
+      // On a dual-stack machine, use the address family that reaches the managers.
       const wayIn = remoteAddresses.find((remote) => remote.startsWith('['));
       const { address, port, dataPath } = this.#clusterAddress(request, this.#options.machineAddress(wayIn));
       const own = joinHostPort(address, port);
@@ -327,7 +336,7 @@ export class Swarm {
     return { ...chosen, dataPath: dataPathAddress === undefined ? {} : { dataPathAddress } };
   }
 
-  /** Becomes a member, or stays what it was when that cannot be. */
+  /** Joins or creates the cluster. If that fails, the node leaves it again. */
   async #joinCluster(state: SwarmState, options: { joinWaitMsMax?: number }): Promise<void> {
     this.#keep(state);
     try {
@@ -364,7 +373,7 @@ export class Swarm {
     return this.#options.faults.contain(domain, () => member.start()).then(() => this.#endForcing(member));
   }
 
-  /** The new cluster stands, however long it took: the manager's next start is an ordinary one. */
+  /** Once the forced cluster is up, however long that took, makes the manager's next start an ordinary one. */
   #endForcing(member: ClusterMember): void {
     if (this.#state.forceNewCluster !== true || this.#member !== member || !member.inSession.aborted) return;
     const { forceNewCluster: _done, ...state } = this.#state;
@@ -377,7 +386,7 @@ export class Swarm {
     this.#state = state;
   }
 
-  /** The node has gone over to a cluster that came from a backup then. */
+  /** Records that the node now follows a cluster that was restored from a backup at this time. */
   follow(restoredAtMs: number): void {
     this.#keep({ ...this.#state, restoredAtMs });
   }
@@ -389,7 +398,7 @@ export class Swarm {
   async #leave(): Promise<void> {
     const { config, manager, log } = this.#options;
     const member = this.#member;
-    // From here on a restart finds a node without a cluster, whatever else is still there.
+    // Once this is saved, a restart finds a node without a cluster, whatever files are left.
     const state: SwarmState = {
       membership: { kind: 'none' },
       address: config.address,
@@ -410,8 +419,8 @@ export class Swarm {
   }
 
   /**
-   * After the loss of a majority for good: this manager goes on alone, with all that its log holds, at the address
-   * it is given now. A restart in between goes on with it, too.
+   * Recovers from a permanent loss of quorum. This manager continues alone, with everything in its log, at the address
+   * in the request. The operation survives a restart.
    */
   async #forceNewCluster(request: SwarmInitDto): Promise<string> {
     const { manager } = this.#options;
@@ -421,7 +430,7 @@ export class Swarm {
     if (state === 'locked') throw new EnxameError('not-manager', swarmLocked);
     const { membership, restoredAtMs, address: addressBefore, dataPathAddress: dataPathBefore } = this.#state;
     const { address, port, dataPath } = this.#clusterAddress(request, addressBefore);
-    // Overlay traffic keeps its way, unless it was asked for another or the node moves.
+    // Keep the data path address, unless the request sets another one or the node's address changes.
     const keepsDataPath = !request.DataPathAddr && address === addressBefore && dataPathBefore !== undefined;
     this.#member?.stop();
     await manager.stop();

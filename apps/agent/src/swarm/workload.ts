@@ -1,4 +1,4 @@
-/** Containers and networks that a cluster has put on this node, and their end when the node leaves. */
+/** Removes the containers and networks that a cluster has put on this node, when the node leaves. */
 import type { NodeId } from '#libs/model';
 import type { NetworkProgram, NodeNetwork } from '#libs/network';
 import type { ContainerRuntime } from '#libs/runtime';
@@ -32,8 +32,8 @@ export function idleProgram(): NetworkProgram {
 }
 
 /**
- * Stops and removes the containers of tasks and the plugins of services, then takes the cluster's networks from other containers and out of
- * the kernel.
+ * Stops and removes the containers of tasks and the plugins of services. Then disconnects other containers from the
+ * cluster's networks, and removes those networks from the kernel.
  */
 export async function clearWorkload(options: WorkloadOptions): Promise<void> {
   const { gateway, runtime, network, containers, plugins, log } = options;

@@ -1,6 +1,6 @@
 /**
- * A task as the request that `docker run` would send for the same container: from here on both are made by the same
- * code. What a service has and `docker run` has not (secrets, places on networks, draining) stays with the task.
+ * Converts a task into the request that `docker run` would send for the same container, so that the same code creates
+ * both. Features that only services have (secrets, overlay addresses, draining) are handled by the task.
  */
 import {
   EnxameError,
@@ -41,7 +41,7 @@ export interface TaskOnNode {
   defaultLogDriver?: TaskSpec['LogDriver'];
 }
 
-/** The task's container spec. `not-implemented` names a part this version does not have. */
+/** Returns the task's container spec. Throws `not-implemented` for an unsupported task runtime. */
 export function containerSpecOf(revision: RevisionItem): ContainerSpec {
   const { ContainerSpec: spec, Runtime } = revision.taskTemplate;
   if (!spec || (Runtime && Runtime !== 'container')) {
@@ -72,7 +72,9 @@ export function stopGraceMsOf(revision: RevisionItem): number {
   return Math.round(grace / nanosecondsPerMillisecond);
 }
 
-/** The body of `POST /containers/create`. Throws EnxameError with words for the task's status. */
+/**
+ * Returns the body of `POST /containers/create`. Throws an EnxameError whose message is meant for the task's status.
+ */
 export function createRequestOf(place: TaskOnNode): ContainerCreateDto {
   const { revision, node } = place;
   const spec = containerSpecOf(revision);
@@ -102,7 +104,9 @@ export function createRequestOf(place: TaskOnNode): ContainerCreateDto {
   };
 }
 
-/** A service's command replaces the image's entrypoint and command. One empty word only clears the entrypoint. */
+/**
+ * A service's command replaces the image's entrypoint and command. A single empty string only clears the entrypoint.
+ */
 function programOf({
   Command: command,
   Args,
@@ -139,7 +143,8 @@ function hostConfigOf(
   const log = ownLog?.Name || Object.keys(ownLog?.Options ?? {}).length > 0 ? ownLog : defaultLogDriver;
   const { MemoryBytes: memory = 0, NanoCPUs: cpus = 0, Pids: pids = 0 } = resources?.Limits ?? {};
   const own: HostConfigDto = {
-    // A service is written for all nodes: of a limit that this one cannot have, it gets the nearest it can.
+    // A service spec applies to all nodes, so a limit that this node cannot apply is clamped to the nearest valid
+    // value.
     ...(memory > 0 ? memoryOf(Math.max(memory, memoryBytesMin), resources?.SwapBytes) : {}),
     ...(resources?.MemorySwappiness === undefined ? {} : { MemorySwappiness: resources.MemorySwappiness }),
     ...(cpus > 0 ? { NanoCpus: Math.min(cpus, node.cpus * 1e9) } : {}),
@@ -164,13 +169,13 @@ function hostConfigOf(
   return withLabel(own, spec.Labels?.[hostConfigLabel]);
 }
 
-/** A service counts swap by itself, and a container counts memory and swap together. -1 is unlimited in both. */
+/** A service's limit is for swap alone, whereas a container's is for memory plus swap. -1 means unlimited in both. */
 function memoryOf(bytes: number, swapBytes: number | undefined): HostConfigDto {
   if (swapBytes === undefined) return { Memory: bytes };
   return { Memory: bytes, MemorySwap: swapBytes < 0 ? -1 : bytes + swapBytes };
 }
 
-/** A line of /etc/hosts, `ADDRESS NAME...`, as `--add-host` has it. */
+/** Converts a line of /etc/hosts, `ADDRESS NAME...`, to `--add-host` entries. */
 function extraHostsOf(line: string): string[] {
   const [address = '', ...names] = line.trim().split(/\s+/);
   return names.map((name) => `${name}:${address}`);

@@ -26,10 +26,10 @@ export interface TaskDependencies {
     NodeNetwork,
     'clusterNetworks' | 'interfacesFor' | 'withdraw' | 'countConnections' | 'requireFreePorts'
   >;
-  /** Connections that a container serves, by its process. */
+  /** Returns the connections that a container is serving, given its PID. */
   serverSockets(pid: number): Promise<readonly ServerSocket[]>;
   hasOpenPort(pid: number): Promise<boolean>;
-  /** A secret or config that a task of this node refers to, as the leader told it. */
+  /** Looks up a secret or config that the leader has sent for this node's tasks. */
   payload: FindPayload;
   cluster: Pick<ClusterAccess, 'locateImage'>;
   /** Resolves when the kernel has the newest network program this node has been given so far. Never rejects. */
@@ -39,17 +39,17 @@ export interface TaskDependencies {
   /** The cluster's default for services that name no log driver. */
   defaultLogDriver?(): TaskSpec['LogDriver'];
   records: { save(record: TaskRecord): void; remove(taskId: TaskId): void };
-  /** `isStep`: nobody waits for it, and the next one comes soon. */
+  /** `isStep` marks an intermediate state that nothing waits for and that is soon superseded. */
   report(report: TaskStatusReport, isStep: boolean): void;
   /** True while the container of a task that is no longer assigned here still runs and writes to the same data as this one. */
   hasEarlierWriter(container: ContainerState): boolean;
-  /** A container could not be made or started, whoever's fault that is. */
+  /** Called when a container could not be created or started, whatever the cause. */
   startFailed(): void;
-  /** The task's container and record are gone. */
+  /** Called when the task's container and record have been removed. */
   gone(taskId: TaskId): void;
-  /** Every task gets a domain. */
+  /** Every task runs in its own fault domain. */
   faults: FaultDomains;
-  /** After a fault in the task's domain its controller may wait for ever, and must be replaced. */
+  /** Called after a fault in the task's domain. Its controller may be stuck forever, and must be replaced. */
   faulted(taskId: TaskId): void;
   nowMs(): number;
   log: Log;

@@ -1,12 +1,13 @@
 /**
- * Connections on which both sides keep talking: a client's pool of kept-alive connections, a stream of calls. They do not end by
- * themselves, so a task that is to stop need not wait for them: its server ends them when it hears the stop signal. Pure.
+ * Detects dialogues: connections on which both sides keep sending, such as a client's keep-alive pool or a stream of
+ * calls. They do not end by themselves, so a stopping task need not wait for them. Its server closes them when it gets
+ * the stop signal. Pure.
  */
 import type { ServerSocket } from '#libs/network';
 
-/** Connections that carried data this lately are in use. */
+/** A connection that carried data within this time is in use. */
 const inUseMs = 1000;
-/** Downloads and slow answers also begin with data from both sides: a dialogue lasts. */
+/** The minimum duration of a dialogue. Downloads and slow responses also begin with data from both sides. */
 const lastsMs = 1000;
 
 export class Dialogues {
@@ -15,7 +16,7 @@ export class Dialogues {
   /** Since when all connections in use have been dialogues. */
   #sinceMs: number | undefined;
 
-  /** True when every connection in use has been a dialogue for a while, and there is one. */
+  /** True if at least one connection is in use, and all connections in use have been dialogues for a while. */
   areAll(sockets: readonly ServerSocket[], nowMs: number): boolean {
     const inUse = sockets.filter(
       ({ idleMs, awaitsAnswer, hasUnsent }) => idleMs <= inUseMs || awaitsAnswer || hasUnsent,

@@ -1,4 +1,4 @@
-/** Decides, from one look at its connections after another, when a draining task may get its stop signal. Pure. */
+/** Decides, from successive samples of its connections, when a draining task may get its stop signal. Pure. */
 import { publishedPortsOf, type BalanceItem, type RevisionItem, type TaskItem } from '#libs/model';
 import type { ConnectionCount, ServerSocket } from '#libs/network';
 import { stopGraceMsOf } from './create-request.js';
@@ -7,30 +7,33 @@ import { Dialogues } from './dialogues.js';
 export interface DrainLimits {
   /** The longest wait for connections. */
   graceMs: number;
-  /** How long a proxy that the service's labels ask for may go on sending to the task's own address. */
+  /** How long a proxy that the service's labels configure may keep sending to the task's own address. */
   proxyMs: number;
 }
 
-/** Times count from the start of the drain. */
+/** One sample of the task's connections. Times count from the start of the drain. */
 export interface Look {
-  /** When the look began and ended. */
+  /** When the sampling began and ended. */
   fromMs: number;
   toMs: number;
   connections: ConnectionCount;
-  /** Absent: they were not read this time. */
+  /** Absent if the sockets were not read this time. */
   sockets?: readonly ServerSocket[];
   isLast: boolean;
 }
 
-/** A connection that a balancer sent here just before it let go may still be on its way, so the quiet must last. */
+/**
+ * How long the task must stay quiet. A connection that a balancer sent just before it removed the task may still be in
+ * transit.
+ */
 const quietMs = 200;
-/** Quiet after which a task counts as idle when no connection came in the last minutes. */
+/** The shorter quiet time for a task that has had no connections in the last few minutes. */
 const idleQuietMs = 40;
 /** A connection that arrives later than this did not come through a balancer. */
 const stragglersMs = 500;
 /** How long to wait for the next connection of a client that may know the task's address, and of one that certainly does. */
 const directClientMs = { possible: 2_000, certain: 5_000 };
-/** What the last task of a service gets to finish its answers: new clients are refused meanwhile. */
+/** How long a service's last task gets to finish its responses. New clients are refused meanwhile. */
 const lastTaskMs = 2_000;
 /** Traefik reads the tasks' addresses every 15 s, and applies a change up to 2 s later. */
 const traefikRefreshMs = 18_000;
@@ -44,12 +47,15 @@ export function drainLimitsOf(revision: RevisionItem, leftGateway?: TaskItem['le
   const usesVirtualIp = has(/^traefik\.(swarm|docker)\.lbswarm$/i, /^(1|t|true)$/i);
   if (labels.length === 0 || usesVirtualIp || has(/^traefik\.enable$/i, /^(0|f|false)$/i))
     return { graceMs, proxyMs: 0 };
-  // The default grace period is shorter than Traefik's interval. One that the user chose is a limit.
+  // Traefik's interval may exceed the default grace period, but not one that the user has set.
   const isChosen = revision.taskTemplate.ContainerSpec?.StopGracePeriod !== undefined;
   return { graceMs, proxyMs: isChosen ? Math.min(graceMs, traefikRefreshMs) : traefikRefreshMs };
 }
 
-/** Whether no other task takes this one's clients. Those of a host-mode port have no other: it leads to one node's task. */
+/**
+ * Returns whether no other task can take this task's clients. That is always so with a host-mode port, which reaches
+ * only one node's task.
+ */
 export function isLastTask(task: Pick<TaskItem, 'id'>, service: BalanceItem | undefined): boolean {
   if (service === undefined || service.endpoints.every(({ taskId }) => taskId === task.id)) return true;
   return publishedPortsOf(service).some(({ PublishMode }) => PublishMode === 'host');
@@ -59,7 +65,7 @@ export class DrainProgress {
   readonly #limits: DrainLimits;
   readonly #dialogues = new Dialogues();
   #areAllDialogues = false;
-  /** Whether a client is waiting for an answer or for the rest of one, by the latest sockets. */
+  /** Whether a client is waiting for a response, or for the rest of one, according to the latest socket sample. */
   #isAnswerOwed = false;
   /** When a request from before the drain was last seen unanswered. */
   #oldRequestAtMs = 0;
@@ -82,7 +88,8 @@ export class DrainProgress {
       this.#quietSinceMs !== undefined &&
       fromMs - this.#quietSinceMs >= (connections.known > 0 ? quietMs : idleQuietMs);
     const areConnectionsDone = isQuiet || this.#areAllDialogues || toMs >= this.#limits.graceMs;
-    // A stream never ends by itself, and would keep the whole service down. Only a request is worth that.
+    // A stream never ends by itself, and waiting for it would keep the whole service down. Only an unanswered request
+    // is worth that.
     if (isLast)
       return areConnectionsDone || (!this.#hasOldRequest && toMs - this.#oldRequestAtMs >= lastTaskMs);
     return areConnectionsDone && toMs >= Math.max(this.#limits.proxyMs, this.#directUntilMs);
@@ -93,7 +100,7 @@ export class DrainProgress {
     if (seen === undefined) return;
     this.#areAllDialogues = this.#dialogues.areAll(seen, fromMs);
     this.#isAnswerOwed = seen.some(({ awaitsAnswer, hasUnsent }) => awaitsAnswer || hasUnsent);
-    // Not a client that keeps sending, nor one whose last message is so old that it evidently needs no answer.
+    // Ignore a client that keeps sending, and one whose last message is so old that it evidently expects no response.
     this.#hasOldRequest = seen.some(
       ({ awaitsAnswer, idleMs }) =>
         awaitsAnswer && idleMs >= fromMs - stragglersMs && idleMs < this.#limits.graceMs,

@@ -1,13 +1,13 @@
 /**
- * The wait between the moment that all balancers have let go of a task and its stop signal. No new connection comes through them;
- * those that are open and in use get until the stop grace period to end by themselves.
+ * Waits between the moment when all balancers have removed a task and its stop signal. No new connections arrive
+ * through the balancers. Open connections that are in use get up to the stop grace period to end by themselves.
  */
 import type { ConnectionCount, ServerSocket } from '#libs/network';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrainProgress, type DrainLimits } from './drain-progress.js';
 
 export interface DrainOptions extends DrainLimits {
-  /** True when there is nothing to wait for any more: the container has ended, or the task is to go at once. */
+  /** True if there is nothing left to wait for, because the container has exited or the task must stop at once. */
   isOver(): boolean;
   /** True while new clients are refused because no other task takes them. */
   isLast(): boolean;
@@ -31,7 +31,7 @@ export async function drain(options: DrainOptions): Promise<void> {
     if (needsSockets) socketsAtMs = askedAtMs;
     const look = { connections, ...(needsSockets ? { sockets: await sockets() } : {}), isLast: isLast() };
     if (progress.isDone({ ...look, fromMs: askedAtMs - startedAtMs, toMs: nowMs() - startedAtMs })) return;
-    // In a large table the count takes long; half of the time at most goes to it.
+    // Counting is slow with a large connection table, so spend at most half of the time on it.
     await sleep(Math.max(pollMs, nowMs() - askedAtMs));
   }
 }

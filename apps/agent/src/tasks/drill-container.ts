@@ -12,7 +12,7 @@ export interface DrillVolume {
 export interface DrillSetting {
   serviceName: string;
   volumes: readonly DrillVolume[];
-  /** The path on the node of a restored volume, or of a part of it. */
+  /** Returns the node's path to a restored volume, or to a subpath in it. */
   pathOf(volume: string, subpath: string): string;
   health: ContainerHealth;
 }
@@ -23,7 +23,10 @@ const harmlessCapability =
 const probeIntervalMs = 1_000;
 const startMsMax = 3_600_000;
 
-/** `task`: the request for a task of the service. `leftOut`: the targets of the mounts whose content the drill lacks. */
+/**
+ * `task` is the create request for a task of the service. `leftOut` lists the targets of the mounts whose content the
+ * drill lacks.
+ */
 export function drillContainerOf(
   task: ContainerCreateDto,
   setting: DrillSetting,
@@ -39,7 +42,7 @@ export function drillContainerOf(
   const body: ContainerCreateDto = {
     ...task,
     Hostname: hostname,
-    // Proxies and watchdogs must not take it for a task.
+    // No labels, so that proxies and watchdogs do not mistake the container for a task.
     Labels: {},
     Healthcheck: {
       ...task.Healthcheck,
@@ -48,7 +51,7 @@ export function drillContainerOf(
       Interval: interval,
       Retries: 1,
     },
-    // Only what is listed here is kept: devices, privileges and shared namespaces all lead to real data.
+    // Keep only the listed settings, because devices, privileges and shared namespaces all give access to real data.
     HostConfig: {
       NetworkMode: 'none',
       ExtraHosts: [...ownNames].map((name) => `${name}:127.0.0.1`),
@@ -94,7 +97,7 @@ function mountsOf(
       return [{ Type: 'bind', Source: path, Target, ReadOnly, BindOptions: { IdMap: true } }];
     }
     leftOut.push(Target);
-    // An anonymous volume stands in, and goes with the container.
+    // Substitute an anonymous volume, which is removed with the container.
     return Type === 'volume' && !VolumeOptions?.Subpath ? [{ Type, Target }] : [];
   });
   return { mounts, leftOut };

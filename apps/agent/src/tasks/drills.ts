@@ -67,7 +67,7 @@ export class Drills {
     this.#deps = deps;
   }
 
-  /** Removes what a killed agent has left. */
+  /** Removes what a killed agent left behind. */
   start(): void {
     void this.#turns.take(() => this.#cleanUpQuietly());
   }
@@ -148,7 +148,7 @@ export class Drills {
     );
   }
 
-  /** Returns what went wrong. */
+  /** Waits until the container is healthy. Returns the reason if it fails instead. */
   async #awaitHealth(id: ContainerId, signal: AbortSignal): Promise<string | undefined> {
     for (; ; await sleep(checkIntervalMs, undefined, { signal })) {
       const state = this.#deps.runtime.get(id);
@@ -197,7 +197,7 @@ export class Drills {
   }
 }
 
-/** Has what the templates in a spec can ask for. */
+/** Returns a placeholder task with the fields that templates in a spec can refer to. */
 function standInTask({ spec, serviceName, memoryBytes }: DrillRequest): TaskOnNode {
   const taskTemplate = { ContainerSpec: spec, Resources: { Limits: { MemoryBytes: memoryBytes } } };
   return {

@@ -1,4 +1,4 @@
-/** Tells which kind of failure ended a task. */
+/** Classifies the failure that ended a task. */
 import {
   failureKindOf,
   isBadCommand,

@@ -1,16 +1,19 @@
 /**
- * Settings of `docker run` that a service spec has no field for: `--privileged`, `--device`, `--shm-size`, `--pid host`,
- * ... A label of the service's containers asks for them, as the `HostConfig` of `POST /containers/create` in JSON. It
- * passes through every client: `docker service create --container-label`, `labels:` of a stack file.
+ * Settings of `docker run` for which a service spec has no field, such as `--privileged`, `--device`, `--shm-size` and
+ * `--pid host`. A container label of the service supplies them, as the JSON `HostConfig` of `POST /containers/create`.
+ * Every client can set such a label, with `docker service create --container-label` or `labels:` in a stack file.
  */
 import { EnxameError, hostConfigLabel } from '#libs/model';
 import type { HostConfigDto } from '../engine/containers/request/create-body.dto.js';
 import { hostConfigNames } from '../engine/containers/request/shown-config.js';
 
-/** The orchestrator decides over them: a container that restarts or removes itself would be none of its tasks. */
+/**
+ * The orchestrator controls these fields. For example, a container that restarted or removed itself would no longer
+ * match its task.
+ */
 const ofService = ['AutoRemove', 'Links', 'NetworkMode', 'PortBindings', 'PublishAllPorts', 'RestartPolicy'];
 
-/** The service's own words with those of the label: lists go together, of single values the label's count. */
+/** Merges the label's settings into the service's own. Lists are concatenated, and for other values the label wins. */
 export function withLabel(own: HostConfigDto, label: string | undefined): HostConfigDto {
   if (label === undefined || label.trim() === '') return own;
   const whole: Record<string, unknown> = { ...own };

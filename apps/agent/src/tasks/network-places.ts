@@ -1,4 +1,4 @@
-/** A task's places on networks, with the driver options that its service gives them. */
+/** A task's network interfaces, with the driver options that its service sets. */
 import {
   bridgeNetwork,
   stackLabel,
@@ -53,16 +53,16 @@ const bridge: NodeLocalNetwork = {
   spec: { Name: bridgeNetwork },
 };
 
-/** Aliases and options that the service gives its places on networks that each node makes, or has, for itself. */
+/** Returns the task's node-local networks, with the aliases and options that the service sets for each. */
 export function nodeLocalPlacesOf(
   { taskTemplate, nodeLocalNetworks = [] }: Pick<RevisionItem, 'taskTemplate' | 'nodeLocalNetworks'>,
   task: Pick<TaskItem, 'networks'> & Partial<Pick<TaskItem, 'serviceId'>>,
 ): TaskPlaces['nodeLocal'] {
-  // Who names no network has a place on the ingress network, and on the bridge while the cluster has none.
+  // A task that names no network is on the ingress network, or on the bridge while the cluster has no ingress network.
   const isOnBridge = taskTemplate.Networks?.length
     ? taskTemplate.Networks.some(({ Target }) => Target === bridgeNetwork)
     : task.networks.length === 0;
-  // Nobody has a name on the bridge.
+  // The default bridge has no DNS names, so it needs no aliases.
   const onBridge = isOnBridge ? [{ network: bridge, request: { aliases: [] } }] : [];
   const made = nodeLocalNetworks.map((network) => {
     const { Aliases: aliases = [], DriverOpts: driverOptions } =

@@ -1,15 +1,17 @@
-/** The secrets and configs of a task as files of its container, by Docker's rules for where they go. Pure. */
+/**
+ * Converts a task's secrets and configs into files for its container, following Docker's rules for their paths. Pure.
+ */
 import { EnxameError, type ContainerSpec, type FileTarget, type PayloadItem } from '#libs/model';
 import type { ContainerFile } from '#libs/runtime';
 import { expandTemplate, type TemplateContext } from '#libs/template';
 import { posix } from 'node:path';
 
-/** A payload that the node was told of. */
+/** Looks up a secret or config that the leader has sent to this node. */
 export type FindPayload = (kind: PayloadItem['kind'], id: string) => PayloadItem | undefined;
 
 const secretsFolder = '/run/secrets';
 const secretModeDefault = 0o444;
-/** Limits all files together: they travel to the launcher in one message with the rest of the plan. */
+/** The limit for all files together, because they are sent to the launcher in one message with the rest of the plan. */
 const bytesMax = 3 * 1024 * 1024;
 
 interface Reference {
@@ -19,7 +21,7 @@ interface Reference {
   file: FileTarget | undefined;
 }
 
-/** Throws `not-found` for a deleted payload, with words for the task's status. */
+/** Throws `not-found` for a deleted secret or config, with a message for the task's status. */
 export function payloadFilesOf(
   spec: Pick<ContainerSpec, 'Secrets' | 'Configs' | 'Env'>,
   context: TemplateContext,

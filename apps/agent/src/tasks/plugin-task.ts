@@ -1,6 +1,6 @@
 /**
- * A task of a service that installs a plugin. The plugin is the node's own and outlives its tasks: it is there for as long as the node has a
- * task of the service, and a newer task changes it in place.
+ * A task of a service that installs a plugin. The plugin belongs to the node and outlives any single task. It exists as
+ * long as the node has a task of the service, and a newer task upgrades it in place.
  */
 import { Reconciler } from '#libs/concurrency';
 import {
@@ -114,7 +114,7 @@ export class PluginTask {
     while (!this.#isClosed && (await this.#step()));
   }
 
-  /** False: there is nothing to do until the next kick. */
+  /** Returns false if there is nothing to do until the next kick. */
   async #step(): Promise<boolean> {
     if (this.#mustStop()) return this.#stop();
     const { plugins } = this.#deps;

@@ -1,4 +1,4 @@
-/** Makes the container of an accepted task, which then only needs to be started. */
+/** Creates the container of an accepted task, which then only needs to be started. */
 import { parseReference } from '#libs/images/reference';
 import type { ContainerId, RevisionItem, TaskItem, VolumeFault } from '#libs/model';
 import type { ContainerFile } from '#libs/runtime';
@@ -22,19 +22,19 @@ export interface Preparation {
 
 const volumeCheckIntervalMs = 1_000;
 
-/** Makes the task's container, unless it is there. Rejects with words for the task's status. */
+/** Creates the task's container unless it exists. Rejects with a message for the task's status. */
 export async function prepareContainer(deps: TaskDependencies, work: Preparation): Promise<void> {
   const { cluster, containers, images, network, node } = deps;
   const { containerId, revision, signal, task } = work;
   if (deps.runtime.get(containerId)) return;
   const place = { task, revision, node };
   const body = createRequestOf({ ...place, defaultLogDriver: deps.defaultLogDriver?.() });
-  // Refuse impossible requests before an image is pulled for them.
+  // Reject an invalid request before pulling its image.
   containers.check(body);
   filesOf(deps, work);
   const { Image: image } = containerSpecOf(revision);
   for (const reference of [image, ...mountedImagesOf(body)]) {
-    // The login was given for the registry of the service's own image.
+    // The credentials are only for the registry of the service's own image.
     const auth =
       revision.registryAuth && parseReference(reference).domain === parseReference(image).domain
         ? revision.registryAuth
@@ -68,7 +68,10 @@ async function untilVolumesAreUsable(
   }
 }
 
-/** Fills new volumes, and returns the other secrets and configs. Those are handed over with the start, and written down nowhere. */
+/**
+ * Populates new volumes with their initial files, and returns the remaining secrets and configs. Those are passed to
+ * the start, and never written to disk.
+ */
 export function prepareFiles(
   deps: TaskDependencies,
   work: Pick<Preparation, 'task' | 'revision' | 'containerId'>,

@@ -1,4 +1,7 @@
-/** Gives the volumes of `enxame deploy --binds-as-volumes` their subdirectories and first files. Nothing in a volume is ever replaced. */
+/**
+ * Creates the subdirectories and initial files in the volumes of `enxame deploy --binds-as-volumes`. Existing content
+ * is never replaced.
+ */
 import { firstFilesDirectory, invalidArgument, volumePathsLabel, type Mount } from '#libs/model';
 import type { ContainerFile, ContainerMount } from '#libs/runtime';
 import * as fs from 'node:fs';
@@ -33,7 +36,8 @@ function fill(volume: string, paths: readonly string[], files: readonly Containe
   const invalid = paths.find((path) => path.split('/').some((name) => ['', '.', '..'].includes(name)));
   if (invalid !== undefined)
     throw invalidArgument(`label ${volumePathsLabel}: "${invalid}" is not a relative path within the volume`);
-  // This directory exists until all first files are in the volume, so the next task finishes an interrupted copy.
+  // This directory exists until all initial files are in the volume, so that the next task finishes an interrupted
+  // copy.
   const pending = `${volume}.filling`;
   const isNew = isEmpty(volume) || fs.existsSync(pending);
   if (!isNew && paths.every((path) => fs.existsSync(join(volume, path)))) return;
@@ -64,7 +68,7 @@ function stageDirectory(path: string): void {
   fs.chmodSync(path, 0o777);
 }
 
-/** Whoever may read the file may also write it. */
+/** Adds write permission wherever the mode has read permission. */
 function stageFile(staging: string, { path, data, mode, uid, gid }: ContainerFile): void {
   const file = join(staging, path);
   stageDirectory(dirname(file));
@@ -73,7 +77,7 @@ function stageFile(staging: string, { path, data, mode, uid, gid }: ContainerFil
   fs.chmodSync(file, (mode & 0o777) | ((mode & 0o444) >> 1));
 }
 
-/** Walks by descriptors and follows no link, because a container may be changing the volume. */
+/** Walks by file descriptors and follows no symlinks, because a container may be changing the volume. */
 function moveIfMissing(from: string, to: string, [name, ...rest]: readonly string[]): void {
   if (name === undefined) return;
   const directory = fs.openSync(to, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);

@@ -114,7 +114,10 @@ export class ServiceVolumes {
     }
   }
 
-  /** Claims the volumes of containers that an earlier version created. Each replica keeps those of its latest task that ran. */
+  /**
+   * Claims the volumes of containers that an earlier version created. Each replica keeps the volumes of its latest task
+   * that ran.
+   */
   #adopt(): Promise<void> {
     const claimAll = async (): Promise<void> => {
       const found = [...(this.#assignment?.tasks.values() ?? [])].flatMap((task) => {
@@ -156,7 +159,7 @@ export class ServiceVolumes {
     const isPinned = item?.isMounted ?? false;
     if (isPinned !== (notes?.isPinned ?? false)) await volumes.note(name, { isPinned });
     const move = item?.move;
-    // Once for each move: the user may choose the old copy afterwards.
+    // Record each move only once, because the user may choose the old copy afterwards.
     if (move?.from !== nodeId || move.id === notes?.leftBy) return;
     const note = { leftBy: move.id, movedTo: move.to };
     if (move.sourceCreatedByMs === undefined) await volumes.note(name, note);

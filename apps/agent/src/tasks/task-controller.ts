@@ -1,8 +1,8 @@
 /**
- * Life of a task on its node: accepted -> preparing -> ready -> starting -> running -> an end. It is driven by levels, not
- * by messages: each step looks at what is wanted, what was reported and what the container is, and does the one next thing.
- * Whatever happened meanwhile - a kill of the agent, a lost message, two changes at once - the next step sees the same
- * facts.
+ * A task's lifecycle on its node: accepted -> preparing -> ready -> starting -> running -> a terminal state. It is
+ * level-triggered: each step compares the desired state, the reported state and the container, and takes the next
+ * action. So the next step sees the same facts whatever happened meanwhile, whether the agent was killed, a message was
+ * lost or two changes came at once.
  */
 import { Reconciler, untilAborted } from '#libs/concurrency';
 import {
@@ -36,15 +36,15 @@ import { describeFault } from './volume-guard.js';
 import { prepareContainer, prepareFiles } from './preparation.js';
 import { sharedVolumesOf } from './writable-data.js';
 
-/** Result of a step: go on with the next, or wait for a kick. */
+/** The result of a step: run the next one, or wait for a kick. */
 type StepOutcome = 'again' | 'wait';
 
-/** Passing states: when the next one follows soon, only that one is reported. */
+/** Intermediate states. If the next state follows soon, only that one is reported. */
 const steps: ReadonlySet<TaskState> = new Set(['accepted', 'preparing', 'starting']);
-/** A connection that carried data this lately is in use. */
+/** A connection that carried data within this time is in use. */
 const connectionIdleMs = 1000;
 const openPortMsMax = 30_000;
-/** Far below the longest time that `setTimeout` takes. */
+/** Far below the longest delay that `setTimeout` accepts. */
 const uptimeWaitMsMax = 3_600_000;
 const retryMs = { first: 1000, max: 1000 };
 const gone = { error: containerGone, failure: { kind: 'container-lost' } } as const;
@@ -65,7 +65,7 @@ export class TaskController {
   #uptimeTimer: NodeJS.Timeout | undefined;
   /** Set once the client of an `enxame run` has attached. */
   #tellClient: ((last: TaskStatus) => void) | undefined;
-  /** Resolves when the kernel has the network program that came with this task, or a newer one; then absent. */
+  /** Resolves when the kernel has the network program that came with this task, or a newer one. Cleared afterwards. */
   #networkReady: Promise<void> | undefined;
 
   constructor(
@@ -130,19 +130,25 @@ export class TaskController {
     this.kick('assignment');
   }
 
-  /** The task has left the node's assignment: its container is stopped and removed. */
+  /** Called when the task is no longer assigned to this node. Stops and removes its container. */
   remove(): void {
     this.#removed = true;
     this.kick('removal');
   }
 
-  /** The machine is shutting down, or a run's client is gone: the task stops as if the leader had asked for it. */
+  /**
+   * Stops the task as if the leader had asked for it. Used when the machine shuts down, or when a run's client
+   * disconnects.
+   */
   evict(): void {
     this.#evicted = true;
     this.kick('eviction');
   }
 
-  /** Starts the task of an `enxame run`, which waits for its client and stops without it. Resolves with the task's last status. */
+  /**
+   * Starts the task of an `enxame run`, which waits for its client and stops if the client disconnects. Resolves with
+   * the task's final status.
+   */
   startRun(clientGone: AbortSignal): Promise<TaskStatus> {
     if (!this.#awaitsClient() || this.#status.state !== 'ready')
       throw new EnxameError('conflict', 'the task was stopped before the command could start');
@@ -181,7 +187,7 @@ export class TaskController {
     void this.#reconciler.stop();
   }
 
-  /** Something may have changed: look again. */
+  /** Triggers another step, because something may have changed. */
   kick(cause: string): void {
     if (this.#mustStop()) this.#abort.abort();
     this.#reconciler.kick(cause);
@@ -222,7 +228,7 @@ export class TaskController {
   }
 
   #mustStop(): boolean {
-    // A run that has started and has no client lost it when the agent restarted.
+    // A run that has started but has no client lost the client when the agent restarted.
     if (this.#awaitsClient() && taskStateOrder[this.#status.state] > taskStateOrder.ready) return true;
     const { desiredState } = this.#task;
     return this.#removed || this.#evicted || desiredState === 'shutdown' || desiredState === 'remove';
@@ -258,7 +264,7 @@ export class TaskController {
     if (!container) return this.#report('failed', failedAtStart, gone);
     if (container.phase === 'created') {
       if (this.#deps.hasEarlierWriter(container)) return 'wait';
-      // The container's first connection must find its routes and names; a stop does not wait for them.
+      // Routes and DNS names must be ready before the container's first connection. A stop cancels this wait.
       const until =
         this.#networkReady && Promise.race([this.#networkReady, untilAborted(this.#abort.signal)]);
       try {
@@ -292,7 +298,10 @@ export class TaskController {
     }
   }
 
-  /** The callers of a sleeping service are let through once its task is running, and a closed port would refuse them. */
+  /**
+   * Waits for an open port before reporting `running`. That report lets the callers of a sleeping service through, and
+   * a closed port would refuse them.
+   */
   async #awaitOpenPort({ pid, config, startedAtMs = 0 }: ContainerState): Promise<StepOutcome> {
     const balance = this.#deps.balanceOf(this.#task.serviceId);
     const holdsCallers = balance?.sleepsAfterMs !== undefined && balance.endpoints.length === 0;
@@ -332,7 +341,10 @@ export class TaskController {
     this.#uptimeTimer = setTimeout(() => this.kick('uptime'), Math.ceil(waitMs)).unref();
   }
 
-  /** The agent may notice an exit long after it happened. Where nobody saw the end, only what was reported before counts. */
+  /**
+   * Returns how long the task ran, from its exit time, because the agent may notice an exit much later. If the exit was
+   * not observed or the task was unhealthy, only the uptime that was already reported counts.
+   */
   #lifetimeMs(exit: ContainerExit | undefined, failure: TaskStatus['failure']): number {
     const { atMs, upMs = 0 } = this.#status;
     const isKnown = exit !== undefined && exit.lostBy === undefined && failure?.kind !== 'unhealthy';
@@ -361,7 +373,7 @@ export class TaskController {
     });
   }
 
-  /** The container's own grace is in whole seconds. */
+  /** Passes the service's exact grace period, because the container's own is in whole seconds. */
   #stopContainer(): Promise<ContainerExit> {
     const graceMs = this.#revision && stopGraceMsOf(this.#revision);
     return this.#deps.runtime.stop(this.#containerId, graceMs === undefined ? {} : { graceMs });
@@ -437,7 +449,7 @@ export class TaskController {
     return 'wait';
   }
 
-  /** Notes and reports a new state. States only move forward: a step back is ignored. */
+  /** Records and reports a new state. States only move forward, so a step back is ignored. */
   #report(
     state: TaskState,
     message: string,
@@ -472,7 +484,7 @@ export class TaskController {
     this.#deps.report({ taskId: this.#task.id, status: this.#status }, false);
   }
 
-  /** The state of a task that has no record: judged by its container. */
+  /** Infers the state of a task that has no record from its container. */
   #adopted(): TaskStatus {
     const container = this.#deps.runtime.get(this.#containerId);
     const state = !container ? 'assigned' : container.phase === 'created' ? 'ready' : 'starting';

@@ -1,6 +1,6 @@
 /**
- * The last status of every task of this node, on disk: after a restart the agent knows which tasks it had already
- * finished with or refused, also when it was cut off from the leader. One small file per task, replaced atomically.
+ * Stores the last status of each of this node's tasks on disk. After a restart, the agent thus knows which tasks had
+ * ended or been rejected, even without a leader. There is one small file per task, which is replaced atomically.
  */
 import { replaceWhole } from '#libs/files';
 import type { Log } from '#libs/log';
@@ -26,7 +26,10 @@ export class TaskRecords {
     this.#log = options.log;
   }
 
-  /** Reads all records. A damaged one is left out and told of: its task is judged by its container. */
+  /**
+   * Reads all records. A damaged record is logged and deleted, and its task's state is then inferred from its
+   * container.
+   */
   load(): TaskRecord[] {
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
     const records: TaskRecord[] = [];
@@ -47,21 +50,24 @@ export class TaskRecords {
   }
 
   /**
-   * On its way to running a task is what its container says it is, so nothing is written then. A failed write is told
-   * of and does not stop the task: the record only serves the next start.
+   * States before `running` are not saved, because the container shows them. A failed write is logged and does not stop
+   * the task, because only the agent's next start needs the record.
    */
   save(record: TaskRecord): void {
     if (taskStateOrder[record.status.state] < taskStateOrder.running) return;
     const file = join(this.#folder, `${record.taskId}.json`);
     try {
-      // After a power cut a task without its record is judged by its container.
+      // Not synced: if a power cut loses the record, the task's state is inferred from its container.
       replaceWhole(file, JSON.stringify(record));
     } catch (error) {
       this.#log('warn', 'cannot save the state of a task', { file, error });
     }
   }
 
-  /** For tasks that were stopped with their node. The next start would otherwise take their exits for their programs' own. */
+  /**
+   * Marks tasks that were stopped with their node. Otherwise the next start would assume that their programs exited by
+   * themselves.
+   */
   markShutDown(containers: readonly ContainerState[], atMs: number): void {
     const taskIds = containers.flatMap(({ config }) => config.labels[taskLabel] ?? []) as TaskId[];
     if (taskIds.length === 0) return;

@@ -1,6 +1,6 @@
 /**
- * The tasks of this node: one controller for each, kept equal to the assignment. What runs here without being
- * assigned here is stopped, but only when a complete assignment says so; a node cut off keeps what it has.
+ * Keeps one controller for each task that is assigned to this node. An unassigned task is stopped, but only when a
+ * complete assignment omits it, so a disconnected node keeps its tasks running.
  */
 import {
   EnxameError,
@@ -56,7 +56,7 @@ export class TaskWorker {
     };
   }
 
-  /** The runtime has started and knows its containers. */
+  /** Call it after the runtime has loaded its containers. */
   start(): void {
     const { runtime, plugins, records, volumes } = this.#options;
     for (const { taskId, status } of records.load()) {
@@ -73,7 +73,7 @@ export class TaskWorker {
     );
   }
 
-  /** Lets go of all tasks; their containers keep running. */
+  /** Stops managing all tasks. Their containers keep running. */
   close(): void {
     this.#isClosed = true;
     for (const unwatch of this.#unwatch.splice(0)) unwatch();
@@ -97,7 +97,8 @@ export class TaskWorker {
   async evictAll(): Promise<void> {
     this.#isClosed = true;
     for (const task of this.#containerTasks()) task.evict();
-    // A controller that keeps failing must not hold up the machine: each has its grace period twice, to drain and to stop.
+    // A controller that keeps failing must not block the shutdown. Allow twice the grace period: once to drain and once
+    // to stop.
     const graceMs = Math.max(0, ...this.#options.runtime.list().map(({ config }) => config.stopGraceMs || 0));
     const untilMs = performance.now() + 2 * graceMs + evictionMarginMs;
     const isBusy = (): boolean => this.#containerTasks().some(({ status }) => !isTerminal(status.state));
@@ -125,7 +126,7 @@ export class TaskWorker {
     );
   }
 
-  /** Brings the controllers to the node's assignment as it is now. */
+  /** Creates, updates and removes controllers to match the node's current assignment. */
   assign(assignment: {
     tasks: ReadonlyMap<string, TaskItem>;
     revisions: ReadonlyMap<string, RevisionItem>;
@@ -164,7 +165,7 @@ export class TaskWorker {
     );
   }
 
-  /** The cluster does not know a task that was reported from here. */
+  /** Removes a task that this node reported but the cluster does not know. */
   forget(taskId: TaskId): void {
     this.#controllers.get(taskId)?.remove();
   }
@@ -176,7 +177,7 @@ export class TaskWorker {
       const report = controller.report();
       if (report) reports.push(report);
     }
-    // Before the first assignment of this run, what the last run knew is still true.
+    // Until the first assignment arrives, the statuses from the agent's previous run are still valid.
     for (const [taskId, status] of this.#known) reports.push({ taskId, status });
     return reports;
   }
@@ -207,7 +208,7 @@ export class TaskWorker {
     setTimeout(() => next.start(), faultPauseMs);
   }
 
-  /** Containers and records of tasks that were taken from this node while its agent was away. */
+  /** Removes the containers and records of tasks that were unassigned while the agent was down. */
   #removeOrphans(tasks: ReadonlyMap<string, TaskItem>): void {
     for (const taskId of this.#known.keys()) this.#options.records.remove(taskId);
     this.#known.clear();
@@ -224,7 +225,10 @@ export class TaskWorker {
     }
   }
 
-  /** The leader orders the tasks it knows. It may have forgotten one while this node was down, and that one is still stopping here. */
+  /**
+   * The leader sequences only the tasks that it knows. It may have forgotten a task while this node was down, and that
+   * task may still be stopping here.
+   */
   #hasEarlierWriter(container: ContainerState): boolean {
     const paths = writablePathsOf(container);
     if (paths.length === 0) return false;
@@ -251,7 +255,7 @@ export class TaskWorker {
     else this.#byContainer.delete(controller.containerId);
   }
 
-  /** A service's plugin goes with its last task here. */
+  /** Removes the plugins of services that have no task left on this node. */
   #removeOldPlugins(): void {
     const tasks = [...this.#controllers.values()].filter((task) => task instanceof PluginTask);
     this.#options.plugins

@@ -9,7 +9,7 @@ export interface GuardDependencies {
   runtime: Pick<ContainerRuntime, 'list'>;
 }
 
-/** `earlier`: what the last check for this task found. */
+/** `earlier` is the result of the previous check for this task. */
 export async function findVolumeFault(
   { volumes, runtime }: GuardDependencies,
   guarded: readonly GuardedVolume[],
@@ -23,7 +23,7 @@ export async function findVolumeFault(
     if (volume === undefined || !existsSync(volume.source)) return { volume: name };
     const hasReappeared = earlier?.volume === name && earlier.movedTo === undefined;
     if (!hasReappeared || (volume.driver ?? volume.options) !== undefined) continue;
-    // Somebody is putting the data back, and the task must not start on a part of it.
+    // If a user is copying the data back, the task must not start on a partial copy.
     const isBeingFilled = runtime
       .list()
       .some(

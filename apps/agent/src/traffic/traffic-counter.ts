@@ -23,16 +23,16 @@ export interface FinishedRequest {
   revisionId?: RevisionId | undefined;
   method: string;
   protocol: 'http' | 'websocket' | 'sse';
-  /** 0: there was no response. 499: the client gave up first. */
+  /** 0 if there was no response, and 499 if the client disconnected first. */
   status: number;
-  /** Until the response headers. */
+  /** The time until the response headers. */
   latencyMs: number;
   durationMs: number;
   requestBytes: number;
   responseBytes: number;
 }
 
-/** A try that failed and was repeated on another task. */
+/** An attempt that failed and was retried on another task. */
 export interface RetriedRequest {
   serviceId: ServiceId;
   serviceName: string;
@@ -76,7 +76,7 @@ interface Counts {
 export class TrafficCounter {
   readonly #options: TrafficCounterOptions;
   readonly #held = new Map<ServiceId, number>();
-  /** Since the last report. */
+  /** The counts since the last report. */
   #counts = new Map<ServiceId, Counts>();
   #open: readonly OpenRequests[] = [];
   #readOpen: (() => Promise<readonly OpenRequests[]>) | undefined;

@@ -1,6 +1,6 @@
 /**
- * A container runtime in memory, for tests of what drives one. It keeps the real one's rules: names and ids are
- * taken once, only what was created runs, only what does not run is removed, and a container ends once.
+ * An in-memory container runtime, for tests of code that uses a runtime. It enforces the real one's rules: names and
+ * IDs are unique, only a created container can run, a running one cannot be removed, and a container exits once.
  */
 import { EnxameError, type ContainerId } from '#libs/model';
 import type {
@@ -16,7 +16,7 @@ export class MemoryRuntime {
   readonly #states = new Map<ContainerId, ContainerState>();
   readonly #listeners = new Set<(event: RuntimeEvent) => void>();
   #nextPid = 100;
-  /** Says why the next `run` fails. */
+  /** If set, the next `run` fails with this message. */
   failRun: string | undefined;
   /** Names of the methods called, in order. */
   readonly calls: string[] = [];
@@ -77,7 +77,7 @@ export class MemoryRuntime {
     return () => this.#listeners.delete(listener);
   }
 
-  /** The container's process ends. */
+  /** Simulates the exit of the container's process. */
   end(id: ContainerId, exit: Partial<ContainerExit>): void {
     const state = this.#existing(id);
     if (state.phase === 'exited') return;
