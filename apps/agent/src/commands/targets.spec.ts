@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers';
 import { bufferedAfter } from './targets.js';
 
 describe("a run's output", () => {
-  it('waits for its reader while the command runs, and leaves the shim at once afterwards', async () => {
+  it('applies backpressure while the command runs, and drains the shim at once after it exits', async () => {
     const source = Readable.from(Array.from({ length: 10 }, () => Buffer.alloc(100_000)));
     const exited = once(source, 'pause');
     const copy = bufferedAfter(exited, source);

@@ -13,7 +13,7 @@ interface Pulled {
   keepsNames: boolean;
 }
 
-/** How the base `app` is pulled; undefined: it is here. */
+/** Returns how the base image `app` is pulled, or undefined if the local image is used. */
 async function pullOf(
   rules: BuildRules,
   here: Platform | undefined,
@@ -54,7 +54,7 @@ describe('the base image of a build', () => {
   for (const [name, rules, here, platform, expected] of cases)
     it(name, async () => expect(await pullOf(rules, here, platform)).to.deep.equal(expected));
 
-  it('is for another one where nobody has one for this node', async () => {
+  it("falls back to another platform's image if none is available for this node", async () => {
     expect(await pullOf(buildkitRules, other, undefined, true)).to.deep.include({ keepsNames: true });
     const refused = await pullOf(buildkitRules, own, other, true).catch(String);
     expect(refused).to.include('there is no registry');

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { ClassicOutput } from './build-output.js';
 
 describe('progress of the classic builder', () => {
-  it('shows in red what a command says on stderr', () => {
+  it("shows a command's stderr in red", () => {
     const lines: unknown[] = [];
     const output = new ClassicOutput((line) => lines.push(line), false);
     output.written('fine\n', 'stdout');

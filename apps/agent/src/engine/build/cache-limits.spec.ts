@@ -46,7 +46,7 @@ describe('limits of the build cache', () => {
     });
   };
 
-  it('are kept to one after the other', async () => {
+  it('are applied in order', async () => {
     const leftWith = async (...limits: BuildCacheLimit[]): Promise<string[]> => {
       await keeperOf(limits).keep();
       return [...left].sort();
@@ -67,7 +67,7 @@ describe('limits of the build cache', () => {
     ]);
   });
 
-  it('are a tenth of the disk by default, and take no step away while a build runs', async () => {
+  it('are a tenth of the disk by default, and remove no step while a build runs', async () => {
     const keeper = keeperOf(defaultBuildCacheLimits);
     keeper.building();
     await keeper.keep();
@@ -78,7 +78,7 @@ describe('limits of the build cache', () => {
     expect([...left].sort()).to.deep.equal(['step1', 'step2']);
   });
 
-  it('are looked at after builds, once for several side by side', async () => {
+  it('are checked after builds, once for several concurrent builds', async () => {
     const keeper = keeperOf([{ filters: {}, reservedBytes: 30 }]);
     looks = 0;
     const first = new Promise<void>((resolve) => (looked = resolve));

@@ -7,7 +7,7 @@ import { planPrune } from './prune-plan.js';
 const hourMs = 3_600_000;
 const nowMs = 100 * hourMs;
 
-/** Makes an image with a layer of 10 bytes on its parent's. */
+/** Creates an image that adds a 10-byte layer to its parent. */
 function image(id: string, parent: Image | undefined, hoursAgo: number, tags: string[] = []): Image {
   const layer = { digest: id, diffId: id, sizeBytes: 10, mediaType: '' };
   return {
@@ -27,7 +27,7 @@ function mount(name: string, hoursAgo: number, inUse = false): KeptCache {
   return { name, id: `/${name}`, sizeBytes: 100, createdAtMs: 0, lastUsedAtMs: atMs, inUse };
 }
 
-// base <- a1 <- a2 <- app:1, and a2 <- old; base <- b1 <- b2, whose b2 a container has.
+// base <- a1 <- a2 <- app:1, and a2 <- old; base <- b1 <- b2, where a container uses b2.
 const base = image('base', undefined, 90, ['base:1']);
 const a1 = image('a1', base, 50);
 const a2 = image('a2', a1, 49);
@@ -116,7 +116,7 @@ describe('docker buildx prune', () => {
         expected,
       ));
   }
-  it('refuses what is no filter', () =>
+  it('rejects an invalid filter', () =>
     expect(() => choiceOfBuildkit({ filter: ['id==a,,'], keepDurationNano: 0n, keepBytes: 0n }, 0)).to.throw(
       'invalid filter',
     ));

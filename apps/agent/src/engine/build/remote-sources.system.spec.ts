@@ -1,4 +1,4 @@
-/** Files that builds take from elsewhere, where a proxy is the only way to them. */
+/** Remote sources of builds, on a network where they are reachable only through a proxy. */
 import { Outbound, type ImageWork } from '#libs/images';
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { download } from './download.js';
 import { fetchRepository, gitPlaceOf, type RepositoryKeys } from './repository.js';
 
-describe('the address of a repository', () => {
+describe('a repository URL', () => {
   const places: readonly [string, object | string | undefined][] = [
     ['https://host/a.git', { url: 'https://host/a.git', ref: 'HEAD', folder: '' }],
     ['github.com/a/b#v1:docker', { url: 'https://github.com/a/b', ref: 'v1', folder: 'docker' }],
@@ -45,7 +45,7 @@ describe('the address of a repository', () => {
     });
 });
 
-describe("what builds fetch through a company's proxy", () => {
+describe('fetching build sources through a corporate proxy', () => {
   const { signal } = new AbortController();
   let folder: string;
   let proxy: Server;
@@ -83,7 +83,7 @@ describe("what builds fetch through a company's proxy", () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('is a file, with the credentials of its address, wherever it has moved', async () => {
+  it("downloads a file with the URL's credentials, following redirects", async () => {
     const { bytes, name } = await download(outbound, 'http://ana:s%40@inside.test/moved', signal);
     expect([bytes.toString(), name]).to.deep.equal(['from far away', 'moved']);
     const authorization = `Basic ${Buffer.from('ana:s@').toString('base64')}`;
@@ -108,7 +108,7 @@ describe("what builds fetch through a company's proxy", () => {
     sshAgent: async () => () => new PassThrough(),
   });
 
-  it('is a repository', async () => {
+  it('fetches a git repository', async () => {
     expect(await fetched('http://inside.test/x.git')).to.equal('from far away');
   });
 
@@ -126,8 +126,8 @@ describe("what builds fetch through a company's proxy", () => {
       expect(new Set(asked.map(({ authorization }) => authorization))).to.deep.equal(new Set([expected]));
     });
 
-  it("is a repository by SSH, with the client's agent", async () => {
-    // Stands for the program and for the server it leads to.
+  it("fetches a repository over SSH with the client's agent", async () => {
+    // A fake `ssh` that also plays the server.
     const script = '#!/bin/sh\ntest -S "$SSH_AUTH_SOCK" || exit 9\nshift $(($# - 1))\nexec sh -c "$1"\n';
     writeFileSync(join(folder, 'ssh'), script, { mode: 0o755 });
     const path = process.env['PATH'];

@@ -20,7 +20,7 @@ const usual = {
   anew: [] as string[],
 };
 
-/** Of the last step. */
+/** Returns the key of the last step. */
 async function keyOf(change: Partial<typeof usual>): Promise<Digest | undefined> {
   const { file, files, given, anew } = { ...usual, ...change };
   const { stages, escape } = parseDockerfile(file);

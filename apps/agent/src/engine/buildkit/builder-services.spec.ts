@@ -1,4 +1,4 @@
-/** BuildKit's control API on a real HTTP/2 connection, with the process's error handlers as the agent has them. */
+/** BuildKit's control API on a real HTTP/2 connection, with the same process-level error handlers as the agent. */
 import { LastResort } from '#libs/faults/testing';
 import { describeError, EnxameError } from '#libs/model';
 import { buildkit, ConnectionCalls } from '#libs/rpc';

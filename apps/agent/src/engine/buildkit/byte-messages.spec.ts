@@ -8,8 +8,8 @@ import { duplexOfAnswered } from './byte-messages.js';
 const { BytesMessage, ControlService } = buildkit.control;
 const { SecretsService } = buildkit.secrets;
 
-describe('a connection in the messages of a call', () => {
-  it('carries calls to the client that opened it, whatever they weigh', async () => {
+describe('a connection tunnelled through a gRPC call', () => {
+  it('carries calls of any size to the client that opened it', async () => {
     const big = Buffer.alloc(3_000_000, 'abcdefg');
     const client = new Server();
     const secrets: buildkit.secrets.SecretsServer = {
@@ -34,7 +34,7 @@ describe('a connection in the messages of a call', () => {
     );
     const control = new buildkit.control.ControlClient(`127.0.0.1:${port}`, credentials.createInsecure());
     const call = control.session();
-    // The client's own end is a socket, as that of its programs is.
+    // The client's end is a real socket, as in real clients.
     const listener = createServer((socket) => {
       socket.on('data', (data) => call.write(BytesMessage.fromPartial({ data })));
       call.on('data', ({ data }: { data: Buffer }) => socket.write(data));

@@ -4,8 +4,8 @@ import { ClientBuilds } from './client-builds.js';
 import { noGraphs } from './client-graph.js';
 import { ClientSessions } from './client-sessions.js';
 
-describe('a build of a client’s', () => {
-  it('is told whole to who asks for its progress when it is over', async () => {
+describe("a BuildKit client's build", () => {
+  it('replays its whole progress to a client that asks after it has ended', async () => {
     const work = { end: async () => undefined };
     const deps = { images: { work: () => work }, nowMs: () => 0 } as unknown as BuildDependencies;
     const builds = new ClientBuilds(deps, new ClientSessions());
@@ -21,7 +21,7 @@ describe('a build of a client’s', () => {
     expect(names).to.deep.equal(['a step', 'a step']);
   });
 
-  it('is over at once for who follows it when it is refused', async () => {
+  it('ends the progress stream at once when it is rejected', async () => {
     const deps = { nowMs: () => 0 } as unknown as BuildDependencies;
     const build = new ClientBuilds(deps, new ClientSessions()).at('ref');
     const followed = build.progress.follow(new AbortController().signal).next();

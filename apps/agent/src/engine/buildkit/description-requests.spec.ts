@@ -17,8 +17,8 @@ RUN --mount=type=secret,id=key,required true
 `;
 const build = { file: 'Dockerfile', text, target: '', buildArgs: { LEVEL: 'debug' } };
 
-describe('questions about a Dockerfile', () => {
-  it('say what the target takes, and nothing of stages that it does not need', () => {
+describe('Dockerfile subrequests', () => {
+  it("outline the target's inputs, omitting stages that it does not need", () => {
     const answer = answerOutline(build);
     expect(answer['result.txt']).to.equal(`TARGET:        app
 DESCRIPTION:   is what runs

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { frontendOptionsOf } from './engine-build.js';
 import { buildRequestFrom } from './frontend-options.js';
 
-describe('a build by BuildKit that is asked for without buildx', () => {
-  it('has the words of its frontend', () => {
+describe('a BuildKit build without buildx', () => {
+  it('converts the query to frontend options', () => {
     const query = new URLSearchParams({
       remote: 'client-session',
       dockerfile: 'app.Dockerfile',

@@ -7,7 +7,7 @@ import { permissionsOf, receiveFolder, typeOfStat, type PacketStream } from './f
 const { Packet_PacketType: PacketType } = buildkit.filesync;
 type Packet = buildkit.filesync.Packet;
 
-/** Two ends of one stream. */
+/** Returns the two ends of one stream. */
 function pair(): [PacketStream, PacketStream] {
   const ways = [new PassThrough({ objectMode: true }), new PassThrough({ objectMode: true })] as const;
   const end = (out: PassThrough, back: PassThrough): MessageStream<Packet, Packet> => ({
@@ -35,7 +35,7 @@ const stat = (fields: Partial<buildkit.filesync.Stat>): buildkit.filesync.Stat =
   ...fields,
 });
 
-describe('folders as packets', () => {
+describe('directories as packets', () => {
   it('reads types and permissions from Go’s modes', () => {
     const cases: [number, string, string, number][] = [
       [0o644, '', 'file', 0o644],
@@ -53,7 +53,7 @@ describe('folders as packets', () => {
     }
   });
 
-  it('come as they were sent, whichever way the pieces of files are mixed', async () => {
+  it("arrive intact, however the files' chunks are interleaved", async () => {
     const [here, there] = pair();
     const files = { a: 'first', b: '', 'd/c': 'x'.repeat(100_000) };
     const sender = (async () => {
@@ -77,7 +77,7 @@ describe('folders as packets', () => {
         if (type === PacketType.FINISHED) break;
         asked.push(id);
         if (asked.length < 3) continue;
-        // All at once, in turns, the last first.
+        // Send all files at once, interleaved and in reverse order.
         const pieces = asked.toReversed().map((each) => ({
           id: each,
           data: Buffer.from(files[stats[each]?.path as keyof typeof files]),

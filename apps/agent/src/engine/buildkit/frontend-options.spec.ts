@@ -22,8 +22,8 @@ const nothing = {
   hostConfig: {},
 };
 
-describe('what a client of BuildKit’s asks for', () => {
-  it('is a request to the builder', () => {
+describe("a BuildKit client's options", () => {
+  it('become a build request', () => {
     expect(buildRequestFrom({})).to.deep.equal(nothing);
     const options = {
       filename: 'app.Dockerfile',
@@ -65,7 +65,7 @@ describe('what a client of BuildKit’s asks for', () => {
     });
   });
 
-  it('has what --cache-from names, wherever a client says it', () => {
+  it('include the --cache-from entries from every place where a client sends them', () => {
     const imports = JSON.stringify([{ Type: 'registry', Attrs: { ref: 'a' } }, { Type: 'gha' }]);
     const options = { 'cache-imports': imports, 'cache-from': 'a,c' };
     const local = { type: 'local', attrs: { src: '/x' } };
@@ -88,14 +88,14 @@ describe('what a client of BuildKit’s asks for', () => {
     });
   }
 
-  it('has the variant that a platform stands for', () => {
+  it("get the platform's default variant", () => {
     const platforms = ['linux/arm', 'linux/arm/v6', 'linux/arm64'].map(
       (platform) => buildRequestFrom({ platform }).platform?.variant,
     );
     expect(platforms).to.deep.equal(['v7', 'v6', undefined]);
   });
 
-  it('says where the files are', () => {
+  it('locate the context and the Dockerfile', () => {
     const named = new Map();
     expect(sourcesOf({})).to.deep.equal({
       context: { folder: 'context' },
@@ -121,7 +121,7 @@ describe('what a client of BuildKit’s asks for', () => {
     });
   });
 
-  it('names the image', () => {
+  it('name the image', () => {
     expect(tagsOf('docker.io/library/a,r:5000/b:1')).to.deep.equal(['a:latest', 'r:5000/b:1']);
     expect(tagsOf('')).to.deep.equal([]);
   });

@@ -10,7 +10,7 @@ import { KeptContext } from './kept-context.js';
 
 type Kept = Parameters<KeptContext['keep']>[0];
 
-describe("a client's folder from its last build", () => {
+describe('a client directory kept from the last build', () => {
   let folder: string;
   beforeEach(() => (folder = mkdtempSync(join(tmpdir(), 'enxame-kept-'))));
   afterEach(() => rmSync(folder, { recursive: true }));
@@ -38,7 +38,7 @@ describe("a client's folder from its last build", () => {
     return found;
   }
 
-  it('has the content of files that are the same, and keeps one copy', async () => {
+  it('returns the content of unchanged files, and keeps only one copy', async () => {
     expect(await build(1n, written)).to.equal(undefined);
     expect(await build(1n, written)).to.equal('one');
     expect(await build(2n, written)).to.equal(undefined);
@@ -47,7 +47,7 @@ describe("a client's folder from its last build", () => {
     expect(names.filter((name) => name.includes('content-'))).to.have.lengthOf(1);
   });
 
-  it('stays as it was when there is no room for more', async () => {
+  it('keeps the old content when the disk is full', async () => {
     await build(1n, written);
     const full = treeWith(async (path) => {
       writeFileSync(path, 'half');

@@ -39,7 +39,7 @@ const usual: ProvenanceWish = {
 };
 
 describe('provenance of a build', () => {
-  it('is wanted as clients say it', () => {
+  it('is requested in the forms that clients use', () => {
     const wish = { mode: 'max', version: 'v0.2', inlineOnly: false, builderId: '', reproducible: false };
     expect(provenanceWishOf({})).to.equal(undefined);
     expect(provenanceWishOf({ 'attest:provenance': 'false', 'attest:sbom': 'disabled=true' })).to.equal(
@@ -59,7 +59,7 @@ describe('provenance of a build', () => {
     expect(() => provenanceWishOf({ 'attest:sbom': '' })).to.throw('is not available in this version');
   });
 
-  it('tells no credentials of addresses', () => {
+  it('hides credentials in URLs', () => {
     const options = { 'context:files': 'https://me:s@cret@host/files' };
     const told = provenanceOf(usual, { ...facts, options }).predicate as {
       invocation: { parameters: { args: object } };
@@ -68,7 +68,7 @@ describe('provenance of a build', () => {
     expect(args).to.deep.equal({ 'context:files': 'https://xxxxx:xxxxx@host/files' });
   });
 
-  it('says what went in, and arguments only when all is asked for', () => {
+  it('lists the inputs, and includes build arguments only in max mode', () => {
     const told = (mode: 'min' | 'max'): Record<string, never> =>
       provenanceOf({ ...usual, mode }, facts).predicate as never;
     const { materials, invocation, metadata } = told('min');
@@ -92,7 +92,7 @@ describe('provenance of a build', () => {
     expect(told('max')['invocation']).to.have.nested.property('parameters.args.build-arg:TOKEN', 'hidden');
   });
 
-  it('says what came from git and other servers, with what it was', () => {
+  it('lists git and HTTP sources with their digests', () => {
     const uri = 'https://me:secret@git/app.git#v1';
     const fetched: FetchedSource[] = [
       { uri, digest: { sha1: 'c0' } },
@@ -112,7 +112,7 @@ describe('provenance of a build', () => {
     expect((told.predicate as { invocation: object }).invocation).to.deep.include({ configSource });
   });
 
-  it('says the same in the words of SLSA 1', () => {
+  it('has the same content in the SLSA 1 format', () => {
     const { predicateType, predicate } = provenanceOf({ ...usual, mode: 'min', version: 'v1' }, facts);
     expect(predicateType).to.equal('https://slsa.dev/provenance/v1');
     expect(predicate).to.have.nested.property('runDetails.metadata.invocationID', 'x');

@@ -86,7 +86,7 @@ describe('files of a container', () => {
       ...change,
     });
 
-  it('ends when the client leaves, wherever it is, and no error is left without a listener', async () => {
+  it('stops at any point when the client disconnects, without unhandled errors', async () => {
     for (let n = 0; n < 20; n++) await writeFile(join(root, `etc/inner/${n}`), Buffer.alloc(n * 20_000));
     const problems: unknown[] = [];
     const hear = (problem: unknown): void => void problems.push(problem);
@@ -113,7 +113,7 @@ describe('files of a container', () => {
     expect(problems).to.deep.equal([]);
   });
 
-  it('names what an export holds as Docker does, without a word in front', async () => {
+  it('names the entries of an export as Docker does, without a prefix', async () => {
     const tree = new RootedTree(root);
     try {
       const from = tree.locate('/', { follow: false }) as Located & { stats: Stats };
@@ -126,7 +126,7 @@ describe('files of a container', () => {
     }
   });
 
-  it('never leaves the root, whatever links say', () => {
+  it('never leaves the root, wherever symlinks point', () => {
     const tree = new RootedTree(root);
     try {
       const path = (text: string, follow = true): string | undefined => {
@@ -144,7 +144,7 @@ describe('files of a container', () => {
     }
   });
 
-  it('packs a folder with links, long names and hard links once', async () => {
+  it('packs a directory with symlinks and long names, and stores hard-linked files once', async () => {
     const long = 'n'.repeat(150);
     await writeFile(join(root, 'etc/inner', long), 'long');
     const tar = await packed(root, '/etc', 'etc');
@@ -157,7 +157,7 @@ describe('files of a container', () => {
     ]);
   });
 
-  it('unpacks with owners, modes, links and folders that were missing', async () => {
+  it('unpacks owners, modes and links, and creates missing directories', async () => {
     const mtime = new Date('2026-01-02T03:04:05Z');
     await unpack(
       await tarOf([
@@ -180,7 +180,7 @@ describe('files of a container', () => {
     expect(goFileMode(made)).to.equal(2 ** 23 + 0o750);
   });
 
-  it('writes nothing outside through links, in the archive or in the container', async () => {
+  it('writes nothing outside the root through symlinks in the archive or in the container', async () => {
     const evil: Entry[][] = [
       [{ name: '../outside/made', content: 'x' }],
       [{ name: 'escape/made', content: 'x' }],
@@ -197,7 +197,7 @@ describe('files of a container', () => {
     expect(lstatSync(join(folder, 'outside/secret')).nlink).to.equal(1);
   });
 
-  it('keeps folders and files apart when asked to, and replaces a link, not what it leads to', async () => {
+  it('refuses on request to swap directories and files, and replaces a symlink rather than its target', async () => {
     const file = await tarOf([{ name: 'inner', content: 'x' }]);
     const strict = { noOverwriteDirNonDir: true };
     expect(await wordsOf(unpack(file, '/etc', strict))).to.match(
@@ -212,7 +212,7 @@ describe('files of a container', () => {
     expect(existsSync(join(folder, 'outside/secret'))).to.equal(true);
   });
 
-  it('says that an archive is damaged', async () => {
+  it('reports a damaged archive', async () => {
     expect(await wordsOf(unpack(Buffer.alloc(512, 7), '/'))).to.equal(
       'invalid-argument: cannot read the archive: the data is not a tar archive (a header has a wrong checksum)',
     );
@@ -230,7 +230,7 @@ describe('changes of a container on the real kernel', function () {
     );
   }
 
-  it('tells what was added, changed and deleted, also in a folder made anew', async () => {
+  it('reports added, changed and deleted files, including in a recreated directory', async () => {
     const config = fixture.shell(
       'echo x > /data/file; rm /data/inner/deep; mkdir /new; echo y > /new/y; rm -r /home; mkdir /home',
     );
@@ -247,7 +247,7 @@ describe('changes of a container on the real kernel', function () {
     ]);
   });
 
-  it('tells of nothing where nothing happened', async () => {
+  it('reports nothing for an unchanged container', async () => {
     const config = fixture.shell('true');
     await fixture.result(config);
     expect(await changes(config.id)).to.deep.equal([]);
