@@ -175,7 +175,7 @@ const container = {
   },
   NetworkingConfig: { EndpointsConfig: { front: endpoint, back: {} } },
 };
-/** What is always refused has a body of its own. */
+/** Fields that are always rejected get a separate body. */
 const refused = {
   Image: 'box:1',
   Cmd: ['run'],
@@ -227,7 +227,7 @@ const addresses = {
   Availability: 'active',
 };
 
-/** What the fakes were asked for. */
+/** The calls that the fakes received. */
 const asked: unknown[] = [];
 const ask = (...what: unknown[]): void => void asked.push(what);
 
@@ -532,13 +532,13 @@ const cases: {
   },
 ];
 
-describe('null in what a node is asked for', function () {
+describe('null in a request to a node', function () {
   const answerBy =
     (answer: (body: object) => unknown) =>
     async (body: object): Promise<string> => {
       asked.length = 0;
       const outcome = await Promise.resolve(body).then(answer).catch(describeError);
-      // Go shows a list that was not given as null.
+      // Go shows an omitted list as null.
       const goes = (_: string, value: unknown): unknown =>
         Array.isArray(value) && value.length === 0 ? null : value;
       // Ids are random.

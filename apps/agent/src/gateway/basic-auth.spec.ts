@@ -45,7 +45,7 @@ describe('basic auth', function () {
     ]);
   });
 
-  it('limits the logins that wait at one site, but not equal ones, nor those of another site', async () => {
+  it('limits the pending logins per site, counting identical ones once', async () => {
     const [crowded, quiet] = [authOf('ana', 'a'), authOf('bob', 'b')];
     const wrong = Array.from({ length: 20 }, (_, index) => statusOf(crowded, `ana:${index}`));
     const right = Array.from({ length: 20 }, () => statusOf(quiet, 'bob:b'));

@@ -19,7 +19,7 @@ describe('ejections', () => {
     expect(ejections.failed(a, service, 0)).to.equal(true);
   });
 
-  it('last 10 s, twice as long each time up to 5 minutes, and 10 s again after a quiet time', () => {
+  it('last 10 s, double each time up to 5 minutes, and last 10 s again after a quiet period', () => {
     const [ejections, service] = [new Ejections(), endpointsOf([a, b])];
     let nowMs = 0;
     const secondsOut = (): number => {
@@ -41,7 +41,7 @@ describe('ejections', () => {
     expect([...ejections.ejected([endpointsOf(['a', 'b', 'c'])], 2)]).to.deep.equal(['a']);
   });
 
-  it('leave a canary its only task', () => {
+  it("never take a canary's only task", () => {
     const traffic = { revisionId: 'new' as RevisionId, percent: 10 };
     expect(failAll({ ...endpointsOf(['new1', 'a', 'b']), traffic })).to.deep.equal(['a']);
   });

@@ -1,4 +1,4 @@
-/** The whole gateway of a node with the real HAProxy, on a loopback address of its own. */
+/** A node's whole gateway with the real HAProxy, on its own loopback address. */
 import { eventually } from '#libs/concurrency/testing';
 import { findHaproxy } from '#libs/configuration';
 import { healthPath, type EndpointsItem } from '#libs/gateway';

@@ -190,7 +190,7 @@ describe('updating HAProxy', function () {
   it('stops waiting for the answer of a worker that has exited', async () => {
     const { current } = await haproxy.workers();
     const master = Number(folder.read('master.pid'));
-    // The master's silence is otherwise a matter of chance: about one reload in a hundred.
+    // Stop the master, because otherwise it fails to answer only in about one reload in a hundred.
     process.kill(master, 'SIGSTOP');
     try {
       const answer = new Haproxy(folder, findHaproxy(), 120_000).askWorker(current!, 'show info');
@@ -201,7 +201,7 @@ describe('updating HAProxy', function () {
     }
   });
 
-  it('tells which task refused the connections that it retried', async () => {
+  it('identifies the task that refused the retried connections', async () => {
     const [item] = tasks('a', 'dead');
     item!.endpoints[1]!.address = '127.0.0.2';
     await update(web, { endpoints: [item!] });

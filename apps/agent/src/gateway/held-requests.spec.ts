@@ -27,7 +27,7 @@ describe('held requests', () => {
     expect(counts.slice(3)).to.deep.equal(['web 1', 'web 0', 'other 0']);
   });
 
-  it('get 503 with Retry-After when their time is over', async () => {
+  it('get 503 with Retry-After when they time out', async () => {
     const { held, counts } = setUp(5);
     const verdict = await held.hold(web);
     expect(verdict.isAllowed ? [] : [verdict.status, verdict.headers?.[0]]).to.deep.equal([

@@ -38,7 +38,7 @@ describe('the hold during a replacement', () => {
     expect([announced, endpointsOf([])].map(isHeldAfter)).to.deep.equal([true, false]);
   });
 
-  it('ends when its time is over, and begins again only with another replacement', async () => {
+  it('ends when it times out, and begins again only with another replacement', async () => {
     const { isHeldAfter, untilEnded } = setUp(5);
     isHeldAfter(announced);
     await untilEnded();

@@ -4,7 +4,7 @@ import { BusyTasks, parseSessions, readRequests, type RequestInFlight } from './
 import { endpointsOf } from './testing/example-items.js';
 
 describe("HAProxy's list of requests", () => {
-  it('tells a request without a response from a stream and a WebSocket', () => {
+  it('distinguishes a request without a response from a stream and a WebSocket', () => {
     const lines = ['31400000', '24000000', '00'].map(
       (analysers) =>
         `0x1: be=route.web.web:enxame srv=a.old rq[f=21840000h,i=0,an=48000h,ax=] rp[f=a0000000h,i=0,an=${analysers}h,ax=] exp=7s`,
@@ -71,7 +71,7 @@ describe('reading the open requests', () => {
       askWorker: async () => answer,
     }).catch((error: Error) => error.message);
 
-  it('tells a lost answer from a worker without requests', async () => {
+  it('distinguishes a lost answer from a worker without requests', async () => {
     expect(await read(7, '0x1: proto=sockpair fe=GLOBAL be=<NONE> srv=<none>\n')).to.deep.equal([]);
     expect(await read(7, undefined)).to.deep.equal([]);
     expect(await read(7, '')).to.equal('HAProxy did not list its requests');

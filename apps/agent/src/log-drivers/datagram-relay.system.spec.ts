@@ -26,7 +26,7 @@ describe('the relay for datagrams', () => {
   });
   afterEach(() => rmSync(folder, { recursive: true }));
 
-  it('sends each message whole, and says what keeps it from doing so', async () => {
+  it('sends each message whole, and reports why it cannot', async () => {
     const path = join(folder, 'log');
     const relay = new DatagramRelay(launcher);
     const [there, nowhere] = [relay.connect(path), relay.connect(join(folder, 'absent'))];

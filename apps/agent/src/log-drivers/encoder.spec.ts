@@ -92,7 +92,7 @@ describe('what log drivers send', () => {
       expect(encoded('syslog', options).toString()).to.equal(expected));
   }
 
-  it('is an entry of the journal, where a value with newlines has its length', () => {
+  it('is a journal entry, in which a value with newlines is length-prefixed', () => {
     const tiers = { ...source, attributes: { 'com.shop-tier': 'a\nb', _hidden: '1' } };
     const [entry] = encoderOf(logDestinationOf('journald', {})!, tiers)({ ...line, isPartial: true });
     expect(entry?.toString()).to.equal(
@@ -115,7 +115,7 @@ describe('what log drivers send', () => {
     );
   });
 
-  it('is GELF, compressed over UDP and ended by a zero byte over TCP', () => {
+  it('is GELF, compressed over UDP and terminated by a zero byte over TCP', () => {
     const text = gunzipSync(encoded('gelf', { 'gelf-address': 'udp://h:12201' })).toString();
     expect(text).to.match(/"timestamp":1767323045\.123}$/);
     expect(JSON.parse(text)).to.deep.include({
@@ -156,7 +156,7 @@ describe('what log drivers send', () => {
     expect(encoded('fluentd', {}).subarray(6, 11).toString('hex')).to.equal('ce695735a5');
   });
 
-  it('is an entry of protobuf for plugins, behind its length', () => {
+  it('is a length-prefixed protobuf entry for plugins', () => {
     const entry = encoded('shop-logs', {});
     expect(entry.readUInt32BE(0)).to.equal(entry.length - 4);
     // source: "stderr", time_nano: 1767323045123456789, line: "ä b"
@@ -165,7 +165,7 @@ describe('what log drivers send', () => {
     );
   });
 
-  it('has the tag that its user has written', () => {
+  it("has the tag from the user's template", () => {
     expect(tagOf('{{.ID}}', container)).to.equal('0123456789ab');
     expect(tagOf('{{.ImageName}}/{{.Name}}', container)).to.equal('shop/web:1/web');
     expect(() => tagOf('{{.Nome}}', container)).to.throw('Nome');

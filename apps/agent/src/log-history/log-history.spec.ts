@@ -153,7 +153,7 @@ describe('the log history of a node', function () {
     expect(lines).to.deep.equal(['one', 'two', 'three', 'four', 'five']);
   });
 
-  it('reads large files, and reports a damaged one beside the rest', async () => {
+  it('reads large files, and reports a damaged one without losing the rest', async () => {
     const texts = Array.from({ length: 1_200 }, () => randomBytes(500).toString('hex'));
     ended('a', 'lost');
     ended('b', ...texts);
@@ -164,7 +164,7 @@ describe('the log history of a node', function () {
     expect(lines).to.deep.equal(texts);
   });
 
-  it('gives way on a full disk, and leaves nothing after seven days', async () => {
+  it('frees space on a full disk, and keeps nothing after seven days', async () => {
     ended('a', 'large');
     truncateSync(stored()[0]!.path, 20_000_000);
     ended('b', 'small');

@@ -40,7 +40,7 @@ const counters: ContainerCounters = {
   network: { eth0: { receivedBytes: 7, sentDropped: 2 } as InterfaceCounters },
 };
 
-/** By name and labels, as written. */
+/** Returns the sample values, keyed by name and labels as they are written. */
 function samples(fill: (out: Exposition) => void): Map<string, number> {
   const out = new Exposition();
   fill(out);
@@ -55,11 +55,11 @@ function samples(fill: (out: Exposition) => void): Map<string, number> {
 }
 
 describe('metrics', () => {
-  it('escape what users have named', () => {
+  it('escape label values', () => {
     expect(labelsText({ name: 'a"b\\c\nd' })).to.equal('{name="a\\"b\\\\c\\nd"}');
   });
 
-  it('are bytes of UTF-8, whatever users have named', () => {
+  it('are encoded as UTF-8', () => {
     const out = new Exposition();
     for (const name of ['a', 'b']) out.add('gauge', name, labelsText({ image: 'größe' }), 0.1 + 0.2);
     const line = (name: string): string =>
@@ -75,7 +75,7 @@ describe('metrics', () => {
     expect(out.bytes().toString()).to.equal('# TYPE a gauge\na 1\na{x="1"} 2\n# TYPE b counter\nb 1\n');
   });
 
-  it('count what took longer into every bucket above', () => {
+  it('have cumulative histogram buckets', () => {
     const histogram = emptyHistogram();
     for (const seconds of [0.02, 0.02, 3, 60]) observe(histogram, seconds);
     const found = samples((out) => out.addHistogram('h', { action: 'start' }, histogram));
@@ -86,7 +86,7 @@ describe('metrics', () => {
     expect(found.get('h_count{action="start"}')).to.equal(4);
   });
 
-  it("show containers as cAdvisor does, with labels of Docker's alone", () => {
+  it("show containers as cAdvisor does, with only Docker's labels", () => {
     const found = samples((out) => addContainer(out, state, counters));
     const labels =
       `id="/docker/${id}",name="web.1.abc",image="demo:1",` +
@@ -126,7 +126,7 @@ describe('metrics', () => {
     expect([...found.keys()].some((name) => name.includes('loop0'))).to.equal(false);
   });
 
-  it('show the engine as dockerd does: a timed route counts', async () => {
+  it('show the engine as dockerd does, including timed routes', async () => {
     const engine = new EngineMetrics();
     let endStream: (() => void) | undefined;
     const [create, other, info, events] = engine.timing([

@@ -27,7 +27,7 @@ describe('LinkCheck', () => {
     settleMs: 0,
   };
 
-  it('tells which ports of whom do not answer, and warns of them', async () => {
+  it('reports which ports of which nodes do not answer, and warns about them', async () => {
     const asked: string[] = [];
     const check = new LinkCheck({
       ...options,
@@ -77,7 +77,7 @@ describe('LinkCheck', () => {
     expect(answers).to.deep.equal([[], ['n1'], ['n1']]);
   });
 
-  it('names one port alone where an encrypted link carries the others', async () => {
+  it("names only the link's port if an encrypted link carries the others", async () => {
     const check = new LinkCheck({
       ...options,
       links: () => [{ ...link(2), isLinked: true, overlayPort: 2378 }],
@@ -87,7 +87,7 @@ describe('LinkCheck', () => {
     expect(faults).to.deep.equal(['2378/udp']);
   });
 
-  it('does not answer a question by a try that began before it', async () => {
+  it('does not answer a request with a check that began before it', async () => {
     const answers: ((how: 'open' | 'silent') => void)[] = [];
     const check = new LinkCheck({
       ...options,
@@ -140,7 +140,7 @@ describe('LinkCheck', () => {
     }
   }).timeout(30_000);
 
-  it('tells an open port from one that nobody has', async () => {
+  it('distinguishes an open port from a closed one', async () => {
     const server = createServer((connection) => connection.on('error', () => undefined)).listen(
       0,
       '127.0.0.1',

@@ -32,7 +32,7 @@ describe('node', () => {
   });
   afterEach(() => rmSync(folder, { recursive: true }));
 
-  it('reads a good configuration as it is', () => {
+  it('reads a valid configuration unchanged', () => {
     const proxied: NodeConfig = {
       ...good,
       registryMirrors: ['http://mirror:5000/', 'https://artifacts.test/docker/hub'],
@@ -68,12 +68,12 @@ describe('node', () => {
     });
   }
 
-  it('names every broken field at once', () => {
+  it('names every invalid field at once', () => {
     writeFileSync(file, JSON.stringify({ ...good, address: 'x', clusterPort: 0 }));
     expect(() => readNodeConfig(file)).to.throw(/address must.*; clusterPort must/);
   });
 
-  it('waits longer each time up to a limit, and anew after a success', () => {
+  it('backs off up to a limit, and resets after a success', () => {
     const backoff = new Backoff({ firstMs: 100, maxMs: 350, fraction: () => 1 });
     expect([1, 2, 3, 4].map(() => backoff.next())).to.deep.equal([100, 200, 350, 350]);
     backoff.reset();

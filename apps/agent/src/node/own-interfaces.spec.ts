@@ -17,7 +17,7 @@ const trie = `Local:
 `;
 
 describe('the interfaces of a machine', () => {
-  it('have their addresses also without a carrier', () => {
+  it('include their addresses even without a carrier', () => {
     const eth0 = { address: '192.0.2.7', family: 'IPv4', internal: false } as never;
     const all = withoutCarrier({ eth0: [eth0] }, trie, ['2001:db8::7']);
     expect(addressesOf(all)).to.deep.equal(['192.0.2.7', '10.98.0.1', '2001:db8::7']);

@@ -5,7 +5,7 @@ import { PluginWatch } from './plugin-watch.js';
 const description = { hostname: 'n', engine: { version: '1', labels: {} } } as NodeDescription;
 
 describe('plugins of a node', () => {
-  it('are told once they are known, and again when there are others', async () => {
+  it('are reported once they are known, and again when they change', async () => {
     const lists = [['a'], ['a'], ['a', 'b']];
     const told: (string[] | undefined)[] = [];
     await new Promise<void>((resolve) => {

@@ -40,7 +40,7 @@ describe('the number that a task reports', () => {
     ]);
   });
 
-  it('is asked only at an address that leads to the container', () => {
+  it('is requested only from an address that reaches the container', () => {
     const addressOf = (...interfaces: object[]) =>
       taskAddressOf({ interfaces } as ContainerNetwork, (address) => address === '10.0.0.1');
     const others = [

@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { StartHealth } from './start-health.js';
 
 describe('start health', () => {
-  it('is asked of a start of nothing, and again until that works', async () => {
+  it('probes with a minimal container, and retries until that works', async () => {
     const outcomes = ['no space left on device', 'no space left on device', 'out of memory', undefined];
     const told: (string | undefined)[] = [];
     let probes = 0;
@@ -17,7 +17,7 @@ describe('start health', () => {
       pauseMs: { first: 1, max: 4 },
     });
     health.suspect();
-    // While one is on its way, there is nothing to ask.
+    // This has no effect while a probe is running.
     health.suspect();
     await eventually(() => told.length >= 3);
     expect(told).to.deep.equal([
@@ -28,7 +28,7 @@ describe('start health', () => {
     expect(probes).to.equal(4);
   });
 
-  it('is no matter of an image or a command', async () => {
+  it('is not affected by a bad image or command', async () => {
     let probes = 0;
     const health = new StartHealth({
       probe: async () => void (probes += 1),

@@ -15,7 +15,7 @@ describe('usernsRemap', () => {
     return [uids[0]?.first ?? 0, gids[0]?.first ?? 0];
   };
 
-  it('takes what dockerd takes, or the ids themselves', () => {
+  it("accepts dockerd's forms, or an explicit ID range", () => {
     expect(first('default')).to.deep.equal([100_000, 100_000]);
     expect(first('990:991')).to.deep.equal([100_000, 100_000]);
     expect(first('ana')).to.deep.equal([200_000, 400_000]);
@@ -26,7 +26,7 @@ describe('usernsRemap', () => {
     expect(() => first('0-65535')).to.throw('invalid ID range in 0-65535');
   });
 
-  it('may be of each container its own, from a pool', () => {
+  it('may give each container its own range from a pool', () => {
     const read = (file: string): string => files[file] ?? '';
     const withPool = (file: string): string => `${read(file)}containers:700000:65536\n`;
     const range = (first: number): object => ({

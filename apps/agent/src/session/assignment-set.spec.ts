@@ -16,7 +16,7 @@ const peer = (id: string): AssignmentItem => ({
 const task = (id: string): AssignmentItem => ({ kind: 'task', id: id as TaskId }) as TaskItem;
 
 describe('assignment set', () => {
-  it('takes a complete set and changes to it', () => {
+  it('applies a complete set and later changes', () => {
     const set = new AssignmentSet();
     set.apply({
       generation: 5,
@@ -71,7 +71,7 @@ describe('the network as a consumer', () => {
       log: () => undefined,
     });
     deliver(set, sync, 1, [settings, peer('a')]);
-    // A task changes nothing of the network: no new program, but the one under way has to be done first.
+    // A task does not change the network, so there is no new program, but the one in progress must finish first.
     deliver(set, sync, 2, [task('t1')]);
     expect(waiting.map(({ program }) => program.generation)).to.deep.equal([1]);
     await new Promise<void>((resolve) => setImmediate(resolve));

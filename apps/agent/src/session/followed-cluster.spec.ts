@@ -35,7 +35,7 @@ describe('the cluster that a node follows', () => {
     });
   }
 
-  it('stays with the one it went to', () => {
+  it('is kept once the node has switched to it', () => {
     const cluster = following(0);
     expect(cluster.follow(told(5))).to.equal(false);
     nowMs = 3_000;

@@ -67,7 +67,7 @@ describe('addresses of a cluster', () => {
     });
   }
 
-  it('takes a manager to join with and without a port', () => {
+  it("parses a manager's address with and without a port", () => {
     expect(parseRemoteAddress('10.0.0.2')).to.equal('10.0.0.2:2377');
     expect(parseRemoteAddress('manager-1.example:4000')).to.equal('manager-1.example:4000');
     for (const text of ['2001:db8::1', '[2001:db8::1]', '[2001:DB8::1]:2377'])

@@ -9,8 +9,8 @@ describe('docker swarm init', () => {
     Spec: { CAConfig: { ExternalCAs: cas.map((ca) => ({ Protocol: 'cfssl', URL: 'https://ca', ...ca })) } },
   });
 
-  it('makes a cluster with the defaults of Docker, or with what it was asked for', () => {
-    // As the CLI sends it where no option was given.
+  it("creates a cluster with Docker's defaults, or with the requested settings", () => {
+    // The request that the CLI sends if no option is given.
     const plain = { DataPathPort: 0, DefaultAddrPool: [], SubnetSize: 24, Spec: { CAConfig: {} } };
     expect(initMembership(plain, free)).to.deep.equal(made);
     expect(initMembership({}, free)).to.deep.equal(made);
@@ -24,7 +24,7 @@ describe('docker swarm init', () => {
     expect(initMembership(externalCas({ CACert: 'PEM' }), free)).to.deep.equal(made);
   });
 
-  it('encrypts as it was asked to, or as the node is configured', () => {
+  it("takes the encryption setting from the request, or else from the node's configuration", () => {
     const asked = { Spec: { EncryptionConfig: { DataPath: 'off' } } };
     expect([initMembership({}, free, 'on'), initMembership(asked, free, 'on')]).to.deep.equal([
       { ...made, encryption: 'on' },

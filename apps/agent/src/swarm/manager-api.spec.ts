@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ManagerApi } from './manager-api.js';
 
-describe('the manager beside the agent', () => {
-  it('is waited for until it has a vote', async () => {
+describe("this node's manager", () => {
+  it('is waited for until it is a Raft voter', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'enxame-vote-'));
     const socket = join(folder, 'manager.sock');
     const answers = [

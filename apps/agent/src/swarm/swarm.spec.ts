@@ -36,7 +36,7 @@ describe('docker swarm leave', () => {
     failingIn = undefined;
   });
 
-  /** An agent's start. Where it is killed in a step, that one never ends. */
+  /** Starts an agent. The step `killedIn` never finishes, which simulates a kill. */
   function start(
     killedIn?: Step,
     log: (level: string, what: string) => void = () => undefined,
@@ -69,7 +69,7 @@ describe('docker swarm leave', () => {
     return { swarm, done };
   }
 
-  it('does not keep the node from its work where it cannot end', async () => {
+  it('does not block the node if it cannot finish', async () => {
     const killed = start('workload');
     void killed.swarm.leave(false);
     while (!killed.done.includes('workload')) await nextTurn();
@@ -108,7 +108,7 @@ describe('docker swarm leave', () => {
     });
   }
 
-  it('is not needed where the certificate has ended: the node comes as after a start, once it is asked to', async () => {
+  it('is not needed if the certificate has expired: on request, the node reconnects as at startup', async () => {
     const done: string[] = [];
     const member = (): unknown => ({
       start: async () => void done.push('start'),
@@ -131,7 +131,7 @@ describe('docker swarm leave', () => {
     expect(done).to.deep.equal(['start', 'stop', 'start']);
   });
 
-  it('comes to its cluster again where a callback of its membership throws', async () => {
+  it('reconnects to its cluster if a callback of its membership throws', async () => {
     const last = new LastResort();
     const done: string[] = [];
     const member = (): unknown => ({
@@ -166,7 +166,7 @@ describe('docker swarm leave', () => {
 });
 
 describe('docker swarm init with encryption of all traffic', () => {
-  it('is refused where the node has no WireGuard', async () => {
+  it('is rejected if the node has no WireGuard', async () => {
     const stateDir = mkdtempSync(join(tmpdir(), 'enxame-swarm-'));
     const config = { membership: { kind: 'none' }, stateDir, address: '10.0.0.1', encryption: 'on' };
     try {
@@ -181,7 +181,7 @@ describe('docker swarm init with encryption of all traffic', () => {
   });
 });
 
-describe('docker swarm join without an address of its own', () => {
+describe('docker swarm join without an advertise address', () => {
   const machine = { ipv4: '10.0.0.1', ipv6: '2001:db8::1' };
   for (const [manager, address] of [
     ['10.0.0.2', machine.ipv4],

@@ -52,7 +52,7 @@ describe('a task as a create request', () => {
     expect(hostConfigOf({}, { Resources: { MemorySwappiness: 0 } }).MemorySwappiness).to.equal(0);
   });
 
-  it('says no more than its service does', () => {
+  it('sets only what its service specifies', () => {
     expect(requestOf({})).to.deep.equal({
       Image: 'demo:1',
       Env: [],
@@ -70,7 +70,7 @@ describe('a task as a create request', () => {
     });
   });
 
-  it('tells which generic resources it has', () => {
+  it('exposes its generic resources', () => {
     const genericResources = { 'nvidia-gpu': ['UUID1', 'UUID2'], ssd: 3 };
     const revision = {
       kind: 'revision' as const,
@@ -140,7 +140,7 @@ describe('a task as a create request', () => {
       expect(hostConfigOf(spec)).to.deep.include(expected));
   }
 
-  it('fills in what its mounts leave to each task', () => {
+  it('expands the per-task templates in its mounts', () => {
     const own = '{{.Task.Slot}}';
     const VolumeOptions = { Labels: { a: own }, DriverConfig: { Options: { device: `:/${own}` } } };
     expect(
@@ -157,19 +157,19 @@ describe('a task as a create request', () => {
     });
   });
 
-  it('gets the nearest limits that its node can have', () => {
+  it('clamps its limits to what the node supports', () => {
     const limits = (MemoryBytes: number, NanoCPUs: number): HostConfigDto =>
       hostConfigOf({}, { Resources: { Limits: { MemoryBytes, NanoCPUs, Pids: 9 } } });
     expect(limits(64 << 20, 5e8)).to.include({ Memory: 64 << 20, NanoCpus: 5e8, PidsLimit: 9 });
     expect(limits(4 << 20, 16e9)).to.include({ Memory: 6 << 20, NanoCpus: 2e9 });
   });
 
-  it("is in the node's own network, under its name, when the service asks for it", () => {
+  it("uses the host network and the node's hostname if the service asks for that network", () => {
     const body = requestOf({}, { more: { Networks: [{ Target: 'host' }] } });
     expect([body.Hostname, body.HostConfig?.NetworkMode]).to.deep.equal(['host-1', 'host']);
   });
 
-  it('takes the node for the slot of a task that has none', () => {
+  it('uses the node ID as the slot of a task without one', () => {
     const { Hostname, Labels } = requestOf({ Hostname: '{{.Task.Slot}}' }, { slot: 0 });
     expect([Hostname, Labels?.['com.docker.swarm.task.name']]).to.deep.equal(['node1', 'web.node1.task1']);
   });

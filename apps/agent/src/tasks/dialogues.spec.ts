@@ -15,7 +15,7 @@ const look = (...connections: Counts[]): ServerSocket[] =>
     hasUnsent: false,
   }));
 
-/** Looks every 400 ms. */
+/** The samples are 400 ms apart. */
 const cases: Record<string, [looks: ServerSocket[][], areAll: boolean]> = {
   'no connections': [[look(), look(), look(), look()], false],
   'requests one after the other': [[look([1, 1]), look([5, 5]), look([9, 9]), look([12, 12])], true],

@@ -89,7 +89,7 @@ describe("the time for Traefik to drop a task's address", () => {
     });
   }
 
-  it('is none behind the gateway alone, whose own wait counts against the grace period', () => {
+  it('is zero behind the gateway alone, whose own wait counts against the grace period', () => {
     const revision = { serviceLabels: enabled as object, taskTemplate: {} } as RevisionItem;
     const limits = (isOnlyProxy: boolean) => drainLimitsOf(revision, { drainedMs: 4_000, isOnlyProxy });
     expect(limits(true)).to.deep.equal({ graceMs: 6_000, proxyMs: 0 });
@@ -98,7 +98,7 @@ describe("the time for Traefik to drop a task's address", () => {
 });
 
 describe('the last task of a service', () => {
-  it('has no other endpoint beside it, or a port in host mode', () => {
+  it('is the only endpoint, or has a host-mode port', () => {
     const isLast = (PublishMode: string, ...tasks: string[]): boolean => {
       const service = {
         endpoint: { ports: [{ PublishMode }] },

@@ -50,7 +50,7 @@ describe("a drill's container", () => {
     expect(leftOut).to.deep.equal(['/nfs', '/srv']);
   });
 
-  it('drops every other way out', () => {
+  it('drops every other setting that reaches outside the container', () => {
     const wide = {
       NetworkMode: 'host',
       PidMode: 'host',

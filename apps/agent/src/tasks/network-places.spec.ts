@@ -18,14 +18,14 @@ const named = (...options: [target: string, name?: string][]): string[] => {
   return placesOf(network, { containerId: 'c' as ContainerId, task, revision }).map(({ name }) => name);
 };
 
-describe("a task's places on networks", () => {
+describe("a task's network interfaces", () => {
   it('have the driver options of its service, which names networks by id or name', () => {
     expect(named(['n1'], ['n2'])).to.deep.equal(['eth0', 'eth1']);
     expect(named(['n1', 'lan'], ['n2'])).to.deep.equal(['lan', 'eth1']);
     expect(named(['back', 'lan'], ['front'])).to.deep.equal(['eth0', 'lan']);
   });
 
-  it('are without names on the bridge that every node has', () => {
+  it('have no aliases on the default bridge', () => {
     const taskTemplate = { Networks: [{ Target: 'bridge', Aliases: ['web'] }] };
     const places = nodeLocalPlacesOf({ taskTemplate }, { networks: [] });
     expect(places.map(({ network: { id }, request }) => [id, request])).to.deep.equal([
@@ -33,7 +33,7 @@ describe("a task's places on networks", () => {
     ]);
   });
 
-  it('are on the bridge where the service names none and the cluster has no ingress network', () => {
+  it('are on the bridge if the service names no network and the cluster has no ingress network', () => {
     const onIngress = { networks: [{ networkId: 'n1' as NetworkId, address: '10.0.0.5' }] };
     for (const taskTemplate of [{}, { Networks: [] }]) {
       const idsFor = (task: Pick<TaskItem, 'networks'>): string[] =>
@@ -46,7 +46,7 @@ describe("a task's places on networks", () => {
     ).to.deep.equal([]);
   });
 
-  it('are refused with options that cannot be', () => {
+  it('reject invalid options', () => {
     expect(() => named(['n1', 'a/b'], ['n2'])).to.throw('ifname');
     expect(() => named(['n1', 'eth1'], ['n2'])).to.throw('cannot have two network interfaces named eth1');
   });

@@ -30,7 +30,7 @@ const secret = (id: string, File: object) => ({ SecretID: id, SecretName: id, Fi
 const config = (id: string, File: object) => ({ ConfigID: id, ConfigName: id, File });
 
 describe('files of secrets and configs', () => {
-  it('are where and whose the service says', () => {
+  it('have the path and owner that the service specifies', () => {
     const files = payloadFilesOf(
       {
         Secrets: [

@@ -5,7 +5,7 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { prepareProjectVolumes } from './project-volumes.js';
 
-describe("a volume that stands for a project's directory", () => {
+describe("a volume that replaces a project's directory", () => {
   let [directory, source] = ['', ''];
   beforeEach(() => {
     directory = fs.mkdtempSync(join(tmpdir(), 'enxame-volume-'));

@@ -52,7 +52,7 @@ describe('tasks of a node', () => {
   let suspected: number;
   let withdrawn: string[];
   let connections: number;
-  /** Connections that come right after the next count. */
+  /** Connections that arrive right after the next count. */
   let arriving: number;
   let counted: number;
   let nowMs: () => number;
@@ -163,7 +163,9 @@ describe('tasks of a node', () => {
   const container = containerIdOf('t1' as TaskId);
   const running = (): Promise<true> => eventually('running', () => last()?.state === 'running');
 
-  /** From now on only counts of connections take time, so that a stall cannot use up the grace period. */
+  /**
+   * From now on, the clock advances only when connections are counted, so that a stall cannot use up the grace period.
+   */
   function moveClockByCounts(): void {
     const fromMs = Date.now();
     nowMs = () => fromMs + counted * 50;
@@ -212,7 +214,7 @@ describe('tasks of a node', () => {
     );
   });
 
-  it('reports how long a task has run when the leader asks, and up to its exit, however late it hears of that', async () => {
+  it("reports a task's uptime on request, and up to its exit even if it notices the exit late", async () => {
     let clockMs = 1_000;
     nowMs = () => clockMs;
     assign({ ...taskOf('running'), reportAfterMs: [10, 60_000] });
@@ -257,10 +259,10 @@ describe('tasks of a node', () => {
     expect(pulled).to.deep.equal([]);
   });
 
-  it('waits prepared until it is to run', async () => {
+  it('stays ready until it is told to run', async () => {
     assign(taskOf('ready'));
     await eventually('ready', () => last()?.state === 'ready');
-    // The leader waits for it.
+    // `ready` is not an intermediate state here, because the leader waits for it.
     expect(steps).not.to.include('ready');
     expect(runtime.calls).to.deep.equal(['create']);
     assign(taskOf('running'));
@@ -268,7 +270,7 @@ describe('tasks of a node', () => {
     expect(runtime.calls).to.deep.equal(['create', 'run']);
   });
 
-  it('begins its step again where a callback of it throws', async () => {
+  it('retries its step if a callback throws', async () => {
     local = false;
     pull = () => {
       pull = () => Promise.resolve(image);
@@ -291,7 +293,7 @@ describe('tasks of a node', () => {
     await eventually('failed', () => last()?.state === 'failed');
   });
 
-  it('is made ready while the kernel gets its network, and a stop waits for none', async () => {
+  it('prepares the start while the network is being programmed, and stops without waiting for that', async () => {
     settled = new Promise(() => undefined);
     assign(taskOf('running'));
     await eventually('made ready', () => runtime.calls.includes('run'));
@@ -301,7 +303,7 @@ describe('tasks of a node', () => {
     expect(runtime.calls).to.deep.equal(['create', 'run', 'stop']);
   });
 
-  it('runs only when healthy, and fails when it is not any more', async () => {
+  it('is running only once healthy, and fails when it becomes unhealthy', async () => {
     const checked = {
       ...revision,
       taskTemplate: { ContainerSpec: { Image: 'demo:1', Healthcheck: { Test: ['CMD', 'x'] } } },
@@ -348,7 +350,7 @@ describe('tasks of a node', () => {
     });
   }
 
-  it('installs the plugin of a service, which goes with its last task', async () => {
+  it("installs a service's plugin, and removes it with the last task", async () => {
     const ofPlugin = (remote: string): RevisionItem => ({
       ...revision,
       taskTemplate: { Runtime: 'plugin', PluginSpec: { remote } },
@@ -380,7 +382,7 @@ describe('tasks of a node', () => {
     expect(runtime.calls).to.deep.equal([]);
   });
 
-  it('is rejected in the words of the registry, which is asked after the peers', async () => {
+  it("is rejected with the registry's error, after trying the peers", async () => {
     local = false;
     pull = () => Promise.reject(new EnxameError('not-found', 'manifest unknown: demo:1'));
     assign(taskOf('running'));
@@ -418,7 +420,7 @@ describe('tasks of a node', () => {
     expect(suspected).to.equal(1);
   });
 
-  it('gives up a pull when it is to stop', async () => {
+  it('cancels a pull when it is told to stop', async () => {
     local = false;
     pull = (_reference, signal) =>
       new Promise((_resolve, reject) =>
@@ -431,7 +433,7 @@ describe('tasks of a node', () => {
     expect(states()).to.deep.equal(['accepted', 'preparing', 'shutdown']);
   });
 
-  it('lets open connections end before the stop signal, then keeps the container until the task goes', async () => {
+  it('lets open connections end before the stop signal, then keeps the container until the task is removed', async () => {
     assign(taskOf('running'));
     await running();
     moveClockByCounts();
@@ -447,7 +449,7 @@ describe('tasks of a node', () => {
     expect(worker.reports()).to.deep.equal([]);
   });
 
-  it('waits for a connection that was still on its way when the balancers let go', async () => {
+  it('waits for a connection that was still in transit when the balancers removed the task', async () => {
     assign(taskOf('running'));
     await running();
     moveClockByCounts();
@@ -489,7 +491,7 @@ describe('tasks of a node', () => {
     expect(runtime.calls).to.deep.equal(['create', 'run']);
   });
 
-  it('tells of a container that ended while the agent was away', async () => {
+  it('reports a container that exited while the agent was down', async () => {
     assign(taskOf('running'));
     await running();
     worker.close();
@@ -501,7 +503,7 @@ describe('tasks of a node', () => {
     expect(last()?.failure).to.deep.equal({ kind: 'exit', exitCode: 3 });
   });
 
-  it('does not try again after a restart what it had rejected', async () => {
+  it('does not retry a rejected task after a restart', async () => {
     local = false;
     pull = () => Promise.reject(new EnxameError('not-found', 'manifest unknown'));
     assign(taskOf('running'));
@@ -515,7 +517,7 @@ describe('tasks of a node', () => {
     expect(runtime.calls).to.deep.equal([]);
   });
 
-  it('removes containers of tasks that were taken away while the agent was away, and no others', async () => {
+  it('removes the containers of tasks that were unassigned while the agent was down, and no others', async () => {
     assign(taskOf('running'), taskOf('running', 't2'));
     await eventually('both', () => runtime.list().filter(({ phase }) => phase === 'running').length === 2);
     worker.close();

@@ -53,7 +53,7 @@ describe('the traffic counter', () => {
     expect(reports[0]!.services).to.deep.equal(reports[1]!.services);
   });
 
-  it('counts what clients saw by route, and every try by revision', async () => {
+  it('counts what clients saw by route, and every attempt by revision', async () => {
     counter.recordRetry({ ...web, revisionId: canary, latencyMs: 1 });
     counter.record(request);
     counter.record({ ...request, status: 499, durationMs: 60_000 });

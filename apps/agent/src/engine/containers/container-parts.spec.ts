@@ -33,13 +33,13 @@ describe('durations in words', () => {
 });
 
 describe('detach keys', () => {
-  it('are ctrl-p ctrl-q, or what is asked for', () => {
+  it('default to ctrl-p ctrl-q, and can be configured', () => {
     expect([...parseDetachKeys('')]).to.deep.equal([16, 17]);
     expect([...parseDetachKeys('ctrl-a,ctrl-\\,x')]).to.deep.equal([1, 28, 120]);
     expect(() => parseDetachKeys('ctrl-')).to.throw('Invalid detach keys');
     expect(() => parseDetachKeys('ab')).to.throw('Invalid detach keys');
   });
-  it('are held back until they are known to be none', () => {
+  it('are held back until the sequence no longer matches', () => {
     const keys = new DetachKeys('');
     expect(keys.filter(Buffer.from('a\x10')).data.toString()).to.equal('a');
     expect(keys.filter(Buffer.from('b\x10')).data.toString()).to.equal('\x10b');
@@ -53,7 +53,7 @@ describe('exposed ports', () => {
   const exposed = (shown: object | undefined): string[] =>
     exposedPorts({ images } as never, { image: {}, inspect: shown && { config: shown } } as never);
 
-  it('are told once, with a protocol', () => {
+  it('are listed once, with a protocol', () => {
     expect(exposed({ ExposedPorts: { '80/tcp': {}, '80': {}, '443': {} } })).to.deep.equal([
       '443/tcp',
       '80/tcp',
@@ -62,8 +62,8 @@ describe('exposed ports', () => {
   });
 });
 
-describe('small readings', () => {
-  it('turns hosts, sizes, times and counters into what is wanted', () => {
+describe('small parsers and formatters', () => {
+  it('parses hosts, sizes, times and counters', () => {
     expect(hostLineOf('db:10.0.0.1', '10.9.0.1')).to.equal('10.0.0.1 db');
     expect(hostLineOf('db=[fe80::1]', '')).to.equal('fe80::1 db');
     expect(() => hostLineOf('db', '')).to.throw('bad format');
@@ -77,7 +77,7 @@ describe('small readings', () => {
     expect(() => sizeOf('big', 'size=big')).to.throw("invalid size: 'size=big'");
     expect(parseSystemNanoseconds('cpu  1 2 3 4 5 6 7 8 9 10\ncpu0 1\n')).to.equal(360_000_000);
   });
-  it('frames the lines of a log, with what was asked for before each', () => {
+  it('frames log lines, each with the requested prefix', () => {
     const time = '2026-01-01T00:00:00.000000007Z';
     const lines = [
       { stream: 'stdout', time, data: Buffer.from('a\n') },
@@ -96,7 +96,7 @@ describe('small readings', () => {
       'b=x+y,c=1 a\nb=x+y,c=1 bee',
     );
   });
-  it('joins lines of one stream into a frame, up to the next line of the other', () => {
+  it('joins consecutive lines of one stream into a frame', () => {
     const lines = (['stdout', 'stdout', 'stderr', 'stdout'] as const).map((stream, at) => ({
       stream,
       time: '',
@@ -108,7 +108,7 @@ describe('small readings', () => {
     expect(frameLines(lines, { tty: true, joined: true }).toString()).to.equal('0\n1\n2\n3\n');
     expect(frameLines([], { tty: false, joined: true })).to.have.length(0);
   });
-  it('keeps the processes of a container', () => {
+  it("keeps only the container's processes", () => {
     const output = 'UID PID CMD\nroot 1 init\nroot 22 sh -c  x y\n';
     expect(selectProcesses(output, new Set([22]))).to.deep.equal({
       Titles: ['UID', 'PID', 'CMD'],
@@ -137,7 +137,7 @@ describe('a bridge between a connection and a process', () => {
     expect(stdout.destroyed).to.equal(false);
   });
 
-  it('lets go at once of a client that hung up before', async () => {
+  it('returns at once for a client that has already disconnected', async () => {
     const connection = new PassThrough();
     const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()];
     connection.destroy();
@@ -155,7 +155,7 @@ describe('a bridge between a connection and a process', () => {
     expect(await outcome).to.equal('left');
   });
 
-  it('ends the input of a client that had ended its side before the process ran', async () => {
+  it('closes stdin if the client closed its side before the process started', async () => {
     const connection = new PassThrough();
     const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()];
     connection.end();

@@ -11,7 +11,7 @@ import { RuntimeFixture } from '../../../../../libs/runtime/src/testing/runtime-
 import { createContainerEngine, type ContainerEngine } from './index.js';
 import { frames, hijack } from './testing/hijack.js';
 
-/** Of the image that `box:1` was built on. */
+/** The ID of the image that `box:1` was built on. */
 const baseId = `sha256:${'b'.repeat(64)}`;
 
 interface Answer {
@@ -120,7 +120,7 @@ describe('container routes', function () {
     return id;
   }
 
-  it('makes, starts, shows, waits for and removes a container', async () => {
+  it('creates, starts, inspects, waits for and removes a container', async () => {
     const id = await create('web', { Cmd: ['/bin/sh', '-c', 'exit 3'], Env: ['A=b'], Labels: { k: 'v' } });
     const waiting = call('POST', `/containers/web/wait?condition=next-exit`);
     expect((await call('POST', `/containers/${id.slice(0, 6)}/start`)).status).to.equal(204);
@@ -173,14 +173,15 @@ describe('container routes', function () {
       undefined,
       'typed\n',
     );
-    // The attach must be there before the start; the server has answered its head by the time this is answered.
+    // The attach must be in place before the start. By the time this request is answered, the server has sent the
+    // attach's response head.
     await call('GET', `/containers/${id}/json`);
     await call('POST', `/containers/${id}/start`);
     const output = frames(await attached);
     expect(output).to.equal('1:first\ntyped\n2:e\n');
   });
 
-  it('gives nothing of a terminal to who wants standard errors alone, and says in plain text why not', async () => {
+  it('sends no terminal output to a client that asks only for stderr, and reports errors as plain text', async () => {
     const id = await create('screen', { Cmd: ['/bin/echo', 'shown'], Tty: true });
     const errors = hijack(socketPath, `/containers/${id}/attach?stream=1&stderr=1`, undefined, '');
     const output = hijack(socketPath, `/containers/${id}/attach?stream=1&stdout=1`, undefined, '');
@@ -190,12 +191,12 @@ describe('container routes', function () {
     const refused = await request('http://engine/containers/nobody/attach', { method: 'POST', dispatcher });
     const { 'content-type': type, 'content-length': length } = refused.headers;
     const answer = [refused.statusCode, type, length, await refused.body.text()];
-    // The CLI prints whatever follows the head: lengths of chunks, too.
+    // The CLI prints everything after the response head, including any chunk sizes.
     const stream = 'application/vnd.docker.raw-stream';
     expect(answer).to.deep.equal([404, stream, '27', 'No such container: nobody\r\n']);
   });
 
-  it('executes with its output, input and exit code', async () => {
+  it('runs an exec with its output, input and exit code', async () => {
     const id = await started('box', 'sleep 60');
     const exec = async (body: object): Promise<string> =>
       (await call('POST', `/containers/${id}/exec`, { AttachStdout: true, AttachStderr: true, ...body })).body
@@ -233,7 +234,7 @@ describe('container routes', function () {
     expect((await call('GET', '/exec/nope/json')).status).to.equal(404);
   });
 
-  it('frames an exec as its starter asks, whatever it was made with', async () => {
+  it('frames an exec as the start request asks, regardless of the create request', async () => {
     const id = await started('box', 'sleep 60');
     const { body } = await call('POST', `/containers/${id}/exec`, {
       Cmd: ['/bin/stty', 'size'],
@@ -271,7 +272,7 @@ describe('container routes', function () {
     expect((await call('GET', `/exec/${run}/json`)).status).to.equal(200);
   });
 
-  it('tells a body that says nothing from one without a program', async () => {
+  it('distinguishes an empty config from one without a command', async () => {
     const messageOf = async (body: object): Promise<unknown> =>
       (await call('POST', '/containers/create', body)).body.message;
     expect(await messageOf({ HostConfig: {} })).to.equal(
@@ -280,14 +281,14 @@ describe('container routes', function () {
     expect(await messageOf({ Image: '' })).to.equal('no command specified');
   });
 
-  it('tells sizes when it is asked to, also of one that has written nothing', async () => {
+  it('reports sizes on request, even for a container that has written nothing', async () => {
     const id = await create('weightless');
     const inspected = (query: string): Promise<Answer> => call('GET', `/containers/${id}/json${query}`);
     expect((await inspected('?size=1')).body).to.have.property('SizeRw', 0);
     expect((await inspected('')).body).to.not.have.any.keys('SizeRw', 'SizeRootFs');
   });
 
-  it('shares the network of a container that is made later', async () => {
+  it('joins the network of a container that is created later', async () => {
     const shares = (name: string): object => ({ NetworkMode: `container:${name}` });
     const id = await create('sharer', { Cmd: ['/bin/sleep', '60'] }, shares('later'));
     const start = (): Promise<Answer> => call('POST', `/containers/${id}/start`);
@@ -307,7 +308,7 @@ describe('container routes', function () {
     expect(fixture.errors.splice(0), 'as the node’s own failure').to.have.length(1);
   });
 
-  it('looks at the body before it looks for the container', async () => {
+  it('validates the body before looking up the container', async () => {
     for (const path of [
       '/containers/nobody/exec',
       '/containers/nobody/update',
@@ -326,7 +327,7 @@ describe('container routes', function () {
     expect((await call('POST', '/exec/nobody/resize?h=tall&w=1')).status).to.equal(400);
   });
 
-  it('shares the memory of a container that lets it, which is looked at when it starts', async () => {
+  it('joins the IPC namespace only of a shareable container, checked at the start', async () => {
     const makeJoiner = (name: string): Promise<string> =>
       create(`joins-${name}`, { Cmd: ['/bin/true'] }, { IpcMode: `container:${name}` });
     await started('open', 'sleep 60', {}, { IpcMode: 'shareable' });
@@ -360,7 +361,7 @@ describe('container routes', function () {
     expect(shown).to.deep.include({ IpcMode: 'shareable' });
   });
 
-  it('forgets a limit of processes when an update says none, but not for clients of before', async () => {
+  it('removes the PID limit when an update asks for none, except for older clients', async () => {
     const id = await started('few', 'sleep 60', {}, { PidsLimit: 32 });
     const update = async (version: string, PidsLimit: number): Promise<unknown> => {
       await request(`http://engine/${version}/containers/${id}/update`, {
@@ -376,7 +377,7 @@ describe('container routes', function () {
     expect(await update('v1.44', -1)).to.deep.equal([0, '']);
   });
 
-  it('lets mounts go from what shows the node its own folder', async () => {
+  it("propagates unmounts into bind mounts of the node's state directory", async () => {
     const bind = (text: string): Promise<Answer> =>
       call('POST', '/containers/create', {
         Image: 'box:1',
@@ -395,7 +396,7 @@ describe('container routes', function () {
     expect(shown[0]).to.deep.include({ Propagation: 'rprivate' });
   });
 
-  it('gives logs, statistics and processes', async () => {
+  it('returns logs, statistics and processes', async () => {
     const id = await started('talk', 'echo one; echo two >&2; sleep 60');
     const logs = async (query: string): Promise<string> => {
       const response = await request(`http://engine/containers/${id}/logs?${query}`, { dispatcher });
@@ -424,7 +425,7 @@ describe('container routes', function () {
     expect(frames(Buffer.from(await response.body.arrayBuffer()))).to.equal('1:a\n');
   });
 
-  it('removes what was made with --rm, and its own volumes with it', async () => {
+  it('removes a --rm container together with its anonymous volumes', async () => {
     const id = await create(
       'gone',
       { Cmd: ['/bin/ls', '/data'], Volumes: { '/data': {} } },
@@ -438,7 +439,7 @@ describe('container routes', function () {
     });
   });
 
-  it('restarts what was made with --rm without removing it', async () => {
+  it('restarts a --rm container without removing it', async () => {
     const id = await started('short', 'sleep 60', {}, { AutoRemove: true });
     expect((await call('POST', `/containers/${id}/restart?t=0`)).status).to.equal(204);
     expect((await call('GET', `/containers/${id}/json`)).body['State']).to.deep.include({
@@ -448,7 +449,7 @@ describe('container routes', function () {
     await eventually('its removal', async () => (await call('GET', `/containers/${id}/json`)).status === 404);
   });
 
-  it('removes by force what is being started', async () => {
+  it('force-removes a container that is starting', async () => {
     const body = { Image: 'box:1', Cmd: ['sleep', '60'], HostConfig: { NetworkMode: 'none' } };
     const { Id: id = '' } = (await call('POST', '/containers/create', body)).body;
     const calls = [call('POST', `/containers/${id}/start`), call('DELETE', `/containers/${id}?force=1`)];
@@ -465,7 +466,7 @@ describe('container routes', function () {
     expect((await call('POST', '/volumes/create', { Name: '../x' })).status).to.equal(400);
   });
 
-  it('refuses what it does not have by name, and what is wrong by field', async () => {
+  it('rejects unsupported features by name, and invalid values by field', async () => {
     const refused = async (change: object, host: object = {}): Promise<[number, string]> => {
       const { status, body } = await call('POST', '/containers/create', {
         Image: 'box:1',
@@ -553,7 +554,7 @@ describe('container routes', function () {
     }
   });
 
-  it('takes volumes from others as they are, those of the last one first', async () => {
+  it('inherits --volumes-from mounts unchanged, and the last source wins', async () => {
     const volume = (Source: string): object => ({
       Mounts: [{ Type: 'volume', Source, Target: '/etc', VolumeOptions: { NoCopy: true } }],
     });

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { losesEarlyOutput, waitMsAt } from './slow-heads.js';
 
-describe('the head start of an answer', () => {
-  it('is for clients in Python, and holds up no others', () => {
+describe('the delay before the first output', () => {
+  it('applies only to Python clients', () => {
     const inPython = [
       'docker-sdk-python/7.1.0',
       'docker-py/1.10.6',
@@ -13,7 +13,7 @@ describe('the head start of an answer', () => {
     expect([...inPython, ...others].filter(losesEarlyOutput)).to.deep.equal(inPython);
   });
 
-  it('is as much longer as the machine is busy, within bounds', () => {
+  it("grows with the machine's load, up to a limit", () => {
     expect([0, 1, 4, 100].map((load) => waitMsAt(20, load))).to.deep.equal([20, 20, 80, 300]);
   });
 });

@@ -25,7 +25,7 @@ describe('web sockets', () => {
     server.close();
   });
 
-  it('give what the client sends, and end both ways when it closes', async () => {
+  it("deliver the client's messages, and end in both directions when it closes", async () => {
     const stream = await opened;
     const long = 'x'.repeat(100_000);
     client.send('typed');
@@ -49,7 +49,7 @@ describe('web sockets', () => {
     expect(code).to.equal(1000);
   });
 
-  it('end the connection of a client that does not answer the closure', async () => {
+  it('close the connection of a client that does not answer the close frame', async () => {
     const silent = connect((server.address() as AddressInfo).port, '127.0.0.1');
     server.removeAllListeners('upgrade');
     server.on('upgrade', (request, connection) => openWebSocket(request, connection).resume().end());
@@ -69,7 +69,7 @@ describe('web sockets', () => {
     await once(silent, 'end');
   });
 
-  it('end at a message that is too long', async () => {
+  it('close on a message that is too long', async () => {
     const stream = await opened;
     const failed = once(stream, 'error');
     client.send(Buffer.alloc(2 * 1024 * 1024));

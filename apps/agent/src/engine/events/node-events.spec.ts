@@ -12,7 +12,7 @@ const state = {
 } as unknown as ContainerState;
 
 describe('NodeEvents', () => {
-  it('tells what happens to containers and images, the last of a container included', () => {
+  it("emits container and image events, including a container's last one", () => {
     let onContainer: ((event: RuntimeEvent) => void) | undefined;
     let onImage: ((event: ImageEvent) => void) | undefined;
     let present = true;

@@ -244,7 +244,7 @@ describe('FrontDoor', () => {
     await new Promise<void>((resolve) => manager?.listen(config.managerSocket, resolve));
   }
 
-  it('answers pings with what clients negotiate by', async () => {
+  it('answers pings with the headers that clients use to negotiate', async () => {
     const answer = await call('GET', '/_ping');
     expect([answer.status, answer.body]).to.deep.equal([200, 'OK']);
     expect(answer.headers).to.deep.include({
@@ -258,7 +258,7 @@ describe('FrontDoor', () => {
     expect([head.status, head.body, head.headers['api-version']]).to.deep.equal([200, '', '1.52']);
   });
 
-  it('keeps its socket to root and the group, and takes over a dead one', async () => {
+  it('restricts its socket to root and the group, and replaces a stale socket', async () => {
     expect((statSync(config.apiSocket).mode & 0o777).toString(8)).to.equal('660');
     const second = openDoor();
     const refusal = await second.start().then(
@@ -269,7 +269,7 @@ describe('FrontDoor', () => {
     expect(existsSync(config.apiSocket)).to.equal(true);
   });
 
-  it('tells a worker`s client that it is not a manager', async () => {
+  it('tells a client on a worker that the node is not a manager', async () => {
     for (const path of [
       '/services',
       '/v1.41/tasks?filters={}',
@@ -286,7 +286,7 @@ describe('FrontDoor', () => {
     }
   });
 
-  it('brings the node to a cluster and out of it, manager or not', async () => {
+  it('handles init, join and leave itself, with or without a manager', async () => {
     expect((await call('POST', '/swarm/init', { AdvertiseAddr: '10.0.0.1' })).body).to.equal(
       'n1 at 10.0.0.1',
     );
@@ -304,7 +304,7 @@ describe('FrontDoor', () => {
     });
   });
 
-  it('passes to the manager what is the cluster`s, and containers that are elsewhere', async () => {
+  it('forwards cluster requests and containers on other nodes to the manager', async () => {
     await startManager();
     expect((await call('GET', '/v1.50/nodes')).body).to.deep.equal([{ ID: 'n1' }]);
     expect((await call('GET', '/containers/here/json')).body).to.have.property('Id', 'here');
@@ -324,7 +324,7 @@ describe('FrontDoor', () => {
     manager = createServer((request, response) => {
       asked.push(`${request.method} ${request.url}`);
       request.resume();
-      // The first question comes while it reads its log.
+      // The first poll arrives while the manager is still reading its log.
       response.statusCode = asked.length === 2 ? 503 : 200;
       response.end();
     });
@@ -333,7 +333,7 @@ describe('FrontDoor', () => {
     expect(asked).to.deep.equal(['POST /swarm/unlock', 'GET /swarm', 'GET /swarm']);
   });
 
-  it('refuses a body over the limit before it is sent on', async () => {
+  it('rejects an oversized body before forwarding it', async () => {
     await startManager();
     const headers = { 'content-type': 'application/json', 'content-length': jsonBodyBytesMax + 1 };
     const to = { socketPath: config.apiSocket, method: 'POST', path: '/services/create', headers };
@@ -347,7 +347,7 @@ describe('FrontDoor', () => {
     request.destroy();
   });
 
-  it('says so when its manager does not answer, and still tells of itself', async () => {
+  it('reports an unresponsive manager, and still serves its own info', async () => {
     status = { ...status, role: 'manager' };
     const answer = await call('GET', '/services');
     expect([answer.status, answer.body]).to.deep.equal([
@@ -358,7 +358,7 @@ describe('FrontDoor', () => {
     expect((await call('GET', '/events?until=1&since=0')).body).to.deep.include({ Type: 'container' });
   });
 
-  it('answers what Docker has and this version has not with 501, and nonsense with 404', async () => {
+  it('returns 501 for unimplemented Docker routes, and 404 for unknown ones', async () => {
     const answer = await call('PUT', '/v1.50/volumes/a?version=1');
     expect(answer.status).to.equal(501);
     expect(answer.body).to.have.property('message').that.contains('is not implemented yet');
@@ -405,7 +405,7 @@ describe('FrontDoor', () => {
       });
     }
 
-    it('lets managers drive the engine, workers fetch images, and nobody else in', async () => {
+    it('lets managers control the engine and workers fetch images, and rejects everyone else', async () => {
       const certify = await authority();
       const own = await certify('n1', 'manager');
       const identity = (material: Material) => ({
@@ -416,7 +416,7 @@ describe('FrontDoor', () => {
         address: config.address,
         port: config.enginePort,
       });
-      // Found at the last moment: until it is used, another process may take it.
+      // Choose the port at the last moment, because another process may take it until it is bound.
       config = { ...config, enginePort: await freePort() };
       await door.useIdentity(identity(own));
       const fromManager = await certify('n2', 'manager');
@@ -433,7 +433,7 @@ describe('FrontDoor', () => {
       expect((await ask(fromManager, nodeHealth)).body).to.have.keys('nowMs', 'disk', 'heard');
       expect((await ask(fromWorker, nodeHealth)).status).to.equal(403);
       expect((await ask(fromManager, clusterHealth)).status).to.equal(403);
-      // The manager's API beside it, but nothing that is private to this machine.
+      // Managers can reach the API of this node's manager, but not its private routes.
       await startManager();
       expect((await ask(fromManager, '/_enxame/manager/v1.50/nodes')).body).to.deep.equal([{ ID: 'n1' }]);
       for (const path of ['/_enxame/info', '/v1.50/_enxame/info', '//_enxame/info']) {
@@ -454,11 +454,11 @@ describe('FrontDoor', () => {
       await door.useIdentity(identity(await certify('n1', 'manager')));
       expect((await ask(fromWorker, '/v2/')).status).to.equal(200);
 
-      // A machine that lost its power says no farewell: both ends look for each other.
+      // A machine that loses power does not close its connections, so both ends need TCP keep-alive.
       const tls = { ...fromManager, servername: 'n1' };
       const connection = await connectTo({ host: '127.0.0.1', port: config.enginePort, tls }, 10_000);
       const ends = `( sport = ${config.enginePort} or dport = ${config.enginePort} )`;
-      // An end shows another timer until the last bytes of its handshake are acknowledged.
+      // A socket shows a different timer until the last bytes of its handshake are acknowledged.
       await eventually('keep-alive at both ends', async () => {
         const timers = execFileSync('ss', ['-tnoH', 'state', 'established', ends], { encoding: 'utf8' });
         return timers.match(/timer:\(keepalive/g)?.length === 2;

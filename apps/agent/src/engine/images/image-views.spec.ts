@@ -2,7 +2,7 @@ import type { Image } from '#libs/images';
 import { expect } from 'chai';
 import { presentHistory } from './image-views.js';
 
-/** As many steps as the letters of its id. */
+/** Returns an image with one history step for each letter of its ID. */
 function image(id: string, more: object = {}): Image {
   const history = [...id].map((letter) => ({ created_by: letter }));
   return { id, history, layers: [], tags: [], ...more } as unknown as Image;
@@ -16,7 +16,7 @@ describe('the history of an image', () => {
       step['Tags'],
     ]);
 
-  it('names the images that it was built on, where they are here', () => {
+  it('names the parent images that exist on this node', () => {
     const lowest = image('ab', { tags: ['base:1'] });
     const middle = image('abc', { parent: 'ab' });
     const top = image('abcd', { parent: 'abc', tags: ['top:1'] });
@@ -32,7 +32,7 @@ describe('the history of an image', () => {
     ]);
   });
 
-  it('names no image but its own for steps of BuildKit, which makes none for them', () => {
+  it('names no parent images for BuildKit steps, because BuildKit creates none', () => {
     const history = [{ created_by: 'a' }, { created_by: 'b', comment: 'buildkit.dockerfile.v0' }];
     expect(shown(image('ab', { history, parent: 'a' }), image('a'))).to.deep.equal([
       ['ab', 'b', []],

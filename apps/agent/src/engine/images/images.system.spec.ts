@@ -124,7 +124,7 @@ describe('images between nodes', () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it('serves what it has by name and by digest, in parts, and nothing else', async () => {
+  it('serves its images by name, by digest and by range, and nothing else', async () => {
     const dispatcher = new Agent({ connect: peer.tls });
     const get = async (
       path: string,
@@ -164,7 +164,7 @@ describe('images between nodes', () => {
     await dispatcher.close();
   });
 
-  it('brings an image that only another node has, by name and by digest', async () => {
+  it('pulls an image that only another node has, by name and by digest', async () => {
     const described = await far.describeRemote('enxame/hello:1', undefined, clusterOf([peer]));
     const pulled = await far.pull(`enxame/hello:1@${described.digest}`, { cluster: clusterOf([peer]) });
     expect(pulled.manifestDigest).to.equal(described.digest);
@@ -210,7 +210,7 @@ describe('images between nodes', () => {
     }
   });
 
-  it('goes past peers that are dead, silent, strange or without the image', async () => {
+  it('skips peers that are dead, unresponsive, untrusted or without the image', async () => {
     const sockets = new Set<Socket>();
     const silent = createNetServer((socket) => sockets.add(socket));
     await new Promise<void>((fulfil) => silent.listen(0, '127.0.0.1', fulfil));
@@ -364,7 +364,7 @@ describe('image routes', () => {
     expect(store.list()).to.deep.equal([]);
   });
 
-  it('tells failures by status, or in the last line when it has begun', async () => {
+  it('reports failures by HTTP status, or in the last line once streaming has begun', async () => {
     const broken = await request(`${host.replace('tcp:', 'http:')}/images/load`, {
       method: 'POST',
       body: 'no archive',

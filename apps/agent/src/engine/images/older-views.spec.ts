@@ -16,7 +16,7 @@ describe('an image for clients of earlier API versions', () => {
     lastTaggedAtMs: 0,
   } as unknown as Image;
 
-  it('has a size twice before 1.44, and names for a nameless one before 1.43', () => {
+  it('has VirtualSize before 1.44, and placeholder names for an unnamed image before 1.43', () => {
     const shown = presentSummary(image);
     const nameless = { RepoTags: ['<none>:<none>'], RepoDigests: ['<none>@<none>'] };
     expect(summaryFor([1, 44], image)).to.deep.equal(shown);
@@ -40,7 +40,7 @@ describe('an image for clients of earlier API versions', () => {
     expect(imageFor([1, 49], image).Config).to.include({ Hostname: '', Tty: false, Image: '' });
   });
 
-  it('has the configuration of the step that made it, in every version', () => {
+  it('has the ContainerConfig of the step that created it, in every version', () => {
     const shown = presentImage(image);
     const made = { ...shown.Config, Cmd: ['|1', 'version=1', '/bin/sh', '-c', 'make'] };
     expect(imageFor([1, 50], image)).to.deep.equal({ ...shown, ContainerConfig: made });

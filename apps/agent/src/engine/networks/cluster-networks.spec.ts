@@ -18,7 +18,7 @@ function interfaceOn(network: string, attachmentId?: string): ContainerInterface
   } as unknown as ContainerInterface;
 }
 
-/** A node with one running container, in a cluster whose leader gives every place it hears of the same address. */
+/** A node with one running container, in a cluster whose leader assigns the same address to every claim. */
 class World {
   readonly networks = new Set(['front', 'back']);
   readonly told: string[][] = [];
@@ -85,8 +85,8 @@ class World {
   }
 }
 
-describe('containers of a node on networks of the cluster', () => {
-  it('keep the places they have while they get another, and give up what they leave', async () => {
+describe("a node's containers on cluster networks", () => {
+  it('keep their attachments while joining another network, and release those that they leave', async () => {
     const world = new World();
     const { config } = world.container;
     const [link] = await world.cluster.join(config, [interfaceOn('back')], config.network.interfaces);
@@ -97,7 +97,7 @@ describe('containers of a node on networks of the cluster', () => {
     expect(world.told).to.deep.equal([['front', 'back'], ['front', 'back'], ['front', 'back'], []]);
   });
 
-  it('claim the same place after their agent was killed, or none when they were only about to start', () => {
+  it('claim the same attachment after an agent restart, or none if they were only about to start', () => {
     const world = new World();
     const { container, cluster } = world;
     const link = { ...interfaceOn('front', 'first'), address: '10.0.0.9' };
@@ -115,19 +115,19 @@ describe('containers of a node on networks of the cluster', () => {
     expect(cluster.claims()).to.deep.equal([]);
   });
 
-  it('move to each address that is another one after the absence of their node', async () => {
+  it('move to every address that was reassigned while their node was away', async () => {
     const world = new World();
     world.container.pid = 7;
     const links = ['front', 'back'].map((id) => ({ ...interfaceOn(id, `at ${id}`), address: '10.0.0.5' }));
     world.have(links);
-    // The next change in the container's turn finds all of it done.
+    // Wait for the queued move to finish.
     await new Promise((resolve) => setImmediate(resolve));
     const { interfaces } = world.container.config.network;
     expect(interfaces.map(({ address }) => address)).to.deep.equal(['10.0.0.9', '10.0.0.9']);
     expect(world.plugged).to.deep.equal(['front', 'back']);
   });
 
-  it('are not waited for where their network is no more', async () => {
+  it('fail at once if their network has been removed', async () => {
     const world = new World();
     world.networks.delete('back');
     const refusal = await world.cluster

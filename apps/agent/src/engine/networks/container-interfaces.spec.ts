@@ -14,7 +14,7 @@ describe('interfaces of a container', () => {
       (each) => `${each.name}${each.defaultRoute ? ' IPv4' : ''}${each.ipv6?.defaultRoute ? ' IPv6' : ''}`,
     );
 
-  it('have one way out for each address family', () => {
+  it('have one default route for each address family', () => {
     const first = link('eth0', { defaultRoute: true });
     expect(waysOut(link('eth0'), link('eth1', { ipv6 }), link('eth2', { ipv6 }))).to.deep.equal([
       'eth0 IPv4',
@@ -44,7 +44,7 @@ describe('interfaces of a container', () => {
     ]);
   });
 
-  it('are found by what is said of their network, which a short name is not the beginning of', () => {
+  it('are found by network name, ID or ID prefix, but a short name is not taken for a prefix', () => {
     const id = 'db0c1de2f3a4b5c6';
     const own = link('eth0', { network: { id, name: 'front', aliases: [], isAddressAsked: false } });
     const config = { network: { interfaces: [own] } } as unknown as ContainerConfig;
@@ -55,7 +55,7 @@ describe('interfaces of a container', () => {
     expect(find('db')).to.equal(undefined);
   });
 
-  it('are numbered whatever they are called', () => {
+  it('get a free index regardless of their names', () => {
     expect(freeIndex([link('eth0'), link('lan2'), link('eth1')])).to.equal(3);
     expect(freeIndex([link('wan1')])).to.equal(0);
   });

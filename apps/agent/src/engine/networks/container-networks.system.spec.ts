@@ -25,14 +25,14 @@ const front = {
 };
 const idOf = (name: string): ContainerId => name.repeat(64) as ContainerId;
 
-/** A node with the network `front`, in a cluster whose leader takes a moment to say what it does not know. */
+/** A node with the network `front`, in a cluster whose leader takes a moment to answer that a network is unknown. */
 class World {
   readonly folder = mkdtempSync(join(tmpdir(), 'enxame-places-'));
   readonly containers = new Map<string, ContainerState>();
   readonly list = new LocalNetworks(this.folder);
   readonly networks: ContainerNetworks;
   isReady = false;
-  /** Called when somebody looks at ports. */
+  /** Called when ports are checked. */
   onPorts = (): void => undefined;
 
   constructor() {
@@ -90,7 +90,7 @@ class World {
   }
 }
 
-describe('places of containers on networks of their node', () => {
+describe("containers on their node's local networks", () => {
   const world = new World();
   after(() => rmSync(world.folder, { recursive: true }));
   const outcomes = async (work: Promise<unknown>[]): Promise<string[]> =>
@@ -98,12 +98,12 @@ describe('places of containers on networks of their node', () => {
       each.status === 'fulfilled' ? 'done' : describeError(each.reason),
     );
 
-  it('are waited for while the node has only just started', async () => {
+  it('wait for the network of a node that has only just started', async () => {
     const { interfaces } = await world.networks.attach(idOf('0'), [{ network: 'front', aliases: [] }]);
     expect(interfaces[0]?.address).to.equal('10.9.0.2');
   });
 
-  it('have addresses of their own, whatever else is being looked for', async () => {
+  it('get distinct addresses, even while another network is being looked up', async () => {
     const attach = (name: string): Promise<unknown> =>
       world.networks.attach(idOf(name), [
         { network: 'front', aliases: [], address: '10.9.0.7' },
@@ -112,7 +112,7 @@ describe('places of containers on networks of their node', () => {
     expect(await outcomes([attach('1'), attach('2')])).to.deep.equal(['done', 'Address already in use']);
   });
 
-  it('have ports of their own, when two are made at once and a program has the first', async () => {
+  it('get distinct ports when two are created at once and a program has the first port', async () => {
     const server = createServer().listen(0, '0.0.0.0');
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
@@ -128,7 +128,7 @@ describe('places of containers on networks of their node', () => {
     expect(chosen).to.not.include(port);
   });
 
-  it('are all that running containers keep when the node leaves its cluster', async () => {
+  it('keep only their local networks if they are running when the node leaves its cluster', async () => {
     const own = { address: '10.9.0.3', network: { id: front.id, name: front.name, aliases: [] } };
     const shared = { address: '10.0.1.3', network: { id: 'n9', name: 'shared', aliases: [], cluster: {} } };
     for (const [name, pid] of [
@@ -143,11 +143,11 @@ describe('places of containers on networks of their node', () => {
     const placesOf = (name: string): unknown[] | undefined =>
       world.containers.get(idOf(name))?.config.network.interfaces.map(({ network }) => network?.name);
     expect(placesOf('5')).to.deep.equal([front.name]);
-    // One that does not run looks for its networks at its next start.
+    // A stopped container looks up its networks at its next start.
     expect(placesOf('6')).to.deep.equal(['shared', front.name]);
   });
 
-  it('may have any port of an address that is not there: the start says so', async () => {
+  it('get any port on an address that the node lacks, and then fail to start', async () => {
     const bindings = { '80/tcp': [{ HostIp: '192.0.2.1', HostPort: '' }] };
     const request = { bindings, publishAll: false, exposed: [] };
     const [port] = await world.networks.ports.choose(idOf('5'), request, []);
@@ -157,7 +157,7 @@ describe('places of containers on networks of their node', () => {
     );
   });
 
-  it('have a port alone, when two start at once', async () => {
+  it('do not both get a port when two start at once', async () => {
     const port: ContainerPort = { protocol: 'sctp', containerPort: 80, hostPort: 7 };
     const starts = ['6', '7'].map((name) => world.networks.beforeStart(world.have(name, [port])));
     const [first, second] = await outcomes(starts);
@@ -165,7 +165,7 @@ describe('places of containers on networks of their node', () => {
     expect(second).to.include('Bind for 0.0.0.0:7 failed: port is already allocated');
   });
 
-  it('have another port of their range when somebody has theirs by now', async () => {
+  it('get another port in their range if theirs has been taken meanwhile', async () => {
     const port: ContainerPort = { protocol: 'sctp', containerPort: 80, hostPort: 9 };
     const inspect = { hostConfig: { PortBindings: { '80/sctp': [{ HostPort: '9-10' }] } } };
     const ports = (name: string): number[] | undefined =>
@@ -178,7 +178,7 @@ describe('places of containers on networks of their node', () => {
     expect(await outcomes([start('c')])).to.deep.equal(['all ports are allocated']);
   });
 
-  it('are others when a container that does not run is connected again', async () => {
+  it('get new settings when they are connected again while stopped', async () => {
     const { id } = world.have('d', [], front);
     const connect = (address: string): Promise<ContainerInterface> =>
       world.networks.connect(id, { network: 'front', aliases: [address], address });
@@ -191,7 +191,7 @@ describe('places of containers on networks of their node', () => {
     ]);
   });
 
-  it('are given to a container that has just ended for its next start, and to one that runs in truth', async () => {
+  it('are connected for the next start if they have just exited, and at once if they are really running', async () => {
     const { pid } = spawnSync('true');
     const outcome = (name: string, first: number): Promise<string[]> => {
       const { id } = world.have(name, []);
@@ -204,7 +204,7 @@ describe('places of containers on networks of their node', () => {
     expect(await outcome('9', process.pid)).to.deep.equal(['no such namespace']);
   });
 
-  it('are on no network that is removed while they start', async () => {
+  it('fail to start if their network is removed meanwhile', async () => {
     const port: ContainerPort = { protocol: 'sctp', containerPort: 80, hostPort: 8 };
     world.onPorts = () => world.list.remove(front.id);
     const start = world.networks.beforeStart(world.have('8', [port], front));

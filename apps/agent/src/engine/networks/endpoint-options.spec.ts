@@ -6,8 +6,8 @@ const link = { name: 'eth1', address: '10.0.0.5' } as ContainerInterface;
 const ifname = 'com.docker.network.endpoint.ifname';
 const sysctls = 'com.docker.network.endpoint.sysctls';
 
-describe("options of a container's place on a network", () => {
-  it('set what the kernel keeps for its interface', () => {
+describe("endpoint options of a container's interface", () => {
+  it("set the interface's sysctls", () => {
     const options = {
       [sysctls]: 'net.ipv4.conf.IFNAME.log_martians=1,net.ipv6.conf.ifname.accept_ra=2',
       'words.of.others': 'x',
@@ -20,14 +20,14 @@ describe("options of a container's place on a network", () => {
     expect(withOptions(link, undefined)).to.equal(link);
   });
 
-  it('give it a name, and it stays the one it is', () => {
+  it('rename the interface and keep its index', () => {
     const options = { [ifname]: 'lan7', [sysctls]: 'net.ipv4.conf.IFNAME.log_martians=1' };
     const named = withOptions(link, options);
     expect(named).to.include({ name: 'lan7', index: 1 });
     expect(named.sysctls).to.deep.equal({ 'net/ipv4/conf/lan7/log_martians': '1' });
   });
 
-  it('are refused when they are about anything else', () => {
+  it('reject other sysctls and invalid interface names', () => {
     for (const value of [
       'net.ipv4.ip_forward=1',
       'kernel.msgmax.IFNAME.x=1',

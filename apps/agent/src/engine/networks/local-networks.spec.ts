@@ -39,7 +39,7 @@ describe('networks of one node', () => {
   const folder = mkdtempSync(join(tmpdir(), 'enxame-networks-'));
   after(() => rmSync(folder, { recursive: true }));
 
-  it('are there again after a restart, and found by name, id and the beginning of an id', () => {
+  it('survive a restart, and are found by name, ID and ID prefix', () => {
     const networks = new LocalNetworks(folder);
     networks.load(silent);
     const [mine, gone] = [networkNamed('mine'), networkNamed('gone')];
@@ -55,7 +55,7 @@ describe('networks of one node', () => {
     expect(later.find('gone')).to.equal(undefined);
   });
 
-  it('may be called as the ids of several others begin', () => {
+  it("may have a name that is a prefix of several other networks' IDs", () => {
     const other = new LocalNetworks(mkdtempSync(join(folder, 'other-')));
     for (const name of ['one', 'two']) other.add({ ...networkNamed(name), id: `ab-${name}` });
     expect(words(() => other.find('ab'))).to.equal('network ab is ambiguous (2 matches found on name)');
@@ -63,7 +63,7 @@ describe('networks of one node', () => {
     expect(other.find('ab')?.name).to.equal('ab');
   });
 
-  it('are set aside and told of when their file is damaged', () => {
+  it('move a damaged file aside and log it', () => {
     const file = join(folder, 'local-networks.json');
     writeFileSync(file, '');
     const told: unknown[] = [];
@@ -74,7 +74,7 @@ describe('networks of one node', () => {
     expect(existsSync(`${file}.damaged`)).to.equal(true);
   });
 
-  it('have the node under their first address, or the one that was asked for', () => {
+  it('use their first address as the gateway, or the requested one', () => {
     expect(gatewayIn('172.18.0.0/16', undefined)).to.equal('172.18.0.1');
     expect(gatewayIn('10.1.2.0/24', '10.1.2.200')).to.equal('10.1.2.200');
     expect(words(() => gatewayIn('10.1.2.0/24', '10.1.3.1'))).to.include(
@@ -87,7 +87,7 @@ describe('networks of one node', () => {
     }
   });
 
-  it('are refused with all that is wrong in their addresses at once', () => {
+  it('report all address errors at once', () => {
     const table: [string, Parameters<typeof checkAddresses>[0], string][] = [
       ['a range of the subnet', { Subnet: '10.1.0.0/16', IPRange: '10.1.5.0/24', Gateway: '10.1.5.254' }, ''],
       ['no subnet', { Gateway: '10.1.0.1' }, 'invalid subnet : invalid CIDR block notation'],
@@ -111,7 +111,7 @@ invalid auxiliary address router: parent subnet 10.1.2.0/24 doesn't contain this
     }
   });
 
-  it('show the kernel where running containers are, how they are called and which ports lead to them', () => {
+  it('give the kernel the addresses, names and ports of running containers', () => {
     const network = { ...networkNamed('mine'), id: 'n1' };
     const link = {
       address: '172.18.0.5',
@@ -149,7 +149,7 @@ invalid auxiliary address router: parent subnet 10.1.2.0/24 doesn't contain this
     expect(alone?.ports, 'on an internal network').to.deep.equal([]);
   });
 
-  it('know which addresses are taken, also one that two have', () => {
+  it('track taken addresses, including one that two containers share', () => {
     const [first, second] = ['a', 'b'] as ContainerId[];
     const taken = new TakenAddresses();
     taken.set(first!, ['172.17.0.2', '172.18.0.2']);
@@ -162,7 +162,7 @@ invalid auxiliary address router: parent subnet 10.1.2.0/24 doesn't contain this
     expect(known.filter((address) => taken.has(address))).to.deep.equal(['172.18.0.3']);
   });
 
-  it('trouble the kernel only with what changes, and again after a failure', async () => {
+  it('update the kernel only on a change, and again after a failure', async () => {
     const applied: unknown[] = [];
     let fails = false;
     let listener: (event: RuntimeEvent) => void = () => undefined;

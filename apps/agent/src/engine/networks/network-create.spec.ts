@@ -24,7 +24,7 @@ const refusal = (body: Partial<LocalNetworkCreateDto>): Promise<string> =>
   make(body).then((record) => `no refusal: ${JSON.stringify(record)}`, describeError);
 
 describe('a new network of one node', () => {
-  it('is switched, unless its containers are kept apart or the site uses its subnet', async () => {
+  it('is switched, unless its containers are isolated or the site uses its subnet', async () => {
     const closed = { 'com.docker.network.bridge.enable_icc': 'false' };
     const named = { 'com.docker.network.bridge.name': 'br-shop' };
     const cases: [Partial<LocalNetworkCreateDto>, LocalNetworkRecord['bridge']][] = [
@@ -39,7 +39,7 @@ describe('a new network of one node', () => {
       expect((await make(body)).bridge, JSON.stringify(body)).to.deep.equal(bridge);
   });
 
-  it('has addresses of both families when it is to have IPv6', async () => {
+  it('has addresses of both families if IPv6 is enabled', async () => {
     const { subnet, gateway, ipv6 } = await make({
       EnableIPv6: true,
       IPAM: {
@@ -77,17 +77,17 @@ describe('a new network of one node', () => {
     });
   });
 
-  it('keeps options of its addresses where there were any', async () => {
+  it('keeps its IPAM options, if it has any', async () => {
     expect(await make({ IPAM: { Options: {} } })).to.deep.include({ ipamOptions: {} });
     expect(await make({ IPAM: { Config: [] } })).to.not.have.property('ipamOptions');
   });
 
-  it('is called by the name of a bridge', async () => {
+  it('uses the requested bridge name', async () => {
     const { bridge } = await make({ Options: { 'com.docker.network.bridge.name': 'br-spec' } });
     expect(bridge).to.deep.equal({ device: 'br-spec', isMade: true, isSwitched: true });
   });
 
-  it('leads nowhere when a device must be made for it', async () => {
+  it('is internal if it needs a dummy parent device', async () => {
     const { id, internal, parent } = await make({ Driver: 'macvlan' });
     expect({ internal, parent }).to.deep.equal({
       internal: true,
@@ -95,7 +95,7 @@ describe('a new network of one node', () => {
     });
   });
 
-  it('beyond a device may have several subnets, or no addresses at all', async () => {
+  it('may have several subnets, or no addresses at all, on a parent device', async () => {
     const Config = [
       { Subnet: '10.7.0.0/24', IPRange: '10.7.0.16/28' },
       { Subnet: 'fd07::/64' },
@@ -111,7 +111,7 @@ describe('a new network of one node', () => {
     expect([isIpv6Only, ipv6]).to.deep.equal([true, undefined]);
   });
 
-  it('is refused by what is wrong or missing', async () => {
+  it('is rejected with an error that names what is invalid or unsupported', async () => {
     const subnets = (...Subnet: string[]): Partial<LocalNetworkCreateDto> => ({
       EnableIPv6: true,
       IPAM: { Config: Subnet.map((each) => ({ Subnet: each })) },

@@ -4,7 +4,7 @@ import { useNotices } from './network-events.js';
 
 const ids = { bridge: 'b1', host: 'h1', none: 'n1' };
 
-describe('what a start says of networks', () => {
+describe("network events at a container's start", () => {
   const told = (network: object, more: object = {}): string[] =>
     useNotices('connect', { id: 'c1', labels: {}, network, ...more } as ContainerConfig, ids).map(
       ({ action, id, attributes = {} }) =>
@@ -13,7 +13,7 @@ describe('what a start says of networks', () => {
   const on = (id: string, more: object = {}): object => ({ network: { id, name: `${id}-name`, ...more } });
   const routed = (...interfaces: object[]): object => ({ mode: 'routed', interfaces });
 
-  it('is one event for each, with its driver', () => {
+  it('are emitted once for each network, with its driver', () => {
     const beyond = { parent: { kind: 'macvlan bridge' }, ...on('lan') };
     expect(told(routed({}, on('own'), on('shared', { cluster: {} }), beyond))).to.deep.equal([
       'connect b1 bridge bridge c1',
@@ -25,7 +25,7 @@ describe('what a start says of networks', () => {
     expect(told({ mode: 'none' })).to.deep.equal(['connect n1 none null c1']);
   });
 
-  it('is nothing for tasks, and for who shares the network of another', () => {
+  it("are not emitted for tasks, or for containers that share another's network", () => {
     expect(told(routed({}), { labels: { 'com.docker.swarm.task.id': 't' } })).to.deep.equal([]);
     expect(told(routed({}), { namespaces: { network: 'container:x' } })).to.deep.equal([]);
   });

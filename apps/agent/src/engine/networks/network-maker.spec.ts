@@ -8,7 +8,7 @@ import { LocalNetworks } from './local-networks.js';
 import { NetworkConfigs } from './network-configs.js';
 import { NetworkMaker } from './network-maker.js';
 
-describe('networks that a node makes', () => {
+describe('networks that a node creates', () => {
   const folder = mkdtempSync(join(tmpdir(), 'enxame-network-maker-'));
   after(() => rmSync(folder, { recursive: true }));
 
@@ -52,7 +52,7 @@ describe('networks that a node makes', () => {
     spec: { Name: name, Labels: { floor: '2' } },
   });
 
-  it('keeps settings, and makes networks from them', async () => {
+  it('stores configuration networks, and creates networks from them', async () => {
     const IPAM = { Config: [{ Subnet: '10.9.0.0/24' }] };
     await maker.create({ Name: 'settings', ConfigOnly: true, Internal: true, IPAM, Labels: { a: 'b' } });
     expect(networks.list(), 'settings are no network').to.deep.equal([]);
@@ -74,7 +74,7 @@ describe('networks that a node makes', () => {
     told.splice(0);
   });
 
-  it('refuses settings that are not there, or are given twice', async () => {
+  it('rejects a missing configuration network, and settings that are given twice', async () => {
     const from = { ConfigFrom: { Network: 'settings' } };
     expect(await refusal(maker.create({ Name: 'n', ConfigFrom: { Network: 'none' } }))).to.include(
       '"none" not found',
@@ -85,7 +85,7 @@ describe('networks that a node makes', () => {
     expect(await refusal(maker.create({ Name: 'settings' }))).to.include('already exists');
   });
 
-  it("has its part of a cluster's network as long as a container does", async () => {
+  it('keeps its instance of a cluster network as long as a container uses it', async () => {
     const id = 'c1' as ContainerId;
     const names = (): string[] => networks.list().map(({ name }) => name);
     await Promise.all([

@@ -47,12 +47,12 @@ describe('options of networks', () => {
       ));
   }
 
-  it('may ask for IPv6 as Compose files of before', () => {
+  it('may enable IPv6 as older Compose files do', () => {
     expect(asksForIpv6({ 'com.docker.network.enable_ipv6': 'true' })).to.equal(true);
     expect(asksForIpv6({})).to.equal(false);
   });
 
-  it('say how macvlan and ipvlan lie beyond a device, in one mode that there is', () => {
+  it('set the parent device and a valid mode for macvlan and ipvlan', () => {
     expect(parentOptionsOf('macvlan', { parent: 'eth1' })).to.deep.equal({
       device: 'eth1',
       kind: 'macvlan bridge',
@@ -65,7 +65,7 @@ describe('options of networks', () => {
   });
 });
 
-describe('the bridge that a network is called by', () => {
+describe("a network's named bridge", () => {
   const taken = { id: 'n0', name: 'old', subnet: '10.0.0.0/24', gateway: '10.0.0.1', internal: false };
   const networks = [{ ...taken, bridge: { device: 'br5', isMade: true } }];
   const find = (device: string, hasIpv6 = false): string =>
@@ -75,7 +75,7 @@ describe('the bridge that a network is called by', () => {
         { networks, hasIpv6, ownDevice: undefined, hasDevice: (name) => name === 'br0' },
       ),
     );
-  it('is made for it, or there already, and of one network alone', () => {
+  it('is created or reused, and belongs to only one network', () => {
     expect(find('br1', true)).to.equal('{"device":"br1","isMade":true}');
     expect(find('br0')).to.equal('{"device":"br0","isMade":false}');
     expect(find('br0', true)).to.include('IPv6 on an existing bridge');
@@ -83,7 +83,7 @@ describe('the bridge that a network is called by', () => {
   });
 });
 
-describe('the device that a network lies beyond', () => {
+describe("a network's parent device", () => {
   const kind = 'macvlan bridge';
   const taken = {
     id: 'n0',

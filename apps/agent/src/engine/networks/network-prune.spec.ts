@@ -16,7 +16,7 @@ function shown(name: string, change: object = {}): object {
 }
 
 describe('docker network prune', () => {
-  it("takes the cluster's along, but for the ingress network and what is used after all", async () => {
+  it('also removes cluster networks, except ingress and those that turn out to be in use', async () => {
     const asked: string[] = [];
     const call: CallCluster = (method, path) => {
       asked.push(`${method} ${path.split('?')[0]}`);

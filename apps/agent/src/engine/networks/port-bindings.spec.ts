@@ -82,7 +82,7 @@ describe('port bindings', () => {
     it(what, () => expect(words(request)).to.equal(expected));
   }
 
-  it('are shown for both families where the node or the container has both, and lead to none beyond a device', () => {
+  it('are shown for both families if the node or the container has both, and not at all on a parent device', () => {
     const port: ContainerPort = { protocol: 'tcp', containerPort: 80, hostPort: 8080 };
     const ipv4 = { address: '10.0.0.5' } as ContainerInterface;
     const both = { ...ipv4, ipv6: { address: 'fd00::5' } } as ContainerInterface;
@@ -114,13 +114,13 @@ describe('port bindings', () => {
     expect(asked('::1', 'sctp', both)).to.throw('cannot publish SCTP ports on ::1');
   });
 
-  it('are found one by one for tens of thousands', () => {
+  it('are allocated for tens of thousands of ports', () => {
     const exposed = Array.from({ length: 20_000 }, (_none, at) => `${at + 1}/udp`);
     const ports = portsOf({ bindings: {}, publishAll: true, exposed }, () => false);
     expect(ports.at(-1)).to.deep.equal({ protocol: 'udp', containerPort: 20_000, hostPort: 52_767 });
   });
 
-  it('say so when a range has no free port', () => {
+  it('fail if a range has no free port', () => {
     const full = (): ContainerPort[] =>
       portsOf({ bindings: { '80/tcp': at('8000-8001') }, publishAll: false, exposed: [] }, () => true);
     expect(full).to.throw('all ports are allocated');

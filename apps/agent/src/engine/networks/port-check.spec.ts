@@ -28,7 +28,7 @@ describe('a port of the node', () => {
     }
   }
 
-  it('is none of an address that the node has not', async () => {
+  it('is unavailable on an address that the node does not have', async () => {
     const port = { protocol: 'udp', hostAddress: '192.0.2.77', hostPort: 9, containerPort: 9 } as const;
     expect(await bindFailure(port)).to.equal('cannot assign requested address');
   });

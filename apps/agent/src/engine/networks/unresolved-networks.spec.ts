@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { isUnresolved, type AttachRequest } from './container-interfaces.js';
 import { unresolvedInterface, requestOfUnresolved } from './unresolved-networks.js';
 
-describe('a place on a network that is made later', () => {
-  it('keeps all that was asked for', () => {
+describe('an interface on a network that is created later', () => {
+  it('keeps the whole request', () => {
     const plain: AttachRequest = { network: 'soon', aliases: [] };
     const full: AttachRequest = {
       network: 'soon',

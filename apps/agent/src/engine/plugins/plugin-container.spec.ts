@@ -36,7 +36,7 @@ function sourcesWith(...changes: string[]): string[] {
 }
 
 describe("a plugin's mounts", () => {
-  it("have the node's state directory for Docker's, and leave out those without a source", () => {
+  it("map Docker's plugin directory to the node's state directory, and omit mounts without a source", () => {
     expect(sourcesWith()).to.deep.equal(['/state/', '/var/lib/docker/plugins-own']);
     expect(sourcesWith('keys.source=/root/.ssh')).to.include('/root/.ssh');
   });

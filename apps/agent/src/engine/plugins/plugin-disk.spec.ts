@@ -23,7 +23,7 @@ function recordOf(digit: string, root: string): PluginRecord {
   };
 }
 
-describe("plugins' folders", () => {
+describe("plugins' directories", () => {
   let folder: string;
   let disk: PluginDisk;
   const lost: string[] = [];
@@ -40,11 +40,11 @@ describe("plugins' folders", () => {
   });
   afterEach(() => rmSync(folder, { recursive: true }));
 
-  it('are whole or not there, whenever the agent was killed', async () => {
+  it('are complete or absent, whenever the agent was killed', async () => {
     const record = recordOf('a', 'root-1');
     await disk.add(record, unpack);
     const plugins = join(folder, 'plugins');
-    // In the middle of another plugin, of a removal, and of an upgrade.
+    // Leftovers of an interrupted creation, removal and upgrade.
     for (const left of [
       `.new-${'b'.repeat(64)}/root-1`,
       `.removing-${'c'.repeat(64)}`,
@@ -62,7 +62,7 @@ describe("plugins' folders", () => {
     ]);
   });
 
-  it('keep the old version until the new one is whole', async () => {
+  it('keep the old version until the new one is complete', async () => {
     const record = recordOf('a', 'root-1');
     await disk.add(record, unpack);
     const next = { ...record, root: 'root-2' };
@@ -77,7 +77,7 @@ describe("plugins' folders", () => {
     expect(load()).to.deep.equal([]);
   });
 
-  it('with a damaged record stay for repair', async () => {
+  it('are kept for repair if their record is damaged', async () => {
     const record = recordOf('a', 'root-1');
     await disk.add(record, unpack);
     writeFileSync(join(folder, 'plugins', record.id, 'plugin.json'), '{');

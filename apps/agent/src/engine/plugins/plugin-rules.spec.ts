@@ -3,7 +3,7 @@ import { readPluginConfig } from './plugin-config.js';
 import { checkGranted, privilegesOf } from './privileges.js';
 import { carriedSettings, changedSettings, initialSettings, withEnvironment } from './settings.js';
 
-/** As authors write it: Go reads names in any case. */
+/** In lower case, as plugin authors write it. Go matches field names case-insensitively. */
 const config = readPluginConfig(
   Buffer.from(
     JSON.stringify({
@@ -30,7 +30,7 @@ const config = readPluginConfig(
 const own = initialSettings(config);
 
 describe("plugins' configuration", () => {
-  it('asks for rights, which are granted all or not at all', () => {
+  it('asks for privileges, which must be granted exactly', () => {
     const asked = privilegesOf(config);
     expect(asked.map(({ Name, Value }) => [Name, ...Value])).to.deep.equal([
       ['network', 'host'],
@@ -43,7 +43,7 @@ describe("plugins' configuration", () => {
       expect(() => checkGranted(config, granted)).to.throw('incorrect privileges');
   });
 
-  it('names no place outside the folder of its socket', () => {
+  it('rejects a socket path outside the socket directory', () => {
     for (const socket of ['../x.sock', '..', '/etc/x'])
       expect(() => readPluginConfig(Buffer.from(JSON.stringify({ interface: { socket } })))).to.throw(
         'Interface.Socket',
@@ -52,7 +52,7 @@ describe("plugins' configuration", () => {
     expect(() => readPluginConfig(Buffer.from('{"env":[{"name":1}]}'))).to.throw('Env[0].Name');
   });
 
-  it('can be set where its author lets it', () => {
+  it('can be changed where its author allows it', () => {
     expect(own.Env).to.deep.equal(['DEBUG=0', 'FIXED=1']);
     const changes = ['DEBUG=a=b', 'UNSET=1', 'keys.source=/keys', 'fuse=/dev/other', 'args=b c'];
     const { Env, Mounts, Devices, Args } = changedSettings(config, own, changes);
@@ -72,7 +72,7 @@ describe("plugins' configuration", () => {
       expect(() => changedSettings(config, own, [change]), change).to.throw(words);
   });
 
-  it('by a service are variables with a value alone', () => {
+  it('takes only variables with a value from a service', () => {
     const settings = { ...own, Env: ['FIXED=1', 'DEBUG=1'] };
     expect(withEnvironment(settings, ['baz', 'FIXED=2', 'foo=']).Env).to.deep.equal([
       'DEBUG=1',
@@ -81,7 +81,7 @@ describe("plugins' configuration", () => {
     ]);
   });
 
-  it('of another version keeps what was set', () => {
+  it("keeps the user's settings across an upgrade", () => {
     const set = changedSettings(config, own, ['DEBUG=2', 'keys=/keys', 'args=z']);
     const next = { ...config, Env: config.Env!.map((each) => ({ ...each, Value: 'new' })) };
     expect(carriedSettings(next, set)).to.deep.equal({

@@ -62,7 +62,7 @@ describe('docker info', () => {
     });
   });
 
-  it('shows what the node gives containers that ask for nothing', () => {
+  it("shows the node's container defaults", () => {
     const securityOf = (...SecurityOpt: string[]): unknown =>
       (infoWith({ containerDefaults: { SecurityOpt } })['SecurityOptions'] as string[]).filter(
         (option) => !/apparmor|cgroupns/.test(option),
@@ -81,7 +81,7 @@ describe('docker info', () => {
       .that.deep.equals([{ Base: '10.10.0.0/16', Size: 24 }]);
   });
 
-  it('has an id that stays, of the administrator if there is one', () => {
+  it('has a stable ID, which the administrator can override', () => {
     const dir = mkdtempSync(join(tmpdir(), 'enxame-engine-id-'));
     try {
       const id = engineIdOf(dir);

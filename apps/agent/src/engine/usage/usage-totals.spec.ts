@@ -13,7 +13,7 @@ describe('totals of disk usage', () => {
     BuildCache: null,
   };
 
-  it('count shared layers once, and what nothing uses as reclaimable', () => {
+  it('count shared layers once, and unused data as reclaimable', () => {
     expect(usageTotals(lists, false)).to.deep.equal({
       ImageUsage: { ActiveCount: 1, TotalCount: 2, Reclaimable: 30, TotalSize: 130 },
       ContainerUsage: { ActiveCount: 1, TotalCount: 3, Reclaimable: 7, TotalSize: 12 },

@@ -1,4 +1,7 @@
-/** Views, real restic and a writer that races them. The truth is read from the volume itself while the writer is stopped. */
+/**
+ * Views with real restic and a writer that races them. The expected content is read from the volume itself while the
+ * writer is stopped.
+ */
 import { eventually } from '#libs/concurrency/testing';
 import { Repository } from '#libs/restic';
 import { createVolumeStore, type VolumeStore } from '#libs/runtime';
@@ -18,7 +21,7 @@ import {
 } from '../../../../../libs/images/src/testing/loop-disk.js';
 import { Snapshots, type Snapshot } from './snapshots.js';
 
-/** Keeps two files busy, and now and then changes one of the others in a way that leaves its size and mtime alone. */
+/** Writes to two files constantly, and occasionally changes one of the others without changing its size or mtime. */
 const racingWriter = `int main(void) {
   struct timespec times[2] = {{1000}, {1000}};
   char a[32], b[32], *pages[200];
@@ -91,7 +94,7 @@ describe('backups from views', function () {
     });
   }
 
-  /** Backs up, and compares what restic restores with the truth. `meanwhile` runs after each pause. */
+  /** Backs up, and compares what restic restores with the volume's content. `meanwhile` runs after each pause. */
   async function backUp(
     meanwhile?: (snapshot: Snapshot) => unknown,
   ): Promise<{ attempts: number; skipped: number }> {

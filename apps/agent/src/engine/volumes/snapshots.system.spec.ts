@@ -60,7 +60,7 @@ describe('snapshots', () => {
     expect(readdirSync(volumes.scratchOf('snapshots'))).to.deep.equal([]);
   });
 
-  it('leaves out excluded paths, by where they are in the pause, in copies and in views', async () => {
+  it('omits excluded paths as they are during the pause, in copies and in views', async () => {
     const sh = (script: string, cwd: string): string =>
       execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8' });
     const exclude = new Map([['data', ['cache', 'a/b', 'a/f', 'missing/f']]]);

@@ -71,7 +71,7 @@ for kind in "access", "default": os.setxattr(".", "system.posix_acl_" + kind, by
     expect(sh(copy, listing)).to.contain('posix_acl_default');
   });
 
-  it('has another checksum after any change', async function () {
+  it('has a different checksum after any change', async function () {
     this.timeout(120_000);
     const changes = [
       'echo two > dir/file',
@@ -90,7 +90,7 @@ for kind in "access", "default": os.setxattr(".", "system.posix_acl_" + kind, by
     expect(digests.size).to.equal(changes.length + 1);
   });
 
-  it('fails for an archive that was cut, and for a source that cannot be read', async () => {
+  it('fails for a truncated archive, and for an unreadable source', async () => {
     expect(await failureOf(unpack((await archiveOf(source)).subarray(0, 700)))).to.contain('tar: ');
     expect(await failureOf(archiveOf(join(root, 'missing')))).to.contain('No such file or directory');
   });

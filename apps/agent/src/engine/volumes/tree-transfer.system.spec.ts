@@ -38,7 +38,7 @@ describe('the transfer of a volume', function () {
     mkdirSync(copy);
   }
 
-  /** Makes a pass before each change and a last one. Returns what each pass has sent. */
+  /** Runs a pass before each change, and a final pass. Returns what each pass sent. */
   async function transfer(...changes: (string | (() => Promise<unknown>))[]): Promise<Buffer[]> {
     const wire = new PassThrough();
     const [passes, chunks]: [Buffer[], Buffer[]] = [[], []];
@@ -135,7 +135,7 @@ describe('the transfer of a volume', function () {
     }
   });
 
-  it('lets the caller read to an end that comes after the last pass', async () => {
+  it('lets the caller read the rest of the stream after the last pass', async () => {
     const stream = Buffer.concat(await transfer('echo one > file'));
     // The order of the program's exit and the closing of its pipes varies.
     for (let round = 0; round < 5; round++) {

@@ -253,7 +253,7 @@ describe('changes of a container on the real kernel', function () {
     expect(await changes(config.id)).to.deep.equal([]);
   });
 
-  it('looks at one that runs through the mount it runs on, and past what is mounted there', async () => {
+  it('reads a running container through its own root mount, without the mounts on top of it', async () => {
     const id = await fixture.start(fixture.shell('echo now > /data/note; sleep 60'));
     const deviceOf = (path: string): number => statSync(path).dev;
     const running = deviceOf(`/proc/${fixture.runtime.get(id)?.pid}/root`);
@@ -264,7 +264,7 @@ describe('changes of a container on the real kernel', function () {
     await eventually('the note', async () => (await changes(id)).some(({ Path }) => Path === '/data/note'));
   });
 
-  it('shows the files of one that runs and of one that does not, and removes what a killed agent left', async () => {
+  it('shows the files of running and stopped containers, and cleans up after a killed agent', async () => {
     const id = await fixture.start(fixture.shell('echo now > /tmp/note; sleep 60'));
     const note = (): Promise<string> =>
       fixture.runtime.withRoot(id, 'whole', async (root) => {
@@ -274,7 +274,8 @@ describe('changes of a container on the real kernel', function () {
     await eventually('the note', async () => (await note()) === 'now\n');
     await fixture.runtime.stop(id, { graceMs: 0 });
     expect(await note()).to.equal('now\n');
-    // An agent that dies in the middle leaves the held process; the next one ends it before it does anything else.
+    // An agent that is killed midway leaves the holding process behind. The next agent ends it before doing anything
+    // else.
     let release: () => void = () => undefined;
     const inUse = new Promise<void>((resolve) => {
       void fixture.runtime.withRoot(id, 'whole', async () => {

@@ -3,7 +3,7 @@ import type { ContainerState } from '#libs/runtime';
 import { expect } from 'chai';
 import { withPause } from './commit-route.js';
 
-describe('the pause of a commit', () => {
+describe('pausing during a commit', () => {
   const id = 'c' as ContainerId;
   const steps: string[] = [];
   let state: Pick<ContainerState, 'phase' | 'paused'>;
@@ -26,7 +26,7 @@ describe('the pause of a commit', () => {
     state = { phase: 'running', paused: false };
   });
 
-  it('lasts as long as the copy, and spares a container that was paused before', async () => {
+  it('lasts as long as the copy, and leaves an already paused container paused', async () => {
     await commit();
     expect(steps).to.deep.equal(['pause', 'copy', 'unpause']);
     state = { phase: 'running', paused: true };
@@ -35,7 +35,7 @@ describe('the pause of a commit', () => {
     expect(state.paused).to.equal(true);
   });
 
-  it('is nothing to a container that ends before it or during the copy', async () => {
+  it('is not an error for a container that exits before or during the copy', async () => {
     await commit(async () => void (state = { phase: 'exited', paused: false }));
     state = { phase: 'running', paused: false };
     runtime.pause = async () => {

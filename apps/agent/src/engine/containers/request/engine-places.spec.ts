@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { placeOf } from './engine-places.js';
 
-describe("the engine's own places", () => {
+describe("mapping of Docker's paths to this node's", () => {
   const stateDir = mkdtempSync(join(tmpdir(), 'enxame-places-'));
   const api = { socket: '/run/x.sock', socketOfContainers: '/run/x/api/docker.sock' };
   before(() => mkdirSync(join(stateDir, 'volumes')));

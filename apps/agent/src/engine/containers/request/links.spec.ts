@@ -13,7 +13,7 @@ const link: ContainerLink = {
 };
 
 describe('links', () => {
-  it('are read as clients write them, and as inspect shows them', () => {
+  it('are parsed in the forms that clients send and that inspect shows', () => {
     expect(parseLink('db')).to.deep.equal({ name: 'db', alias: 'db' });
     expect(parseLink('db:data')).to.deep.equal({ name: 'db', alias: 'data' });
     expect(parseLink(shownLink('web', link))).to.deep.equal({ name: 'db-1', alias: 'my-db' });
@@ -21,7 +21,7 @@ describe('links', () => {
       expect(() => parseLink(wrong), wrong).to.throw(`bad format for links: ${wrong}`);
   });
 
-  it('are a line of /etc/hosts and variables', () => {
+  it('add a line to /etc/hosts, and environment variables', () => {
     expect(linkedHost(link)).to.equal('172.17.0.2 my-db cccccccccccc db-1');
     expect(linkedHost({ ...link, alias: 'db-1' })).to.equal('172.17.0.2 db-1 cccccccccccc');
     expect(linkedEnvironment('web', link)).to.deep.equal([

@@ -13,7 +13,7 @@ describe('rules of --mount', () => {
     }
   };
 
-  it('refuse options of another type, empty ones, too', () => {
+  it('reject the options of another mount type, even empty ones', () => {
     const bind = { Type: 'bind', Source: '/' };
     const words = 'invalid mount config for type "bind": field VolumeOptions must not be specified';
     expect(refusal({ ...bind, VolumeOptions: {} })).to.equal(words);

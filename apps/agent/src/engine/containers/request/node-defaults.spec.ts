@@ -15,8 +15,8 @@ const hostOf = (host: Record<string, unknown>): Record<string, unknown> =>
   (withNodeDefaults({ Image: 'a', HostConfig: host }, node) as { HostConfig: Record<string, unknown> })
     .HostConfig;
 
-describe('defaults of a node for containers', () => {
-  it('fill what is left out', () => {
+describe("a node's container defaults", () => {
+  it('fill in unset fields', () => {
     expect(hostOf({ Dns: null, Ulimits: [], LogConfig: { Type: '' } })).to.deep.equal(node.containerDefaults);
     expect(withNodeDefaults({ Image: 'a' }, node)).to.deep.equal({
       Image: 'a',
@@ -24,7 +24,7 @@ describe('defaults of a node for containers', () => {
     });
   });
 
-  it('give way to what a container says', () => {
+  it('are overridden by the request', () => {
     const said = {
       Dns: ['1.1.1.1'],
       Init: false,
@@ -53,7 +53,7 @@ describe('defaults of a node for containers', () => {
     expect(hostOf({ Privileged: true })['SecurityOpt']).to.deep.equal(['no-new-privileges']);
   });
 
-  it('are shown where Docker shows them: in what the container did not say itself, the log and limits alone', () => {
+  it('are shown by inspect only for the log and ulimits, as in Docker', () => {
     const shown = (said: object): object =>
       JSON.parse(JSON.stringify(hostAsSaid(hostOf({ ...said }), { Image: 'a', HostConfig: said }, node)));
     const { LogConfig, Ulimits } = node.containerDefaults ?? {};
@@ -62,7 +62,7 @@ describe('defaults of a node for containers', () => {
     expect(shown(said)).to.deep.equal({ LogConfig, Ulimits, ...said });
   });
 
-  it('place ports that name no address', () => {
+  it('set the address of ports that name none', () => {
     const ports = {
       '80/tcp': [{ HostPort: '80' }],
       '81/tcp': [{ HostIp: '::', HostPort: '1' }],
@@ -75,14 +75,14 @@ describe('defaults of a node for containers', () => {
     });
   });
 
-  it('leave steps of builds alone, but for their cgroup namespace', () => {
+  it('do not apply to build steps, except for the cgroup namespace', () => {
     const containerDefaults = { CgroupnsMode: 'host', Init: true };
     const steps = forBuildSteps({ containerDefaults, publishAddress: '127.0.0.1' });
     expect(steps).to.deep.equal({ containerDefaults: { CgroupnsMode: 'host' } });
     expect(forBuildSteps({})).to.deep.equal({});
   });
 
-  it('leave alone what is no request, and everything where nothing is configured', () => {
+  it('leave malformed requests unchanged, and add nothing if none are configured', () => {
     for (const raw of [undefined, null, [], 'x', {}, { Image: 'a', HostConfig: [] }])
       expect(withNodeDefaults(raw, node)).to.equal(raw);
     expect(withNodeDefaults({ Image: 'a' }, {})).to.deep.equal({ Image: 'a', HostConfig: {} });

@@ -34,7 +34,7 @@ describe('the body of a create from older clients', () => {
     it(what, () => expect(fromOlderClient(body, [1, minor])).to.deep.equal(meant));
   }
 
-  it('are on one network, before 1.44', () => {
+  it('may name only one network before API 1.44', () => {
     const body = { NetworkingConfig: { EndpointsConfig: { a: {}, b: {} } } };
     expect(() => fromOlderClient(body, [1, 43])).to.throw('multiple network endpoints: a, b');
     expect(fromOlderClient(body, [1, 44])).to.equal(body);

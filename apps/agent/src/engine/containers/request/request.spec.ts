@@ -15,8 +15,8 @@ import { usersAsked } from './users.js';
 const id = 'c0ffee000000aaaa'.repeat(4) as ContainerId;
 const machine = { cpus: 2 };
 
-describe('a container as it is asked for', () => {
-  it('warns of ports that the host network has no use for', () => {
+describe('a container create request', () => {
+  it('warns that published ports are ignored on the host network', () => {
     const PortBindings = { '80/tcp': [{ HostPort: '80' }] };
     expect(networkWarningsOf({ NetworkMode: 'host', PortBindings })).to.deep.equal([
       'Published ports are discarded when using host network mode',
@@ -25,7 +25,7 @@ describe('a container as it is asked for', () => {
     expect(networkWarningsOf({ NetworkMode: 'bridge', PortBindings })).to.deep.equal([]);
   });
 
-  it('shows what nobody said as Docker does', () => {
+  it("shows Docker's defaults for unset fields", () => {
     expect(shownConfig({ Image: 'box' }, {}, id)).to.deep.equal({
       Hostname: 'c0ffee000000',
       Domainname: '',
@@ -61,7 +61,7 @@ describe('a container as it is asked for', () => {
     expect(shownHostConfig({ Memory: 64 << 20 })).to.deep.include({ MemorySwap: 128 << 20 });
   });
 
-  it("runs as usual where it asks for Docker's usual runtime", () => {
+  it("uses the built-in runtime when it asks for Docker's default runtime", () => {
     const runtimes = ['', 'enxame', 'io.containerd.runc.v2', 'runsc'];
     expect(runtimes.map((Runtime) => otherRuntimeOf({ Runtime }))).to.deep.equal([
       undefined,
@@ -122,7 +122,7 @@ describe('a container as it is asked for', () => {
     it(`refuses: ${words}`, () => expect(() => resourcesOf(host, machine)).to.throw(words));
   }
 
-  it('turns limits into what the runtime keeps', () => {
+  it("converts limits to the runtime's resources", () => {
     expect(
       resourcesOf({ Memory: 64 << 20, MemorySwap: -1, CpuQuota: 5000, PidsLimit: -1 }, machine),
     ).to.deep.equal({
@@ -132,7 +132,7 @@ describe('a container as it is asked for', () => {
     });
   });
 
-  it('reads log options and tells the attributes they name', () => {
+  it('parses log options, and returns the attributes that they select', () => {
     expect(logLimitsOf()).to.deep.equal({ fileBytesMax: 10 << 20, filesMax: 3 });
     expect(logLimitsOf('json-file', { 'max-size': '1k', 'max-file': '2' })).to.deep.equal({
       fileBytesMax: 1024,
@@ -148,7 +148,7 @@ describe('a container as it is asked for', () => {
     expect(logAttributes(config as never)).to.deep.equal({ B: '2', tier: 'web' });
   });
 
-  it('reads whose users a container has', () => {
+  it('parses the user namespace mode', () => {
     const byOption = (text: string): unknown => usersAsked({ SecurityOpt: ['no-new-privileges', text] });
     expect(usersAsked({ UsernsMode: '' })).to.equal(undefined);
     expect(usersAsked({ UsernsMode: 'host' })).to.equal('host');
@@ -171,7 +171,7 @@ describe('a container as it is asked for', () => {
     expect(() => usersAsked(both)).to.throw('conflicting options');
   });
 
-  it('shows the containers it joins by their ids, and the name of one that is not there yet', () => {
+  it('shows joined containers by ID, or by name if they do not exist yet', () => {
     const here: Record<string, string> = { web: 'a1', db: 'b2' };
     const joined = (host: HostConfigDto): unknown =>
       joinedModes(
@@ -204,7 +204,7 @@ describe('a container as it is asked for', () => {
     expect(() => tmpfsOf('/run', 'colour=red')).to.throw('invalid tmpfs option ["colour=red"]');
   });
 
-  it('takes an image of the platform only', () => {
+  it('accepts only an image of the requested platform', () => {
     const own = { architecture: 'amd64', os: 'linux' };
     for (const wanted of ['', 'linux', 'linux/amd64', 'amd64', 'linux/x86_64', 'linux/amd64/v1'])
       checkPlatform(wanted, 'box', own);

@@ -31,7 +31,7 @@ describe('networks of a container', () => {
       },
     );
 
-  it('have the cluster`s names and ids where it is a task', () => {
+  it("have the cluster's names and IDs for a task", () => {
     const links = [
       place('eth0', '172.24.1.7', '172.24.1.0/24'),
       place('eth1', '172.24.0.9', '172.24.0.0/24'),
@@ -41,13 +41,13 @@ describe('networks of a container', () => {
     expect(shown(stateOf({ 'com.docker.swarm.task.id': 't1' }, links))).to.deep.equal([
       ['shop_front', 'n2', '172.24.1.7'],
       ['ingress', 'n1', '172.24.0.9'],
-      // The network is gone; its container ends.
+      // The network has been removed, and its container is about to exit.
       ['eth2', '', '172.24.9.9'],
       ['bridge', 'b', '172.17.0.9'],
     ]);
   });
 
-  it('are the node`s own where it names none', () => {
+  it("default to the node's bridge", () => {
     const link = place('eth0', '172.17.0.5', '172.17.0.0/16');
     expect(shown(stateOf({}, [link]))).to.deep.equal([['bridge', 'b', '172.17.0.5']]);
   });
@@ -66,7 +66,7 @@ describe('networks of a container', () => {
     });
   });
 
-  it('show the MAC address that was asked for before the first start', () => {
+  it('show the requested MAC address before the first start', () => {
     const macOf = (macAddress: string): unknown => {
       const state = stateOf({}, [{ ...place('eth0', '172.17.0.5', '172.17.0.0/16'), macAddress }]);
       const { bridge } = networksOf({ ...state, pid: 0 }, { bridgeId: 'b', ofTasks: [] });

@@ -2,7 +2,7 @@ import type { ContainerConfig, ContainerState } from '#libs/runtime';
 import { expect } from 'chai';
 import { presentContainer } from './container-view.js';
 
-/** As version 0.1.0 wrote it for a task. */
+/** A task's config as version 0.1.0 wrote it. */
 const config = {
   id: 'c'.repeat(64),
   name: 'web.1.t1',
@@ -26,8 +26,8 @@ const config = {
   log: { fileBytesMax: 1, filesMax: 1 },
 } as unknown as ContainerConfig;
 
-describe('containers of tasks that an earlier version made', () => {
-  it('are shown with what their record has', () => {
+describe('task containers created by an earlier version', () => {
+  it('are shown with the fields in their record', () => {
     const state = { config, phase: 'running', pid: 7, health: { status: 'none' } } as ContainerState;
     const shown = presentContainer(state, {
       exposed: [],
