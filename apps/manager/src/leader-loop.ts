@@ -59,7 +59,10 @@ export abstract class LeaderLoop {
     return [];
   }
 
-  /** While this is true after a run, `everyMs` is stretched to ten seconds. `runsAfter` must cover whatever makes it false. */
+  /**
+   * If true after a run, the timer interval becomes at least ten seconds. `runsAfter` must then return true for every
+   * change that ends the idle state.
+   */
   protected isIdle(): boolean {
     return false;
   }

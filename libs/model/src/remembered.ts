@@ -1,6 +1,6 @@
 /**
- * Memoizes `derive` per object, for as long as the object lives. The objects must be immutable. A node balances
- * thousands of services, and a change replaces the object of only one.
+ * Memoizes `derive` per object, for as long as the object lives. Objects must be immutable. When one of thousands of
+ * services changes, only its result is recomputed.
  */
 export function remembered<From extends object, Result extends object>(
   derive: (from: From) => Result,

@@ -45,7 +45,8 @@ export function planOrchestration(
 ): OrchestrationPlan {
   const { view, nowMs } = input;
   const planned = Array.from(services, (id) => ({ id, board: planTasks(input, id) }));
-  // Start gates come last: a task may have to wait for one that another service stops in this same pass.
+  // Decide which tasks may start only after all services are planned: a task may have to wait for a task that another
+  // service stops in this pass.
   let found: Departure[] | undefined;
   const departures = (): Departure[] =>
     (found ??= findDepartures(

@@ -1,6 +1,6 @@
 /**
- * Corrects the plan's description of data, which comes from the cluster's records, where the nodes' actual volumes
- * differ.
+ * The plan describes volumes from the cluster's records. This corrects it with the volumes and backups that actually
+ * exist.
  */
 import type { ApiClient } from '#libs/api-client';
 import type { ClusterState, DataPlan } from '#libs/compose';

@@ -21,8 +21,8 @@ const roleWaitMs = 60_000;
 const openedPorts = '/etc/enxame/opened-ports';
 
 /**
- * A script that waits until the node responds. The node may be restarted after apt has run, as needrestart does with
- * packages before 0.7.0.
+ * A script that waits until the node responds. With Enxame packages before 0.7.0, needrestart may restart the node's
+ * service after apt has run.
  */
 export const awaitingNode = (seconds: number): string => `deadline=$(($(date +%s) + ${seconds}))
 until error=$(enxame engine GET /_ping 2>&1 > /dev/null); do

@@ -51,7 +51,8 @@ export class AlertLoop extends LeaderLoop {
       this.#planner = new AlertPlanner();
       return;
     }
-    // A hung job whose run then fails keeps its key and becomes an incident. That is no recovery.
+    // A problem that becomes an incident, such as a hung job that then fails, is filtered out below. Keep its key, so
+    // that it is not reported as resolved.
     const keys = new Set(problems.map(({ key }) => key));
     const changes = this.#planner.plan({
       view,

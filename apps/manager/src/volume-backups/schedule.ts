@@ -27,7 +27,10 @@ import {
 
 /** A failed backup may have paused the service for the longest allowed time, so it is not retried sooner than this. */
 const retryMs = 3_600_000;
-/** A new leader's clock may be a little behind the last one's. */
+/**
+ * The clock counts as set back only if a stored time is more than this far ahead, because a new leader's clock may lag
+ * slightly.
+ */
 const setBackMsMin = 5_000;
 
 interface Schedules {

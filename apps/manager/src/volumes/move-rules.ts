@@ -157,7 +157,8 @@ export function relocate(view: ClusterView, move: MoveRequest): Change[] {
   if (home !== undefined && (!home.hasData || isNode(view, home.node, move.from.id)))
     changes.push(volumeHomes.patch(home, { node: move.to, hasData: true }));
   if (all.length > 0 || home !== undefined) return changes;
-  // Both nodes have the volume now. The first service that uses it must get the new one.
+  // The volume has no recorded location, and both nodes now have a copy. Record the destination, so that the first
+  // service to mount it runs there.
   const key = { volume: move.id, slot: 1, service: '' };
   return [volumeLocations.put({ id: locationId(key), ...key, node: move.to })];
 }

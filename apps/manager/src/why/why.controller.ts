@@ -62,7 +62,7 @@ export class WhyController {
     return explainService({ view, service, nowMs, suspects, portConflicts, others });
   }
 
-  /** Only the nodes know of other programs on a port that the service publishes. */
+  /** Asks ready nodes whether another program uses one of the service's published ports. Only the nodes know that. */
   async #portConflicts(view: ClusterView, service: Readonly<Service>): Promise<NodePortConflict[]> {
     if (!service.endpoint?.ports.length) return [];
     const nodes = [...view.nodes.all()]

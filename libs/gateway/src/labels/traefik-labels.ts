@@ -155,7 +155,10 @@ function brokenRoute(name: string, error: string): DeclaredRoute {
 interface RouterContext {
   setup: TraefikSetup;
   defaultRule(): string;
-  /** An error that closes all routers of the service. */
+  /**
+   * An error in a setting that may restrict access. All the service's routers then reject their requests instead of
+   * letting them reach another route.
+   */
   guardError: string | undefined;
   /** The Traefik services in the same labels. */
   services: readonly string[];

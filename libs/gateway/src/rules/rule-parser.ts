@@ -15,7 +15,7 @@ function joined(kind: 'all' | 'any', of: Match[]): Match {
   return of.length === 1 ? (of[0] as Match) : { kind, of };
 }
 
-/** Version 2 takes several values, of which one must match. */
+/** Builds a matcher that accepts several values and matches if any of them does, as in Traefik v2. */
 function anyOf(build: (value: string, isVersion2: boolean) => Match): Builder {
   return (values, isVersion2) =>
     joined(

@@ -34,7 +34,10 @@ export const ports = {
   },
 } satisfies LabelGroup;
 
-/** Returns the text that follows `ADDRESS:` in the label for this port of the spec. */
+/**
+ * Returns the port's key in `PortBindings`: `PUBLISHED/PROTOCOL`, or `:TARGET/PROTOCOL` if the cluster chooses the
+ * number.
+ */
 export function bindingKey({ PublishedPort, TargetPort, Protocol }: PortConfig): string {
   return `${PublishedPort || `:${TargetPort}`}/${Protocol || 'tcp'}`;
 }

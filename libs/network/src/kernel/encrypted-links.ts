@@ -67,7 +67,8 @@ export class EncryptedLinks implements LinkKeys {
   }
 
   /**
-   * Returns undefined if the file is missing or unreadable. The other nodes then learn a new key with the next session.
+   * Returns undefined if the file is missing or unreadable. `start` then generates a new key, which the managers
+   * distribute.
    */
   async #load(): Promise<LinkKey[] | undefined> {
     try {

@@ -34,7 +34,8 @@ export class Pausing {
    */
   beginSnapshot(pid: number): FreezerFiles {
     const { files } = this.#freezer();
-    // Later on, a missing cgroup is taken to mean that the container has ended.
+    // The freeze helper treats a missing cgroup as an exited container, so fail here if the cgroup is missing while the
+    // process still runs.
     if (files === undefined || (!existsSync(files.control) && existsSync(`/proc/${pid}/root/`)))
       throw new EnxameError(
         'failed-precondition',

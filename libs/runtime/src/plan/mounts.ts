@@ -91,8 +91,8 @@ const replaceableInProc = new Set([
 ]);
 
 /**
- * Rejects mounts in /proc, because programs trust its content and a mount would cover the masks of the kernel's files.
- * An image can declare such a path as a volume.
+ * Rejects mounts in /proc, except `replaceableInProc` and a bind of /proc itself. They could fake its content or
+ * override the mounts that hide kernel files. Even an image can request one, with `VOLUME`.
  */
 function refuseInProc(mount: ContainerMount): void {
   const path = trimmed(mount.target).replace(/\/+/g, '/');

@@ -16,7 +16,10 @@ export class DiskForecast {
   #samples: Sample[] = [];
   #isFilling = false;
 
-  /** Returns the time until the disk is full, if that is within about a day. */
+  /**
+   * Records a sample. Returns the ms until the disk is full, from when that falls below one day until it reaches two
+   * days or the disk stops filling.
+   */
   add(now: Sample): number | undefined {
     const samples = this.#samples.filter(({ atMs }) => atMs <= now.atMs && now.atMs - atMs <= window.maxMs);
     if (now.atMs - (samples.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) >= window.stepMs) samples.push(now);
