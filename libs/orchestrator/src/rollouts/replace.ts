@@ -3,7 +3,7 @@
  * and *busy* from the moment its new task is created until the delay has passed. Source: SwarmKit
  * `orchestrator/update/updater.go`.
  */
-import { isWanted, type Task } from '#libs/model';
+import { isWanted, wantedReplicas, type Task } from '#libs/model';
 import type { UpdateRules } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
@@ -14,6 +14,8 @@ import { mayHaveSlept } from './sleeping.js';
 import { hasRunFor, startedAtMsOf } from './uptime.js';
 
 export function dirtySlots(board: ServiceBoard): Slot[] {
+  // A sleeping service keeps ended tasks for their logs. They are no replica, so there is nothing to replace.
+  if (wantedReplicas(board.service) === 0) return [];
   return board.sortedSlots().filter((slot) => isDirty(board, slot));
 }
 
