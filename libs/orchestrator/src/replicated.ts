@@ -1,6 +1,7 @@
 /** A replicated service has as many slots as its spec or its autoscaler says. Source: SwarmKit `orchestrator/replicated`. */
 import { canScaleToZero, isWanted, wantedReplicas, type NodeId } from '#libs/model';
 import type { ServiceBoard, Slot } from './service-board.js';
+import { isLive } from './task-predicates.js';
 
 /**
  * Limits the new slots per pass, so that the first tasks of a very large service start early and the leader stays
@@ -37,9 +38,8 @@ export function planReplicas(board: ServiceBoard): void {
 }
 
 /**
- * Sorts slots by how much they are worth keeping: running before not running, then the first on each node before the
- * second on any, then low slot numbers. So scaling down first removes tasks that are not running, then those on the
- * nodes with the most replicas, higher slots first.
+ * Sorts slots by what to keep: running, then starting, then ended. Among those that run, the first of each node comes before the second
+ * of any. So scaling down removes tasks that do not run, then those of the nodes with most copies, higher slots first.
  */
 function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
   const copiesOnNode = new Map<NodeId, number>();
@@ -48,8 +48,9 @@ function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
     const nodeId = running?.nodeId;
     const copy = nodeId === undefined ? 0 : (copiesOnNode.get(nodeId) ?? 0);
     if (nodeId !== undefined) copiesOnNode.set(nodeId, copy + 1);
-    return { slot, isRunning: running !== undefined, copy };
+    const worth = running !== undefined ? 2 : Number(slot.tasks.some(isLive));
+    return { slot, worth, copy };
   });
-  ranked.sort((a, b) => Number(b.isRunning) - Number(a.isRunning) || a.copy - b.copy);
+  ranked.sort((a, b) => b.worth - a.worth || a.copy - b.copy);
   return ranked.map(({ slot }) => slot);
 }
