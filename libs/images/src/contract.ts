@@ -49,7 +49,9 @@ export interface Image {
   dockerVersion: string;
   /** The image that this one was built on. Absent unless it was built on this node or loaded with its parent. */
   parent?: ImageId;
-  /** When the image was last tagged on this node, or 0 if never. */
+  /** It adds a layer to its parent that no build made, as `docker commit` does. No build can make it again. */
+  isCommitted?: true;
+  /** When a name was last given to it here; 0: never. */
   lastTaggedAtMs: number;
   /** It was fetched for a task, and no user has pulled, loaded, built or tagged it here. */
   isFetchedForTask?: true;

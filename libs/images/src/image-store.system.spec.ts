@@ -352,7 +352,21 @@ describe('image store', () => {
     });
   });
 
-  it('removes intermediate build images with their last descendant, but not those that others need', async () => {
+  it('tells a committed container from the steps of builds', async () => {
+    await load(dockerArchive(small, ['base:1']));
+    const work = store.work();
+    const layer = await work.addLayer(Readable.from([tar([{ name: 'data', content: 'x' }])]), 'a layer');
+    const step = { parent: small.configDigest as string as ImageId, config: {}, createdAtMs: 1 };
+    const ids = [
+      await work.addImage({ ...step, createdBy: 'commit', layer }),
+      await work.addImage({ ...step, createdBy: 'RUN', layer, buildKey: 'k' }),
+      await work.addImage({ ...step, createdBy: 'only another config' }),
+    ];
+    await work.end();
+    expect(ids.map((id) => store.find(id)?.isCommitted)).to.deep.equal([true, undefined, undefined]);
+  });
+
+  it('removes steps of builds with the last image they lead to, and no image that others need', async () => {
     await load(dockerArchive(small, ['base:1']));
     const work = store.work();
     const step = { createdAtMs: 1, createdBy: 'step' };

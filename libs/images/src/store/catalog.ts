@@ -157,6 +157,8 @@ export class Catalog {
         .map((text) => familiarString(parseReference(text)));
     const manifest = record.manifests[0];
     if (manifest === undefined) throw new Error(`internal error: image ${record.id} has no manifest`);
+    const parent = record.parent && this.#entries.get(record.parent);
+    const addsLayer = parent && config.diffIds.length > parent.config.diffIds.length;
     return {
       id: record.id,
       manifestDigest: manifest.digest,
@@ -168,7 +170,8 @@ export class Catalog {
       os: config.os,
       author: config.author ?? '',
       dockerVersion: config.dockerVersion ?? '',
-      ...(record.parent !== undefined && this.#entries.has(record.parent) ? { parent: record.parent } : {}),
+      ...(parent ? { parent: parent.record.id } : {}),
+      ...(addsLayer && record.buildKey === undefined ? { isCommitted: true } : {}),
       lastTaggedAtMs: record.lastTaggedAtMs ?? 0,
       ...(record.fetchedForTask ? { isFetchedForTask: true } : {}),
       sizeBytes: config.diffIds.reduce((sum, diffId) => sum + this.#layers.sizeOf(diffId), 0),

@@ -46,6 +46,15 @@ const cache = {
 const planned = (choice: PruneChoice): string[] => planPrune(cache, choice).map(({ id }) => id);
 
 describe('docker builder prune', () => {
+  it('keeps a committed container that has no name', () => {
+    const saved: Image = { ...image('saved', base, 70), isCommitted: true };
+    const plan = planPrune(
+      { ...cache, images: [base, saved, c1], mounts: [] },
+      { accepts: () => true, keepBytes: () => 0 },
+    );
+    expect(plan.map(({ id }) => id)).to.deep.equal(['c1']);
+  });
+
   const all = ['old', 'npm', 'c2', 'c1', 'apt'];
   const table: [string, Record<string, string | string[]>, string[]][] = [
     ['everything that nothing was made of, the longest unused first', {}, all],

@@ -71,9 +71,9 @@ function takeOldest(
   return oldest < 0 ? undefined : ready.splice(oldest, 1)[0];
 }
 
-/** Pulled and loaded images have no parent on this node, so they are not part of the cache. */
-function isStep({ parent, tags, repoDigests }: Image): boolean {
-  return parent !== undefined && tags.length + repoDigests.length === 0;
+/** Images that came from elsewhere have no parent here, and are no cache. A committed container is a user's data. */
+function isStep({ parent, isCommitted, tags, repoDigests }: Image): boolean {
+  return parent !== undefined && !isCommitted && tags.length + repoDigests.length === 0;
 }
 
 function recordOfStep({ id, parent, history, createdAtMs, lastTaggedAtMs }: Image): CacheRecord {

@@ -43,6 +43,8 @@ export async function takeClientImage(
       layer: await work.takeLayer(blob, diffId, () => source.blob(blob.digest)),
       createdAtMs,
       createdBy: steps[place]?.created_by ?? '',
+      // No step looks this key up. It only makes the image part of the build cache.
+      buildKey: `client ${diffId}`,
       architecture,
       os,
       ...(variant === undefined ? {} : { variant }),
