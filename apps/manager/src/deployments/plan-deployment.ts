@@ -37,7 +37,9 @@ export function planDeployment(
   earlier: Watches,
 ): { changes: Change[]; watches: Watches } {
   const { token, role, stacks } = deployment.caller;
-  const access = token ? accessOfToken({ ...token, role, stacks: stacks?.slice() }) : rootAccess();
+  const access = token
+    ? accessOfToken({ ...token, role, stacks: stacks?.slice() }, () => input.view)
+    : rootAccess();
   const transaction = new Transaction({ ...input, access, author: deployment.author });
   const watches = new Map<string, number>();
   const judged = deployment.steps.map((step) => {

@@ -31,7 +31,9 @@ export interface Access {
   readonly role: Role;
   /** If absent, the caller has access to the whole cluster. */
   readonly stacks?: readonly string[];
-  /** If absent, any valid spec is accepted. */
+  /** The stack whose token created the service of this name before 0.7.0, when such services got no label. */
+  readonly creatorStackOf?: (service: string) => string | undefined;
+  /** Absent: any valid spec is accepted. */
   readonly policy?: WritePolicy;
   /** Filled in while the request is handled: its object ("service web"), and the reason if it was refused. */
   readonly audit: {
@@ -84,9 +86,9 @@ export function hasRole(access: Access, role: Role): boolean {
  * stack that its name starts with. A service does not, because the prefix may match by chance, and a shell in the
  * service exposes all its data.
  */
-export function inScope({ stacks }: Access, { Name, Labels, TaskTemplate }: Named): boolean {
+export function inScope({ stacks, creatorStackOf }: Access, { Name, Labels, TaskTemplate }: Named): boolean {
   if (stacks === undefined) return true;
-  const stack = TaskTemplate ? ownerStackOf(Labels) : Labels?.[stackLabel];
+  const stack = TaskTemplate ? (ownerStackOf(Labels) ?? creatorStackOf?.(Name)) : Labels?.[stackLabel];
   if (stack !== undefined) return stacks.includes(stack);
   return !TaskTemplate && stacks.some((each) => Name.startsWith(`${each}_`));
 }

@@ -2,8 +2,9 @@
  * Every request on the HTTPS port passes through here. A request that no route explicitly permits needs the admin role.
  */
 import type { Exchange } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { EnxameError, type ClusterStore } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
+import { storeToken } from '../../api/edge/providers.js';
 import { ApiRouter } from '../../api/routing/api-router.js';
 import { privatePrefix, publicPrefix } from '../../api/routing/declarations.js';
 import { forbidden, type Access } from '../../api/routing/index.js';
@@ -22,6 +23,7 @@ export class TokenGate {
     @Inject(AuditLog) private readonly audit: AuditLog,
     @Inject(ApiRouter) private readonly router: ApiRouter,
     @Inject(NodeRoutes) private readonly node: NodeRoutes,
+    @Inject(storeToken) private readonly store: ClusterStore,
   ) {}
 
   /** The interceptor sees each request first, and returns true if it has answered. */
@@ -38,7 +40,7 @@ export class TokenGate {
     const { request } = exchange;
     const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:/, '');
     const token = await this.authenticator.authenticate(exchange, address);
-    const access = accessOfToken(token);
+    const access = accessOfToken(token, () => this.store.view());
     // The request may be passed on to other nodes, which have no use for the token.
     delete request.headers.authorization;
     request.headers[recordedHeader] = '1';

@@ -8,7 +8,9 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { expect } from 'chai';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { stackLabel } from '../../api/routing/index.js';
+import { auditTable } from '../audit/audit-table.js';
 import { TokenApi, type Reply } from '../testing/token-api.js';
 
 function spec(container: object = {}, task: object = {}, top: object = {}): object {
@@ -128,6 +130,58 @@ describe('what a token may write', function () {
         await api.call(ofShop, request),
         'service shop_other is outside that scope: it is in no stack',
       );
+  });
+
+  describe('a service that was created before 0.7.0, without a label', () => {
+    const read = async (): Promise<number> => (await api.call(ofShop, 'GET /services/shop_web')).status;
+    /** Without an author, the history no longer has the first spec. */
+    async function setCreator(author?: string): Promise<void> {
+      const { id, createdAtMs: atMs } = api.local.store.view().serviceByName('shop_web')!;
+      const release = { number: author ? 1 : 12, atMs, author: author ?? 'root' };
+      await api.local.store.propose([{ op: 'patch', table: 'services', id, fields: { release } }]);
+    }
+    beforeEach(async () => {
+      // Only managers with these features keep a history.
+      const { id, description } = api.local.store.view().managers()[0]!;
+      const fields = { description: { ...description, features: [...supportedFeatures] } };
+      await api.local.store.propose([{ op: 'patch', table: 'nodes', id, fields }]);
+      await api.token('deployer', { name: 'ci', stacks: ['shop'] });
+      await api.token('deployer', { name: 'all' });
+      await asRoot('/services/create', spec());
+    });
+
+    it("stays with the stack if its history names the stack's token, until an admin removes the label", async () => {
+      for (const author of ['root', 'token all', 'token removed']) {
+        await setCreator(author);
+        expect(await read(), author).to.equal(403);
+      }
+      await setCreator('token ci');
+      const operator = await api.token('operator', { stacks: ['shop'] });
+      const scaled = spec({}, {}, { Mode: { Replicated: { Replicas: 2 } } });
+      expect((await update(operator, scaled)).status).to.equal(200);
+      expect((await update(ofShop, spec({ Env: ['A=1'] }))).status).to.equal(200);
+      expect(stored().Labels).to.deep.equal({ [tokenStackLabel]: 'shop' });
+      await asRoot(updatePath(), spec());
+      expect(await read()).to.equal(403);
+    });
+
+    it('stays with the stack if only the audit log names that token', async () => {
+      await setCreator();
+      const { createdAtMs } = api.local.store.view().serviceByName('shop_web')!;
+      const request = { method: 'POST', path: '/services/create', object: 'service shop_web', status: 201 };
+      const readAfter = async (id: string, atMs: number): Promise<number> => {
+        const entry = { id, atMs, token: 'ci', role: 'deployer', manager: 'node-1', ...request } as const;
+        await api.local.store.propose([auditTable.put(entry)]);
+        return read();
+      };
+      // Root's own entry for the creation must be stored first.
+      const isStored = () =>
+        [...auditTable.rows(api.local.store.view()).all()].some(({ object }) => object === request.object);
+      while (!isStored()) await sleep(20);
+      expect(await read()).to.equal(403);
+      expect(await readAfter('8', createdAtMs - 3_600_000)).to.equal(403);
+      expect(await readAfter('9', createdAtMs)).to.equal(200);
+    });
   });
 
   it("refuses a stack's token a new domain name as a hostname on the ingress network", async () => {

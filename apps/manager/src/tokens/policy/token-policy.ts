@@ -31,19 +31,19 @@ import { certificateSecretsOf } from '../../certificates/own-certificate.js';
 import { essence, scaledLike } from '../../services/admission/scaled-spec.js';
 import { routeRefusal, withLimitedMiddlewares } from '../../gateway/route-policy.js';
 import type { Token } from '../token-table.js';
+import { creatorStacks } from './creator-stacks.js';
 import { takenGatewayPort } from './gateway-ports.js';
 import { imagesOf, Ownership } from './ownership.js';
 import { takenDomainName, takenHostname } from './shared-hostname.js';
 import { networkRefusal, serviceRefusal } from './spec-allowlist.js';
 
-/** Returns the access for one request. */
-export function accessOfToken({
-  id,
-  name,
-  role,
-  stacks,
-}: Pick<Token, 'id' | 'name' | 'role' | 'stacks'>): Access {
-  const access: Access = { token: { id, name }, role, stacks, audit: {} };
+/** For one request. */
+export function accessOfToken(
+  { id, name, role, stacks }: Pick<Token, 'id' | 'name' | 'role' | 'stacks'>,
+  view: () => ClusterView,
+): Access {
+  const creatorStackOf = stacks && creatorStacks(view, stacks);
+  const access: Access = { token: { id, name }, role, stacks, creatorStackOf, audit: {} };
   return role === 'admin' ? access : { ...access, policy: new TokenPolicy(access) };
 }
 
@@ -84,7 +84,9 @@ class TokenPolicy implements WritePolicy {
       delete this.#access.audit.refusal;
       return scaled;
     }
-    return this.#limited(withPlainVolumes(spec), before);
+    // The history and the audit log forget who created the service, so the label takes over from them.
+    const owned = withOwner(spec, this.#access.creatorStackOf?.(before.Name));
+    return this.#limited(withPlainVolumes(owned), before);
   }
 
   admitRestore(view: ClusterView, earlier: ServiceSpec, current: ServiceSpec): ServiceSpec {
