@@ -8,6 +8,8 @@ import {
   serviceLabels,
   settingsOf,
   shownTaskSpec,
+  stackLabel,
+  tokenStackLabel,
   type Label,
   type ServiceSpec,
 } from '#libs/model';
@@ -47,7 +49,14 @@ export function withKeptLabelsOf(
   current: Readonly<ServiceSpec>,
   earlier: Readonly<ServiceSpec>,
 ): ServiceSpec {
-  return withPortLimitsOf(current, withRolloutLabelsOf(current, earlier));
+  return withOwnerOf(current, withPortLimitsOf(current, withRolloutLabelsOf(current, earlier)));
+}
+
+/** A failed update must not lock the stack's tokens out. A rollback that is only about the labels restores them. */
+function withOwnerOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
+  const owner = current.Labels?.[tokenStackLabel];
+  if (owner === undefined || earlier.Labels?.[stackLabel] !== undefined) return earlier;
+  return hasSameTasks(current, earlier) ? earlier : withLabels(earlier, [[tokenStackLabel, owner]]);
 }
 
 function hasSameTasks(a: Readonly<ServiceSpec>, b: Readonly<ServiceSpec>): boolean {
@@ -83,5 +92,7 @@ function withRolloutLabelsOf(current: Readonly<ServiceSpec>, earlier: Readonly<S
 export function withoutRolloutLabels(spec: Readonly<ServiceSpec>): ServiceSpec {
   const Labels = { ...spec.Labels };
   for (const [name] of labelsWith('keep', spec)) delete Labels[name];
+  // A rollback keeps this one too.
+  delete Labels[tokenStackLabel];
   return { ...spec, Labels };
 }

@@ -184,6 +184,14 @@ describe('what a token may write', function () {
     });
   });
 
+  it("keeps the label of a stack's tokens when root rolls back to a spec without it", async () => {
+    await asRoot('/services/create', spec());
+    await asRoot(updatePath(), owned(spec({ Image: 'demo:2' })));
+    await asRoot(`${updatePath()}&rollback=previous`, spec());
+    expect(stored().TaskTemplate.ContainerSpec?.Image).to.equal('demo:1');
+    expect(stored().Labels).to.deep.equal({ [tokenStackLabel]: 'shop' });
+  });
+
   it("refuses a stack's token a new domain name as a hostname on the ingress network", async () => {
     const Hostname = 'api.example.com';
     for (const name of [Hostname, '{{index .Service.Labels "a"}}', '{{printf "a%ccom" 46}}'])
