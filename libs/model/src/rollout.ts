@@ -44,6 +44,8 @@ export interface Rollout {
   /** For a rollback: the ID of the rollout that it undoes, and why. */
   undoes?: string;
   cause?: string;
+  /** Of a stack's undo: the order to use, because the spec names none for rollbacks. */
+  order?: 'start-first';
   startedAtMs: number;
   endedAtMs?: number;
   /**

@@ -64,11 +64,22 @@ export function writeService(
     live === undefined
       ? planCreate(context, context.newId<ServiceId>(), wanted, auth)
       : kind === 'undo'
-        ? planRestore(context, live, { spec: wanted, action: 'undone', auth })
+        ? planRestore(context, live, {
+            spec: wanted,
+            action: 'undone',
+            auth,
+            order: undoOrder(live.spec, wanted),
+          })
         : planUpdate(context, live, wanted, { version: live.version, auth });
   if (write.refusals.length > 0) throw write.refusals[0];
   transaction.add(write.changes);
   return write;
+}
+
+/** Docker rolls back stop-first by default. An undo is a deployment, so it keeps serving if both versions ask that of an update. */
+function undoOrder(live: ServiceSpec, wanted: ServiceSpec): 'start-first' | undefined {
+  const startsFirst = [live, wanted].every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first');
+  return startsFirst && !wanted.RollbackConfig?.Order ? 'start-first' : undefined;
 }
 
 /**

@@ -14,6 +14,7 @@ import {
   type RegistryAuth,
   type Revision,
   type RevisionId,
+  type Rollout,
   type Service,
   type ServiceId,
   type ServiceSpec,
@@ -50,6 +51,7 @@ export interface Restoration {
   spec: ServiceSpec;
   /** The verb for the history, such as `aborted`. The caller's name is appended. */
   action: string;
+  order?: Rollout['order'];
   auth?: RegistryAuth;
 }
 
@@ -126,10 +128,10 @@ export function rollbackTarget(
 export function planRestore(
   context: WriteContext,
   service: Readonly<Service>,
-  { spec, action, auth }: Restoration,
+  { spec, action, auth, order }: Restoration,
 ): ServiceWrite {
   const reason = `${action} by ${stampOf(context).author}`;
-  return writeSpec(context, service, spec, { auth, rollback: { reason, isAutomatic: false } });
+  return writeSpec(context, service, spec, { auth, rollback: { reason, isAutomatic: false, order } });
 }
 
 /** Plans the leader's automatic rollback of a failed update. */

@@ -58,8 +58,8 @@ function fieldsOf({ stableRevisionId }: Recorded, rollouts: Rollout[]): RecordFi
 /** Returns the update or rollback settings that apply to the latest rollout. */
 export function rolloutRules(service: Readonly<Service>): UpdateRules {
   const { spec } = service;
-  const { kind, replacingSinceMs } = latestOf(service);
-  if (kind === 'rollback') return updateRules(spec.RollbackConfig);
+  const { kind, order, replacingSinceMs } = latestOf(service);
+  if (kind === 'rollback') return updateRules({ ...spec.RollbackConfig, ...(order && { Order: order }) });
   const config: UpdateConfig = { ...spec.UpdateConfig };
   // The delay is the time between two replacements, so it does not apply if nothing is replaced.
   if (replacingSinceMs === undefined) config.Delay = 0;

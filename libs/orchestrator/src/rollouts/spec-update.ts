@@ -24,7 +24,7 @@ export interface SpecChange {
   author: string;
   atMs: number;
   /** Set if the change is a rollback. */
-  rollback?: Failure & { isAutomatic: boolean };
+  rollback?: Failure & Pick<Rollout, 'order'> & { isAutomatic: boolean };
 }
 
 export interface RolloutWrite {
@@ -108,7 +108,7 @@ function recordFields(service: Readonly<Service>, change: SpecChange, number: nu
       isProven(service) ? { ...start, kind: 'check' } : { ...start, kind: 'retry', from: latest.from },
     );
   }
-  const { reason, failedTask, isAutomatic } = rollback;
+  const { reason, failedTask, isAutomatic, order } = rollback;
   const replacing: Partial<Rollout> = {
     stage: 'replacing',
     replacingSinceMs: atMs,
@@ -124,6 +124,7 @@ function recordFields(service: Readonly<Service>, change: SpecChange, number: nu
       cause: reason,
       failedTask,
       undoes: latest.id,
+      ...(order && { order }),
       ...(!isJob(spec) && replacing),
     },
     { state: 'rolled-back', reason, failedTask },

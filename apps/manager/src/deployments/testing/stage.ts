@@ -61,6 +61,7 @@ function serviceOf(text: string): ServiceRequestDto {
       : has('global')
         ? { Global: {} }
         : { Replicated: { Replicas: 1 } },
+    ...(has('start-first') && { UpdateConfig: { Order: 'start-first' } }),
     ...(has('rollback') && { UpdateConfig: { FailureAction: 'rollback' } }),
   };
   return { spec, after: values('after').map((name) => ({ service: `${stack}_${name}` })) };
