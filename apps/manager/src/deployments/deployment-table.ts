@@ -92,6 +92,8 @@ export interface DeployedService {
   after: Dependency[];
   /** The registry login. The API never returns it. */
   auth?: RegistryAuth;
+  /** The deployment did not include it, and no version of it had worked. An undo leaves it as it is. */
+  isUnproven?: true;
 }
 
 /** The whole stack after a deployment, including the parts that the deployment does not change. */

@@ -14,6 +14,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
+import { latestRollout, stableVersion } from '#libs/orchestrator';
 import { documentOf } from '../api/edge/body.js';
 import { requireInScope, type Named } from '../api/routing/index.js';
 import { NetworkCreateDto } from '../networks/network-create.dto.js';
@@ -110,7 +111,12 @@ export function planSubmission(
       notes: [],
       steps,
       content: {
-        services: [...services, ...present.services.filter(({ spec }) => stays('service', spec.Name))],
+        services: [
+          ...services,
+          ...present.services
+            .filter(({ spec }) => stays('service', spec.Name))
+            .map((service) => lastProven(view, service)),
+        ],
         networks: present.networks.filter(({ spec }) => stays('network', spec.Name)),
         payloads: present.payloads.filter(({ kind, name }) => stays(kind, name)),
       },
@@ -123,6 +129,15 @@ export function planSubmission(
     request,
   );
   return { record, changes: transaction.changes };
+}
+
+/** A deployment's success says nothing about a service that it leaves out, so an undo must not bring back a version that failed. */
+function lastProven(view: ClusterView, present: DeployedService): DeployedService {
+  const service = view.serviceByName(present.spec.Name)!;
+  if (runsOnce(view, service.spec) || latestRollout(view, service).state === 'untried') return present;
+  const stable = stableVersion(view, service);
+  if (stable === undefined) return { ...present, isUnproven: true };
+  return { ...present, spec: stable.spec, auth: view.revisions.get(stable.revisionId)?.registryAuth };
 }
 
 /** Gives an undo a version to return to, if the stack that runs did not come from a deployment. */

@@ -74,7 +74,9 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
     );
   const jobs = content.services.filter(({ spec }) => runsOnce(view, spec));
   const wanted = content.services
-    .filter((service) => !jobs.includes(service) && isCovered('service', service.spec.Name))
+    .filter(
+      (service) => !jobs.includes(service) && !service.isUnproven && isCovered('service', service.spec.Name),
+    )
     .map((service) => ({ ...service, spec: restoredSpec(view, service.spec, networkIds, jobs) }));
   if (request.cause !== undefined) wanted.push(...releasedFromJobs(view, content, wanted, jobs));
   const removals = surplus(view, stack, content, networkIds, wanted).filter(({ kind, name }) =>
