@@ -12,7 +12,7 @@ import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService } from './judge-service.js';
 import { planUndo } from './plan-undo.js';
 import { plainly } from './service-steps.js';
-import { checkAgain, startStep, withdraw } from './step-writes.js';
+import { checkAgain, startStep, stopAwaitedJob, withdraw } from './step-writes.js';
 import { Transaction } from './transaction.js';
 
 /** The time since which each blocked step has been blocked. Kept only in the current leader's memory. */
@@ -109,7 +109,10 @@ function advance(
 
 function cancel(transaction: Transaction, deployment: Readonly<Deployment>, steps: readonly Step[]): Step[] {
   return steps.map((step) => {
-    if (!isWatched(step) || transaction.changes.length > 0) return step;
+    if (transaction.changes.length > 0) return step;
+    const waitsForJob = step.state === 'queued' && awaitedBy(step, steps, transaction.view)[0] === jobWait;
+    if (waitsForJob && deployment.cancel?.stopsJobs) return stopAwaitedJob(transaction, step);
+    if (!isWatched(step)) return step;
     const job = transaction.view.services.get(step.objectId ?? '');
     if (isRunningJob(transaction.view, job) && !deployment.cancel?.stopsJobs)
       return { ...step, state: 'running', text: 'running; the deployment ends when this job does' };

@@ -118,7 +118,21 @@ function remove(transaction: Transaction, step: Step): Step {
   return done;
 }
 
-/** Ends a step whose rollout is still running, so that its version does not go live later unattended. */
+/** For a step that cannot start, because a run of its job from before the deployment has not ended. */
+export function stopAwaitedJob(transaction: Transaction, step: Step): Step {
+  const job = transaction.view.services.get(step.objectId ?? '');
+  if (job === undefined) return step;
+  return attempt(
+    transaction,
+    (draft) => {
+      draft.add(planRemoval(draft.context, job));
+      return { ...step, state: 'cancelled', text: 'cancelled; the job was stopped and removed' };
+    },
+    (error) => ({ ...step, state: 'cancelled', text: `cancelled; cannot stop the job: ${plainly(error)}` }),
+  );
+}
+
+/** Ends a step whose rollout is still open, so that its version does not go live later with nobody watching. */
 export function withdraw(
   transaction: Transaction,
   { kind, cancel }: Readonly<Deployment>,
