@@ -38,7 +38,7 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
   const rollout = findRollout(view, step.rolloutId ?? '');
   switch (rollout?.state) {
     case 'running': {
-      const withoutNode = judgeWithoutNode(view, service, step);
+      const withoutNode = judgeWithoutNode(view, service);
       if (withoutNode !== undefined) return withoutNode;
       // There is no progress to show, and the leader has yet to look at the rollout.
       const isAtRest =
@@ -50,8 +50,16 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
         state: 'done',
         text: step.isJob ? 'completed' : countOf(view, service).text + leftBehind(view, service),
       };
-    case 'untried':
-      return { state: 'done', text: isScheduled(view, service) ? 'scheduled' : `untried: ${rollout.reason}` };
+    case 'untried': {
+      if (isScheduled(view, service)) return { state: 'done', text: 'scheduled' };
+      const { Global, GlobalJob } = service.spec.Mode ?? {};
+      if (!step.hasWritten || !(Global ?? GlobalJob))
+        return { state: 'done', text: `untried: ${rollout.reason}` };
+      // No node takes the changed service. A mistyped constraint has stopped all its tasks, so the stack is not up.
+      return rollout.to.revisionId === service.revisionId
+        ? { state: 'failing', text: rollout.reason ?? 'untried' }
+        : { state: 'failed', text: 'changed by somebody else', isOverridden: true };
+    }
     case 'failed': {
       const mayRecover = !isPaused(service) && liveTasks(view, service).length > 0;
       return { state: mayRecover ? 'failing' : 'failed', text: causeOf(rollout) };
@@ -75,8 +83,8 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
   }
 }
 
-/** A global service or job that no node takes has no task, so its rollout never ends. */
-function judgeWithoutNode(view: ClusterView, service: Readonly<Service>, step: Step): Verdict | undefined {
+/** A global service or job whose nodes take no tasks now. Its rollout waits for them without a limit. */
+function judgeWithoutNode(view: ClusterView, service: Readonly<Service>): Verdict | undefined {
   const { Mode: mode, TaskTemplate: template } = service.spec;
   if (!(mode?.Global ?? mode?.GlobalJob) || isScheduled(view, service)) return undefined;
   if (liveTasks(view, service).length > 0) return undefined;
@@ -87,12 +95,9 @@ function judgeWithoutNode(view: ClusterView, service: Readonly<Service>, step: S
   );
   if (nodes.some(({ status, spec }) => status.state === 'ready' && spec.Availability === 'active'))
     return undefined;
-  if (nodes.length > 0)
-    return { state: 'running', text: 'all its nodes are down, paused or drained', isBlocked: true };
-  const text = 'no node meets its constraints';
-  return step.hasWritten
-    ? { state: 'running', text, isBlocked: true }
-    : { state: 'done', text: `untried: ${text}` };
+  return nodes.length === 0
+    ? { state: 'running', text: 'checking' }
+    : { state: 'running', text: 'all its nodes are down, paused or drained', isBlocked: true };
 }
 
 function causeOf({ reason = 'it failed', failedTask }: Rollout): string {

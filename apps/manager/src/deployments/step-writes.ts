@@ -4,7 +4,13 @@ import { findRollout } from '#libs/orchestrator';
 import { routeWarnings } from '../gateway/route-warnings.js';
 import { userOf } from '../networks/network-users.js';
 import { abortTarget } from '../rollouts/rollout-commands.js';
-import { planCheck, planRemoval, planRestore, type ServiceWrite } from '../services/service-changes.js';
+import {
+  planCheck,
+  planRemoval,
+  planRestore,
+  rollbackTarget,
+  type ServiceWrite,
+} from '../services/service-changes.js';
 import type { Deployment, Step } from './deployment-table.js';
 import { hasNeverStarted, isRunningJob, needsAnotherTry } from './judge-service.js';
 import { plainly, writeService } from './service-steps.js';
@@ -147,8 +153,10 @@ export function withdraw(
     state,
     text: step.text + (result ? `; ${result}` : ''),
   });
-  // Never roll back an undo: its version is the one to keep.
-  if (service === undefined || rollout?.state !== 'running' || kind === 'undo') return ended();
+  // An undo's version is the one to keep.
+  if (service === undefined || kind === 'undo') return ended();
+  // An untried version would start as soon as a node takes it.
+  if (rollout?.state !== 'running' && rollout?.state !== 'untried') return ended();
   return attempt(
     transaction,
     (draft) => {
@@ -159,10 +167,8 @@ export function withdraw(
         return ended(isStopped ? 'the job was stopped and removed' : 'it never started, and was removed');
       }
       if (step.isJob || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
-      accepted(
-        draft,
-        planRestore(draft.context, service, { ...abortTarget(view, service), action: 'cancelled' }),
-      );
+      const target = (rollout.state === 'untried' ? rollbackTarget : abortTarget)(view, service);
+      accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled' }));
       return { ...ended('the update is rolled back'), ...(state === 'failed' && { state: 'rolled-back' }) };
     },
     (error) => ended(`cannot roll back: ${plainly(error)}`),

@@ -143,6 +143,20 @@ describe('rollout records', () => {
     });
   }
 
+  const globalOn = (node: string, Mode: ServiceSpec['Mode'] = { Global: {} }) => ({
+    Mode,
+    TaskTemplate: {
+      ContainerSpec: { Image: 'demo:1' },
+      Placement: { Constraints: [`node.hostname==${node}`] },
+    },
+  });
+
+  for (const Mode of [{ Global: {} }, { GlobalJob: {} }])
+    it(`are untried in the mode ${Object.keys(Mode)[0]} if no node meets the constraints`, () => {
+      send({ Name: 'web', ...globalOn('typo', Mode) }, 1);
+      expect(latest()).to.include({ state: 'untried', reason: 'no node meets its constraints' });
+    });
+
   describe('with an exclusive volume', () => {
     const Labels = { 'enxame.volumes.exclusive': 'true' };
     const canary = { Labels: { ...Labels, 'enxame.rollout': 'canary' } };

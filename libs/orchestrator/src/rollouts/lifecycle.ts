@@ -18,6 +18,8 @@ import { isAsleepWithUpdate } from './sleeping.js';
 import { isRecorded } from './unrecorded.js';
 import { proofMsOf, startedAtMsOf } from './uptime.js';
 
+const withoutNode = { state: 'untried', reason: 'no node meets its constraints' } as const;
+
 export function planRollout(board: ServiceBoard): void {
   if (!board.isJob) beginReplacing(board);
   const { state, stage } = latestOf(board.service);
@@ -88,6 +90,11 @@ function planReplacing(board: ServiceBoard): void {
   if (evidence.hasFailed)
     end(board, { state: 'failed', stage: 'replaced', ...failureOf(evidence.failed.at(-1)!) });
   else if (isComplete(evidence)) end(board, { state: 'succeeded', stage: 'replaced' });
+  else if (hasNoNode(board))
+    end(board, {
+      ...withoutNode,
+      stage: latestOf(board.service).kind === 'rollback' ? 'replaced' : 'watching',
+    });
 }
 
 function endingWithoutReplicas({ kind }: Readonly<Rollout>): Partial<Rollout> {
@@ -106,6 +113,18 @@ function planWatching(board: ServiceBoard): void {
   const failure = evidence.hasFailed ? failureOf(evidence.failed.at(-1)!) : checkDeadline(board);
   if (failure !== undefined) end(board, { state: 'failed', ...failure });
   else if (isComplete(evidence)) end(board, { state: 'succeeded' });
+  else if (evidence.waiting === 0 && hasNoNode(board)) end(board, withoutNode);
+}
+
+/** True for a global service or job that no node is meant to run. A node that is down, paused or drained is waited for. */
+function hasNoNode(board: ServiceBoard): boolean {
+  if (!board.isGlobal) return false;
+  const { view } = board.input;
+  // Nodes that join later are no part of a job's run.
+  const begunAtMs = board.isJob ? view.revisions.get(board.service.revisionId)?.createdAtMs : undefined;
+  return ![...view.nodes.all()].some(
+    (node) => node.createdAtMs <= (begunAtMs ?? Infinity) && board.allowsNode(node),
+  );
 }
 
 /**
