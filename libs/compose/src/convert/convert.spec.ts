@@ -144,6 +144,14 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     expect(stack.warnings).to.deep.equal([]);
   });
 
+  it('chooses no order for a canary whose file declares its volumes exclusive', () => {
+    const orders = ['', ', enxame.volumes.exclusive: "true"'].map((more) => {
+      const web = withWeb(`deploy: { labels: { enxame.http: a.test, enxame.rollout: canary${more} } }`);
+      return stackOf({ 'compose.yaml': web }).services[0]!.spec.UpdateConfig?.Order;
+    });
+    expect(orders).to.deep.equal(['start-first', undefined]);
+  });
+
   it('ships bound files and small directories as configs', () => {
     const files = {
       'compose.yaml': withWeb('volumes: [./conf:/etc/app:ro, ./a.conf:/etc/app/b.conf:ro]'),

@@ -1,5 +1,5 @@
 /** A website with one replica would drop requests at each release, so its new task starts before the old one stops, where that is safe. */
-import { hostNetwork, serviceLabels, type ServiceSpec, type UpdateConfig } from '#libs/model';
+import { hostNetwork, serviceLabels, settingsOf, type ServiceSpec, type UpdateConfig } from '#libs/model';
 import type { Field } from './field.js';
 import { mountedDataOf } from './service-data.js';
 
@@ -24,6 +24,8 @@ export function startFirstDefaults(
     spec.EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === 'host') ||
     service.get('devices').isSet;
   if (needsNodeToItself || mountedDataOf(spec).some(({ isWritable }) => isWritable)) return {};
+  // The cluster takes the label beside these defaults for ours, and would let a canary share a volume that the file declares exclusive.
+  if (settingsOf(spec).volumes.isExclusive && serviceLabels.rollout.strategy.isSetOn(spec)) return {};
   const defaults: UpdateConfig = { Parallelism: 1, MaxFailureRatio: 0, Order: 'start-first' };
   // Only the node knows whether the image has a VOLUME. If it does, this label makes the cluster stop the old task
   // first after all.

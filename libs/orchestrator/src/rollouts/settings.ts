@@ -5,6 +5,7 @@ import {
   serviceLabels,
   settingsOf,
   shownTaskSpec,
+  stackLabel,
   type Labelled,
   type Objections,
   type RolloutProgress,
@@ -63,10 +64,25 @@ export function exclusiveRefusal(
   spec: Readonly<ServiceSpec>,
   tasks: readonly Readonly<Task>[],
 ): string | undefined {
-  if (!settingsOf(spec).volumes.isExclusive) return undefined;
+  if (!settingsOf(spec).volumes.isExclusive || hasDeployDefaults(spec)) return undefined;
   if (!hasWritableData(spec.TaskTemplate) && !tasks.some(holdsAnonymousVolumes)) return undefined;
   const { name } = serviceLabels.volumes.isExclusive;
   return `the old and the new version would write to the same volume (or the image's VOLUME), which ${name} forbids. Remove the label ${labels.strategy.name}, or set ${name}=false if sharing is safe`;
+}
+
+/**
+ * `enxame deploy` adds the exclusive label, with these orders, to a site with one replica and no writable mount. Nobody has declared
+ * anything then, so a canary shares the image's `VOLUME` with a warning, as in 0.6.0.
+ */
+function hasDeployDefaults(spec: Readonly<ServiceSpec>): boolean {
+  const { Labels, Mode, UpdateConfig, RollbackConfig, TaskTemplate } = spec;
+  return (
+    Labels?.[stackLabel] !== undefined &&
+    Mode?.Replicated?.Replicas === 1 &&
+    UpdateConfig?.Order === 'start-first' &&
+    RollbackConfig !== undefined &&
+    !hasWritableData(TaskTemplate)
+  );
 }
 
 export function* rolloutRule({ view, spec, before }: RuleInput): Objections {
