@@ -157,6 +157,17 @@ describe('rollout records', () => {
       expect(latest()).to.include({ state: 'untried', reason: 'no node meets its constraints' });
     });
 
+  it('roll back the canary of a global service at its deadline if no node takes the new version', () => {
+    const Labels = { 'enxame.rollout': 'canary', 'enxame.rollout.deadline': '30s' };
+    send(specOf('demo:1', { Labels, ...globalOn('n1') }), 30);
+    const { rolloutId } = send(specOf('demo:1', { Labels, ...globalOn('typo') }), 40);
+    expect(findRollout(world.view, rolloutId!)).to.include({
+      state: 'rolled-back',
+      reason: 'no progress for 30s',
+    });
+    expect(world.view.tasksOfService(web).map(({ status }) => status.state)).to.deep.equal(['running']);
+  });
+
   describe('with an exclusive volume', () => {
     const Labels = { 'enxame.volumes.exclusive': 'true' };
     const canary = { Labels: { ...Labels, 'enxame.rollout': 'canary' } };

@@ -55,6 +55,8 @@ export function planTrial(board: ServiceBoard): boolean {
     enter(board, { ...rollout, phase: 'starting' });
   else if (awaited !== undefined) checkDeadline(board, rollout, awaited);
   else if (!isAbsent || rollout.promotedBy !== undefined) advance(board, rollout, result);
+  // No node that has an old task of this global service takes a new one.
+  else if (board.isGlobal) checkDeadline(board, rollout, undefined);
   return true;
 }
 
@@ -204,7 +206,11 @@ function abandon(board: ServiceBoard, failure: Failure): true {
   return true;
 }
 
-function checkDeadline(board: ServiceBoard, { sinceMs }: RolloutProgress, awaited: Readonly<Task>): void {
+function checkDeadline(
+  board: ServiceBoard,
+  { sinceMs }: RolloutProgress,
+  awaited: Readonly<Task> | undefined,
+): void {
   // A task that was created later, because of scaling or a lost node, gets the full time.
   const progressAtMs = newTasks(board).reduce(
     (latest, task) => Math.max(latest, board.isRunning(task) ? startedAtMsOf(task) : task.createdAtMs),
