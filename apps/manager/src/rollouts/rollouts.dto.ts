@@ -40,7 +40,7 @@ export class RolloutRecordDto {
   @Field('string', {
     values: rolloutStates,
     description:
-      'Every state but `running` is final. `untried` means that the service is scheduled or has 0 replicas',
+      'Every state but `running` is final. `untried` means that the service is scheduled, has 0 replicas, or is global and no node meets its constraints',
   })
   state!: Rollout['state'];
   @Field('string', { optional: true, description: 'Why the rollout did not succeed' }) reason?: string;

@@ -1071,7 +1071,7 @@ export interface RolloutRecord {
   service: string;
   /** A write that leaves the task template as it is begins a `check` if the version is proven, and a `retry` if not */
   kind: 'create' | 'update' | 'retry' | 'check' | 'rollback';
-  /** Every state but `running` is final. `untried` means that the service is scheduled or has 0 replicas */
+  /** Every state but `running` is final. `untried` means that the service is scheduled, has 0 replicas, or is global and no node meets its constraints */
   state: 'running' | 'succeeded' | 'failed' | 'rolled-back' | 'superseded' | 'untried';
   /** Why the rollout did not succeed */
   reason?: string;
