@@ -17,6 +17,7 @@ import {
   findRollout,
   isScheduled,
   latestRollout,
+  noNodeReason,
   rolloutWaitOf,
   stableVersion,
   TemplateComparison,
@@ -36,6 +37,11 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
   const service = view.services.get(step.objectId ?? '');
   if (service === undefined) return { state: 'failed', text: 'removed by somebody else', isOverridden: true };
   const rollout = findRollout(view, step.rolloutId ?? '');
+  // No node takes the changed service. A mistyped constraint has stopped all its tasks, so the stack is not up.
+  if (rollout?.reason === noNodeReason && step.hasWritten && !isScheduled(view, service))
+    return rollout.to.revisionId === service.revisionId
+      ? { state: 'failing', text: noNodeReason }
+      : { state: 'failed', text: 'changed by somebody else', isOverridden: true };
   switch (rollout?.state) {
     case 'running': {
       const withoutNode = judgeWithoutNode(view, service);
@@ -50,16 +56,8 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
         state: 'done',
         text: step.isJob ? 'completed' : countOf(view, service).text + leftBehind(view, service),
       };
-    case 'untried': {
-      if (isScheduled(view, service)) return { state: 'done', text: 'scheduled' };
-      const { Global, GlobalJob } = service.spec.Mode ?? {};
-      if (!step.hasWritten || !(Global ?? GlobalJob))
-        return { state: 'done', text: `untried: ${rollout.reason}` };
-      // No node takes the changed service. A mistyped constraint has stopped all its tasks, so the stack is not up.
-      return rollout.to.revisionId === service.revisionId
-        ? { state: 'failing', text: rollout.reason ?? 'untried' }
-        : { state: 'failed', text: 'changed by somebody else', isOverridden: true };
-    }
+    case 'untried':
+      return { state: 'done', text: isScheduled(view, service) ? 'scheduled' : `untried: ${rollout.reason}` };
     case 'failed': {
       const mayRecover = !isPaused(service) && liveTasks(view, service).length > 0;
       return { state: mayRecover ? 'failing' : 'failed', text: causeOf(rollout) };

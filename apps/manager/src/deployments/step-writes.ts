@@ -1,6 +1,6 @@
 /** The leader's writes to start, retry and withdraw a step. Each function returns the updated step. Pure. */
 import { EnxameError, isEnxameError, type Change, type Service } from '#libs/model';
-import { findRollout } from '#libs/orchestrator';
+import { findRollout, noNodeReason } from '#libs/orchestrator';
 import { routeWarnings } from '../gateway/route-warnings.js';
 import { userOf } from '../networks/network-users.js';
 import { abortTarget } from '../rollouts/rollout-commands.js';
@@ -156,7 +156,7 @@ export function withdraw(
   // An undo's version is the one to keep.
   if (service === undefined || kind === 'undo') return ended();
   // An untried version would start as soon as a node takes it.
-  if (rollout?.state !== 'running' && rollout?.state !== 'untried') return ended();
+  if (rollout?.state !== 'running' && rollout?.reason !== noNodeReason) return ended();
   return attempt(
     transaction,
     (draft) => {
@@ -167,7 +167,7 @@ export function withdraw(
         return ended(isStopped ? 'the job was stopped and removed' : 'it never started, and was removed');
       }
       if (step.isJob || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
-      const target = (rollout.state === 'untried' ? rollbackTarget : abortTarget)(view, service);
+      const target = (rollout.state === 'running' ? abortTarget : rollbackTarget)(view, service);
       accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled' }));
       return { ...ended('the update is rolled back'), ...(state === 'failed' && { state: 'rolled-back' }) };
     },

@@ -157,6 +157,12 @@ describe('rollout records', () => {
       expect(latest()).to.include({ state: 'untried', reason: 'no node meets its constraints' });
     });
 
+  it('fail if an update takes every node from a global service that was running', () => {
+    send({ Name: 'web', ...globalOn('n1') }, 30);
+    send({ Name: 'web', ...globalOn('typo') }, 30);
+    expect(latest()).to.include({ state: 'failed', reason: 'no node meets its constraints' });
+  });
+
   it('roll back the canary of a global service at its deadline if no node takes the new version', () => {
     const Labels = { 'enxame.rollout': 'canary', 'enxame.rollout.deadline': '30s' };
     send(specOf('demo:1', { Labels, ...globalOn('n1') }), 30);

@@ -27,3 +27,4 @@ export { rolloutCheck, specCreation, specUpdate, type SpecChange } from './spec-
 export { isOnTrial, isRolloutActive } from './status.js';
 export { judge } from './verdict.js';
 export { rolloutWaitOf } from './wait.js';
+export { noNodeReason } from './lifecycle.js';

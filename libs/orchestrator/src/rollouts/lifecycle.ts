@@ -18,7 +18,7 @@ import { isAsleepWithUpdate } from './sleeping.js';
 import { isRecorded } from './unrecorded.js';
 import { proofMsOf, startedAtMsOf } from './uptime.js';
 
-const withoutNode = { state: 'untried', reason: 'no node meets its constraints' } as const;
+export const noNodeReason = 'no node meets its constraints';
 
 export function planRollout(board: ServiceBoard): void {
   if (!board.isJob) beginReplacing(board);
@@ -92,7 +92,7 @@ function planReplacing(board: ServiceBoard): void {
   else if (isComplete(evidence)) end(board, { state: 'succeeded', stage: 'replaced' });
   else if (hasNoNode(board))
     end(board, {
-      ...withoutNode,
+      ...endingWithoutNode(board),
       stage: latestOf(board.service).kind === 'rollback' ? 'replaced' : 'watching',
     });
 }
@@ -113,7 +113,14 @@ function planWatching(board: ServiceBoard): void {
   const failure = evidence.hasFailed ? failureOf(evidence.failed.at(-1)!) : checkDeadline(board);
   if (failure !== undefined) end(board, { state: 'failed', ...failure });
   else if (isComplete(evidence)) end(board, { state: 'succeeded' });
-  else if (evidence.waiting === 0 && hasNoNode(board)) end(board, withoutNode);
+  else if (evidence.waiting === 0 && hasNoNode(board)) end(board, endingWithoutNode(board));
+}
+
+/** An update that takes every node from a version that worked has stopped the service, usually by a mistyped constraint. */
+function endingWithoutNode({ service }: ServiceBoard): Partial<Rollout> {
+  const { kind, to } = latestOf(service);
+  const replacesStable = (service.stableRevisionId ?? to.revisionId) !== to.revisionId;
+  return { state: kind !== 'rollback' && replacesStable ? 'failed' : 'untried', reason: noNodeReason };
 }
 
 /** True for a global service or job that no node is meant to run. A node that is down, paused or drained is waited for. */
