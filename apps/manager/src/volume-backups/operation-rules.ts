@@ -156,7 +156,7 @@ export function planEnd(
         lastBackup: { ...backup, durationMs: nowMs - startedAtMs },
         failure: undefined,
         cleanupError,
-        ...afterBackup(recordOf(view, id), backup, { nowMs, accepts: operation.accepts === true }),
+        ...afterBackup(recordOf(view, id), backup, { nowMs, accepts: operation.accepts === id }),
         ...(cleanupError === undefined && { isUnlocked: true, ...(isPruned && { prunedAtMs: startedAtMs }) }),
       }),
     );

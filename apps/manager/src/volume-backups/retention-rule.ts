@@ -15,7 +15,8 @@ export function retentionOf(
     .map(({ spec }) => settingsOf(spec).backup)
     .filter(({ schedule }) => schedule !== undefined);
   const stored = recordOf(view, volume);
-  const record = stored && accepts ? { ...stored, doubt: undefined } : stored;
+  const isAccepted = accepts === volume;
+  const record = stored && isAccepted ? { ...stored, doubt: undefined } : stored;
   const hasDrills = settings.some(({ drill }) => drill !== undefined);
   const evidence = { hasTarget: true, record, missingAtMs: Infinity, lateAtMs: Infinity, hasDrills, nowMs };
   const keepsAll =
@@ -28,7 +29,7 @@ export function retentionOf(
   const { command } = settingsOf(view.serviceByName(service)?.spec ?? {}).backup;
   return {
     keep: settings.map(({ keep }) => keep),
-    keepsAllBelowBytes: accepts
+    keepsAllBelowBytes: isAccepted
       ? 0
       : collapseLimitOf(referenceOf(record), command === undefined ? 'files' : 'command'),
   };

@@ -101,8 +101,8 @@ export interface BackupOperation extends ObjectMeta {
   /** The name of the service whose settings and image it uses. */
   service?: string;
   isManual: boolean;
-  /** The user has confirmed that the current data is correct, which clears any doubt about it. */
-  accepts?: true;
+  /** The volume whose present data the user has accepted, which settles the doubts about that volume only. */
+  accepts?: string;
   restore?: RestorePlan;
   state: (typeof operationStates)[number];
   endedAtMs?: number;

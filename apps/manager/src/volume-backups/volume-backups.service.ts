@@ -50,7 +50,13 @@ export class VolumeBackupsService {
   ) {}
 
   /** Returns the operation's ID. A request never joins a backup that has started, which may lack the caller's latest writes. */
-  async request(access: Access, kind: 'backup' | 'drill', volume: string, accepts?: true): Promise<string> {
+  async request(
+    access: Access,
+    kind: 'backup' | 'drill',
+    volume: string,
+    isAccepted?: true,
+  ): Promise<string> {
+    const accepts = isAccepted && volume;
     const view = this.store.view();
     const set = setWith(view, volume);
     admit(view, access, [volume, ...set.volumes]);

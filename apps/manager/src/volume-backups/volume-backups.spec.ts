@@ -284,7 +284,7 @@ describe('volume backups on the leader', () => {
   });
 
   it('keeps all backups of an emptied volume and offers the good one, until the user accepts the loss', () => {
-    const retention = (accepts?: true) => retentionOf(world.view, 'data', { accepts }, world.nowMs);
+    const retention = (accepts?: string) => retentionOf(world.view, 'data', { accepts }, world.nowMs);
     deploy({ ...hourly, 'enxame.backup.keep': '2' });
     finish(undefined, 20_000_000);
     const goodAt = formatInstant(recordOf(world.view, 'data')!.lastBackup!.atMs);
@@ -298,14 +298,27 @@ describe('volume backups on the leader', () => {
       `enxame volume restore data --at ${goodAt}`,
       'enxame volume backups data',
     ]);
-    expect(retention(true)).to.deep.equal({ keep: [{ last: 2 }], keepsAllBelowBytes: 0 });
-    const manual = { kind: 'backup', isManual: true, accepts: true, state: 'waiting' } as const;
+    expect(retention('data')).to.deep.equal({ keep: [{ last: 2 }], keepsAllBelowBytes: 0 });
+    const manual = { kind: 'backup', isManual: true, accepts: 'data', state: 'waiting' } as const;
     world.commit([backupOperations.put({ id: 'manual', volumes: ['data'], ...manual })]);
     finish(undefined, 0);
     expect(findings()).to.deep.equal([]);
   });
 
-  it('reports an unreadable target as a problem, and removes nothing meanwhile', () => {
+  it('accepts the loss only of the volume that the user named', () => {
+    deploy({ ...hourly, 'enxame.backup.keep': '2' }, ['data', 'cache']);
+    finish(undefined, 20_000_000);
+    pass(hourMs);
+    finish(undefined, 0);
+    const manual = { kind: 'backup', isManual: true, accepts: 'cache', state: 'waiting' } as const;
+    const keepOf = (volume: string) => retentionOf(world.view, volume, manual, world.nowMs).keep;
+    expect([keepOf('data'), keepOf('cache')]).to.deep.equal([[], [{ last: 2 }]]);
+    world.commit([backupOperations.put({ id: 'manual', volumes: ['data', 'cache'], ...manual })]);
+    finish(undefined, 0);
+    expect(findings()).to.deep.equal(['wrong backup-collapsed/volume/data']);
+  });
+
+  it('calls a target that cannot be read a problem, and removes nothing meanwhile', () => {
     deploy(hourly);
     finish();
     const fields = afterListing(recordOf(world.view, 'data'), { error: 'access denied' }, world.nowMs);
