@@ -9,6 +9,7 @@ import { printJson } from '../print-json.js';
 import { age, volumeBackupLines, type BackupState } from '../status/volume-backup-lines.js';
 import { throughOutage } from '../through-outage.js';
 import { UserError } from '../user-error.js';
+import { requireUnderstood } from './restore-plan.js';
 import { askOnTerminal } from './volume-data.js';
 
 type Operation = Operations['getVolumeOperation']['response'];
@@ -140,6 +141,7 @@ export async function restoreVolumes(
   } = await client.call('planVolumeRestore', {
     body: { volumes, ...choices, backupIds: id?.split(','), undo: undo || undefined },
   });
+  requireUnderstood({ undo, line: choices.line }, backups);
   for (const { volume, fromVolume, restoredAt } of undoes)
     console.log(
       `Give ${volume} on ${node} the data that it had before the restore of ${time(restoredAt)} (${fromVolume}).`,
