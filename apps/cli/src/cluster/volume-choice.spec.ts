@@ -56,6 +56,12 @@ for (const version of ['0.6', '0.7'])
       ).to.equal(4);
     });
 
+    it('comes with a warning if the volume had lost its data before', () => {
+      const backups = [...at([2, 4], { sizeBytes: 20e6 }), ...at([6, 8], { sizeBytes: 0 })];
+      expect(choose(backups, [])?.warnings.join()).to.match(/may lack data.*volume restore data --id 4"$/);
+      expect(choose([...backups, ...at([9], { sizeBytes: 19e6 })], [])?.warnings).to.deep.equal([]);
+    });
+
     it("is never another cluster's", () => {
       const staging = at([8], { writer: { id: 'staging', host: '' }, line: 'staging.9' });
       expect(choose([...at([2]), ...staging], [])?.backup.atMs).to.equal(2);

@@ -1,12 +1,14 @@
 /** Chooses the backup of each volume that a whole-cluster restore uses. Pure. */
 import {
   chooseVolumeBackup,
+  formatBytes,
   lineOf,
   ownBackups,
   warningsAbout,
   type VolumeBackup,
   type Writer,
 } from '#libs/model';
+import { collapseLimitOf, describeBackup } from '#libs/orchestrator';
 
 /**
  * Chooses the latest backup in the backup lines of `writer`, the cluster that is being restored. `listed` has the
@@ -41,7 +43,22 @@ export function chooseForCluster(
     return own.filter((each) => theirs !== undefined && wereTakenTogether(each, theirs, latest));
   });
   const backup = own.find((each) => matching.includes(each)) ?? latest;
-  return { backup, warnings: warningsAbout(volume, backup, all, writer) };
+  return {
+    backup,
+    warnings: [...warningsAbout(volume, backup, all, writer), ...warnOfCollapse(volume, backup, own)],
+  };
+}
+
+/** The restored cluster starts without the original's doubts, so nothing else would tell the user that the volume had been emptied. */
+function warnOfCollapse(volume: string, backup: VolumeBackup, own: readonly VolumeBackup[]): string[] {
+  const larger = own
+    .slice(0, own.indexOf(backup))
+    .findLast((earlier) => backup.sizeBytes < collapseLimitOf(earlier, backup.kind));
+  if (larger === undefined) return [];
+  const as = larger.kind === 'command' ? ` --as ${volume}-dump` : '';
+  return [
+    `this backup of ${volume} may lack data: it has ${formatBytes(backup.sizeBytes)}, much less than ${describeBackup(larger)}. To restore that one, run "enxame volume restore ${volume} --id ${larger.id.slice(0, 8)}${as}"`,
+  ];
 }
 
 function wereTakenTogether(own: VolumeBackup, theirs: VolumeBackup, latest: VolumeBackup): boolean {

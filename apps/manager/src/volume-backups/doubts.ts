@@ -3,14 +3,14 @@
  * record's changed fields. Pure.
  */
 import type { TransferFacts, VolumeBackup } from '#libs/model';
-import { latestOf, type BackupRecord, type KnownBackup } from '#libs/orchestrator';
+import { collapseLimitOf, latestOf, type BackupRecord, type KnownBackup } from '#libs/orchestrator';
+
+export { collapseLimitOf };
 
 export type Knowledge = Pick<BackupRecord, 'lastBackup' | 'listing' | 'doubt' | 'baseline'>;
 
 /** Clocks of nodes may differ by this much before a time counts as the future. */
 const skewMsMax = 300_000;
-/** Small volumes often shrink by large factors, so a smaller loss than this counts only if the volume is now empty. */
-const lossBytesMin = 1_000_000;
 
 export const isFuture = (atMs: number, nowMs: number): boolean => atMs > nowMs + skewMsMax;
 
@@ -44,18 +44,7 @@ export function referenceOf(record: Knowledge | undefined): KnownBackup | undefi
   return (doubt?.kind === 'vanished' ? undefined : doubt?.good) ?? baseline ?? latestOf(record);
 }
 
-/**
- * Returns the size below which a backup counts as collapsed: it is under a quarter of the reference's size, or empty.
- */
-export function collapseLimitOf(reference: KnownBackup | undefined, kind: KnownBackup['kind']): number {
-  if (reference?.kind !== kind || reference.sizeBytes === 0) return 0;
-  return Math.max(1, Math.min(Math.ceil(reference.sizeBytes / 4), reference.sizeBytes - lossBytesMin));
-}
-
-/**
- * A volume's backups at the target, or why they could not be listed. `latest` is the backup that a restore would use,
- * and `own` are those made by this cluster.
- */
+/** What the target has of a volume, or why it could not be read. `latest` is the backup that a restore would take, and `own` are this cluster's. */
 export type Listed =
   | { backups: readonly VolumeBackup[]; latest: VolumeBackup | undefined; own?: readonly VolumeBackup[] }
   | { error: string };

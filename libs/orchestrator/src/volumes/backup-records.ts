@@ -60,3 +60,15 @@ export function latestOf(
 ): KnownBackup | undefined {
   return record?.listing === undefined ? record?.lastBackup : record.listing.latest;
 }
+
+/** Small volumes often shrink by large factors, so below this loss only an empty one counts. */
+const lossBytesMin = 1_000_000;
+
+/** A backup that is smaller than this has collapsed: it has under a quarter of the reference's size, or is empty. */
+export function collapseLimitOf(
+  reference: Pick<KnownBackup, 'kind' | 'sizeBytes'> | undefined,
+  kind: KnownBackup['kind'],
+): number {
+  if (reference?.kind !== kind || reference.sizeBytes === 0) return 0;
+  return Math.max(1, Math.min(Math.ceil(reference.sizeBytes / 4), reference.sizeBytes - lossBytesMin));
+}

@@ -73,10 +73,11 @@ function restoreCommand(volume: string, backup: KnownBackup, namesBackup: boolea
   return `enxame volume restore ${volume}${namesBackup ? choice : ''}${as}`;
 }
 
-const timeOfBackup = ({ atMs }: KnownBackup): string => new Date(atMs).toISOString().replace(/\.\d+/, '');
+const timeOfBackup = ({ atMs }: Pick<KnownBackup, 'atMs'>): string =>
+  new Date(atMs).toISOString().replace(/\.\d+/, '');
 
-/** Gives a time instead of an age, because tasks and alerts store the text. */
-export function describeBackup(backup: KnownBackup): string {
+/** Has a time and not an age, because tasks and alerts keep the text. */
+export function describeBackup(backup: Pick<KnownBackup, 'kind' | 'atMs' | 'sizeBytes'>): string {
   return `the ${backup.kind === 'command' ? 'dump' : 'backup'} of ${timeOfBackup(backup)} (${formatBytes(backup.sizeBytes)})`;
 }
 
