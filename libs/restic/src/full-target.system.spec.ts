@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { Repository } from './repository.js';
+import { incompleteTag, writerTag } from './volume-snapshots.js';
 
 describe('a full backup target', function () {
   this.timeout(300_000);
@@ -19,13 +20,15 @@ describe('a full backup target', function () {
     rmdirSync(address);
   });
 
-  it('frees the space of the failed upload, and keeps the good backup', async () => {
+  it('gets back the space of failed uploads, and keeps the good backup', async () => {
     const repository = new Repository({ target: { address, variables: {} }, name: 'data', password: 'key' });
     const store = (data: Buffer) => repository.backup({ stdin: Readable.from([data]), filename: 'dump' });
     await repository.run(['init']);
     const { id } = await store(Buffer.from('good'));
+    const tags = [incompleteTag, writerTag('own')];
+    await repository.backup({ stdin: Readable.from([randomBytes(12e6)]), filename: 'partial', tags });
     expect(await store(randomBytes(60e6)).catch((error: unknown) => error)).to.have.property('kind', 'full');
-    await repository.makeRoom();
+    await repository.makeRoom('own');
     await store(randomBytes(20e6));
     await repository.restore(id, join(address, 'restored'));
     expect(readFileSync(join(address, 'restored/dump'), 'utf8')).to.equal('good');

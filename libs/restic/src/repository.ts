@@ -3,6 +3,7 @@ import type { Readable, Writable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { ResticError } from './restic-error.js';
 import { runRestic, type RepositoryAccess, type ResticOptions, type RunOptions } from './run-restic.js';
+import { abandonedIn } from './volume-snapshots.js';
 
 export interface Snapshot {
   id: string;
@@ -163,11 +164,13 @@ export class Repository {
     await this.run(['prune', '--quiet', waitForLock]);
   }
 
-  /**
-   * Frees the space used by failed uploads, without needing space to rewrite data. Removes all locks, like `unlock`.
-   */
-  async makeRoom(): Promise<void> {
+  /** Frees what failed uploads have left, without needing space to rewrite data. Removes all locks, like `unlock`. */
+  async makeRoom(writerId?: string): Promise<void> {
     await this.unlock();
+    // The partial snapshots of earlier attempts would keep their data from being pruned.
+    await this.forget(abandonedIn(await this.snapshots(), writerId).map(({ id }) => id)).catch(
+      () => undefined,
+    );
     await this.run(['prune', '--quiet', '--max-repack-size=0']);
   }
 

@@ -55,7 +55,7 @@ export async function backUp(
     // for every volume.
     if (error instanceof ResticError && error.kind === 'full')
       for (const { repository, isShared } of sources)
-        if (!isShared) await repository.makeRoom().catch(() => undefined);
+        if (!isShared) await repository.makeRoom(job.writer?.id).catch(() => undefined);
     throw error;
   }
   const { isManual, service } = job;
