@@ -3,6 +3,7 @@
  * writer is stopped.
  */
 import { eventually } from '#libs/concurrency/testing';
+import { TreeView } from '#libs/images';
 import { Repository } from '#libs/restic';
 import { createVolumeStore, type VolumeStore } from '#libs/runtime';
 import { expect } from 'chai';
@@ -162,6 +163,17 @@ describe('backups from views', function () {
     );
     sh('rm ? 1[0-3]; sync -f .');
     expect(await snapshots.withView(request, readAfterChange)).to.equal(truth);
+  });
+
+  it('give way to plain copies if every view is outdated, as with a clock that is set all the time', async () => {
+    await begin('ext4', 48);
+    sh('echo 1 > file');
+    const original = Object.getOwnPropertyDescriptor(TreeView.prototype, 'isOutdated')!;
+    TreeView.prototype.isOutdated = async () => true;
+    const copied = await snapshots
+      .withView(request, async ({ volumes: [volume] }) => describeTree(volume!.directory))
+      .finally(() => Object.defineProperty(TreeView.prototype, 'isOutdated', original));
+    expect(copied).to.equal(truth);
   });
 
   it('fail if the program that serves them is killed, and leave nothing mounted', async () => {

@@ -117,6 +117,9 @@ export class Snapshots {
         if (outcome === 'unavailable') return this.#useCopies(work, use);
         if (outcome !== 'outdated') return outcome.result;
       }
+      // Even a view with copies of all files is outdated if the clock is set meanwhile. Plain copies are not.
+      await makeEmpty(directoriesOf(work));
+      if ((await bytesToCopy(work)) <= (await spareBytes(work.scratch))) return this.#useCopies(work, use);
       throw new EnxameError(
         'resource-exhausted',
         `cannot ${work.action}: files changed while they were read, ${viewAttemptsMax} times in a row, and the disk has no room to copy them first. Free some space, or ${dumpAdvice}`,
