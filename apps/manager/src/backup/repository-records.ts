@@ -57,6 +57,11 @@ export async function updateRepository(
   });
 }
 
+/** A backup repairs the damage that was known when it `began`. What a check has found since then waits for the next one. */
+export function repairedFields(began: ClusterView, name: string): Fields {
+  return repositoryRecordOf(began, name)?.damage === undefined ? {} : { damage: undefined };
+}
+
 export function repositoryFindings(view: ClusterView): Identified[] {
   const cluster = { type: 'cluster', name: 'cluster' } as const;
   const findings = [...repositoryRecords.rows(view).all()].flatMap(({ id }) => {

@@ -27,7 +27,7 @@ import { LeaderLoop } from '../leader-loop.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { dayMs } from './daily-backup.js';
 import { backUpImages } from './image-backup.js';
-import { changeRepository, repositoryRecordOf } from './repository-records.js';
+import { changeRepository, repairedFields, repositoryRecordOf } from './repository-records.js';
 import { captureState } from './state-file.js';
 import { dueAtMs, fingerprintOf, mayChangeFingerprint } from './state-schedule.js';
 import { backupTargets, repositoryAccess, targetOf } from './target-table.js';
@@ -84,7 +84,10 @@ export class StateBackupLoop extends LeaderLoop {
     await proposeInSequence(leaderStore, () => {
       const current = stateBackupOf(store.view());
       if (current === undefined || targetOf(store.view())?.version !== targetOf(view)?.version) return [];
-      const repaired = { damage: undefined, lostBackups: lostBackups?.length ? lostBackups : undefined };
+      const repaired = {
+        ...repairedFields(view, clusterRepository),
+        lostBackups: lostBackups?.length ? lostBackups : undefined,
+      };
       return [
         stateBackups.patch(current, { ...outcome, answered: state.requested }),
         ...(lostBackups === undefined ? [] : changeRepository(store.view(), clusterRepository, repaired)),

@@ -23,7 +23,7 @@ import { stateBackupOf, type RepositoryAccess } from '#libs/restic';
 import { Inject, Injectable } from '@nestjs/common';
 import { SelfNode } from '../api/edge/self-node.js';
 import { storeToken } from '../api/edge/providers.js';
-import { repositoryRecordOf, updateRepository } from '../backup/repository-records.js';
+import { repairedFields, repositoryRecordOf, updateRepository } from '../backup/repository-records.js';
 import { repositoryAccess, requireWritable } from '../backup/target-table.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { payloadsOf } from '../sessions/assignment-items.js';
@@ -118,7 +118,7 @@ export class NodeJobs {
     };
     const results = await this.#post<BackupResult[]>(node, `/${volumes[0]}/backup`, job, signal);
     for (const { volume, lostBackups } of knowsLines ? results : []) {
-      const fields = { damage: undefined, lostBackups, restoredFrom: undefined };
+      const fields = { ...repairedFields(view, `volumes/${volume}`), lostBackups, restoredFrom: undefined };
       await updateRepository(this.store, view, `volumes/${volume}`, fields);
     }
     return results;
