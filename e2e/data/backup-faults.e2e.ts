@@ -157,7 +157,7 @@ describe('failures during volume backups', function () {
     );
     expect(await docker('ps -q --filter name=pair')).to.equal('');
     await docker('rm -f reader');
-    await db.enxame(`${/volume restore two --at \S+ --node node-2/.exec(error)![0]} --yes`);
+    await db.enxame(`${/volume restore two --id \S+ --node node-2/.exec(error)![0]} --yes`);
     await cluster.allRunning('pair', 1, 120_000);
   });
 });

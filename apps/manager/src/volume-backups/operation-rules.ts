@@ -86,11 +86,11 @@ export function planSwap(view: ClusterView, operation: Operation): Change[] {
   const backups = operation.restore?.backups ?? [];
   return [
     backupOperations.patch(operation, { state: 'swapping' }),
-    ...(backups.length > 1 ? backups : []).map(({ into: id, at, fromVolume }) => {
+    ...(backups.length > 1 ? backups : []).map(({ into: id, at, backupId, fromVolume }) => {
       const row = lostVolumes.rows(view).get(id);
       const mark = fromVolume
         ? ({ isUndo: true } as const)
-        : { backupAt: wholeSeconds(at), isUndo: undefined };
+        : { backupAt: wholeSeconds(at), backupId, isUndo: undefined };
       return row === undefined ? lostVolumes.put({ id, ...mark }) : lostVolumes.patch(row, mark);
     }),
   ];
@@ -102,7 +102,11 @@ export function planUnswapped(view: ClusterView, before: ClusterView, volumes: r
     const [row, earlier] = [view, before].map((each) => lostVolumes.rows(each).get(id));
     if (row === undefined) return [];
     return earlier
-      ? lostVolumes.patch(row, { backupAt: earlier.backupAt, isUndo: earlier.isUndo })
+      ? lostVolumes.patch(row, {
+          backupAt: earlier.backupAt,
+          backupId: earlier.backupId,
+          isUndo: earlier.isUndo,
+        })
       : lostVolumes.delete(id);
   });
 }
@@ -113,11 +117,9 @@ const wholeSeconds = (at: string): string => at.replace(/\.\d+/, '');
 export function howToFinish(view: ClusterView, { restore }: Operation): string {
   const left = restore?.backups.filter(({ into }) => isLostVolume(view, into)) ?? [];
   if (restore === undefined || restore.backups.length === 1 || left.length === 0) return '';
-  const at = left
-    .map((backup) => wholeSeconds(backup.at))
-    .sort()
-    .at(-1)!;
-  const choice = left[0]?.fromVolume ? '--undo' : `--at ${at} --node ${restore.node.hostname}`;
+  // A time could select a backup of another line.
+  const ids = left.map(({ backupId }) => backupId.slice(0, 8)).join();
+  const choice = left[0]?.fromVolume ? '--undo' : `--id ${ids} --node ${restore.node.hostname}`;
   return `. No task starts until the restore is finished: enxame volume restore ${left.map(({ into }) => into).join(' ')} ${choice}`;
 }
 

@@ -57,7 +57,12 @@ describe('a restore of two volumes', () => {
       () => undefined,
     );
     const volumes = ['one', 'two'];
-    const backups = volumes.map((volume) => ({ volume, into: volume, backupId: 'b', at: 'NOON' }));
+    const backups = volumes.map((volume) => ({
+      volume,
+      into: volume,
+      backupId: `${volume}-backup-id`,
+      at: 'NOON',
+    }));
     const plan = { node: { id: workerId, hostname: 'node-2' }, backups };
     await store.propose([
       backupOperations.put({
@@ -128,7 +133,8 @@ describe('a restore of two volumes', () => {
   it('holds the tasks if the second swap is refused, and says how to finish', async () => {
     node.beforeSwap = (name) => name === 'two' && refuse();
     const error =
-      'only one was restored: refused. No task starts until the restore is finished: enxame volume restore two --at NOON --node node-2';
+      'only one was restored: refused. No task starts until the restore is finished: enxame volume restore two --id two-back --node node-2';
     expect(await restore()).to.deep.equal({ swapped: ['one'], lost: ['two'], error });
+    expect(lostVolumes.rows(store.view()).get('two')?.backupId).to.equal('two-backup-id');
   });
 });

@@ -251,9 +251,10 @@ function howToDoWithoutNode(view: ClusterView, { kind, name }: Tie): string {
 }
 
 function howToRecover(view: ClusterView, volume: string): string {
-  const { backupAt, isUndo } = lostVolumes.rows(view).get(volume)!;
+  const { backupAt, backupId, isUndo } = lostVolumes.rows(view).get(volume)!;
+  const choice = backupId ? `--id ${backupId.slice(0, 8)}` : `--at ${backupAt}`;
   if (isUndo || backupAt)
-    return `If the restore has failed, finish it: enxame volume restore ${volume} ${isUndo ? '--undo' : `--at ${backupAt}`}`;
+    return `If the restore has failed, finish it: enxame volume restore ${volume} ${isUndo ? '--undo' : choice}`;
   const command = volumeDataOf(view, volume).backup?.command ?? `enxame volume restore ${volume}`;
   return `Restore it with "${command}", or start without the data: enxame volume forget ${volume}`;
 }

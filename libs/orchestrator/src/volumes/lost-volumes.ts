@@ -9,6 +9,8 @@ export interface LostVolume extends ObjectMeta {
   id: string;
   /** Set by a restore of several volumes until this one is swapped in: the time of the backup that matches the others. */
   backupAt?: string;
+  /** The ID of that backup. Version 0.6.0 stored only the time. */
+  backupId?: string;
   /** Set instead by an undo of several volumes. */
   isUndo?: true;
 }
