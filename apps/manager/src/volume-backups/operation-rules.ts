@@ -174,9 +174,9 @@ function endedTasksOf(view: ClusterView, volumes: readonly string[]): Operation[
 }
 
 /** Remembers how to undo the restore, and what the next backup is compared with. */
-function planRestored(
+export function planRestored(
   view: ClusterView,
-  { restore }: Operation,
+  { restore }: Pick<Operation, 'restore'>,
   { replacedVolumes = [] }: Outcome,
   { target, nowMs }: { target: string; nowMs: number },
 ): Change[] {

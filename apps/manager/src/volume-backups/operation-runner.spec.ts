@@ -9,7 +9,8 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
 import { NodeJobs } from './node-jobs.js';
 import { OperationRunner } from './operation-runner.js';
-import { backupOperations } from './tables.js';
+import { planUndo } from './restore-rules.js';
+import { backupOperations, recordOf } from './tables.js';
 
 /** A node with the volumes `one` and `two`. */
 class FakeNode {
@@ -34,7 +35,7 @@ class FakeNode {
     this.beforeSwap(name);
     this.moveIds.set(name, moveId);
     this.afterSwap();
-    return `${name}-replaced`;
+    return `${name}-replaced-1`;
   }
 
   async discardCopy(): Promise<void> {}
@@ -128,6 +129,13 @@ describe('a restore of two volumes', () => {
       refuse();
     };
     expect(await restore()).to.deep.include({ swapped: [], lost: ['one', 'two'] });
+  });
+
+  it('records how to undo the first swap if the second is refused, and undoes no unfinished restore', async () => {
+    node.beforeSwap = (name) => name === 'two' && refuse();
+    await restore();
+    expect(recordOf(store.view(), 'one')?.lastRestore?.replacedVolume).to.equal('one-replaced-1');
+    expect(() => planUndo(store.view(), ['one', 'two'])).to.throw('volume two is not finished');
   });
 
   it('holds the tasks if the second swap is refused, and says how to finish', async () => {

@@ -24,6 +24,7 @@ import { NodeJobs, type Copy } from './node-jobs.js';
 import {
   howToFinish,
   planEnd,
+  planRestored,
   planStart,
   planSwap,
   planUnswapped,
@@ -249,12 +250,8 @@ export class OperationRunner extends LeaderLoop {
   }
 
   /** Returns the new names of the replaced volumes. */
-  async #swap(
-    { node, backups }: RestorePlan,
-    staged: Swap[],
-    lock: HeldLock,
-    { write }: Run,
-  ): Promise<string[]> {
+  async #swap(plan: RestorePlan, staged: Swap[], lock: HeldLock, { write }: Run): Promise<string[]> {
+    const { node, backups } = plan;
     const volumes = staged.map(({ volume }) => volume);
     // A container may have begun to use a volume during the download.
     const [first] = await this.#replaceable(node, volumes, lock.signal);
@@ -264,6 +261,16 @@ export class OperationRunner extends LeaderLoop {
     try {
       for (const [index, swap] of staged.entries()) {
         replaced.push((await lock.swapIn(swap)).replacedVolume);
+        // If a later volume fails, an undo must not take this one back to the data from before an earlier restore.
+        if (index < staged.length - 1)
+          await write((view) =>
+            planRestored(
+              view,
+              { restore: { ...plan, backups: [backups[index]!] } },
+              { replacedVolumes: replaced.flatMap((name) => name ?? []) },
+              { target: requireTarget(view).address, nowMs: this.clock.nowMs() },
+            ),
+          );
         const { fromVolume } = backups[index]!;
         // The set-aside volume's files now belong to the restored volume. If this removal fails, the leftover takes no
         // space, and can safely be removed later.

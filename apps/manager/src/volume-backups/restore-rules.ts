@@ -13,6 +13,7 @@ import {
 import {
   fixedVolumesOf,
   describeBackup,
+  lostVolumes,
   protectionFeature,
   referenceTo,
   resolveNode,
@@ -190,6 +191,11 @@ export function planUndo(
   volumes: readonly string[],
 ): { plan: RestorePlan; node: Readonly<Node> } {
   const restores = volumes.map((volume) => {
+    // Its record is still that of an earlier restore.
+    if (lostVolumes.rows(view).get(volume)?.backupAt !== undefined)
+      throw refusal(
+        `the last restore of volume ${volume} is not finished. Finish it first, as "enxame status" says, and then undo it`,
+      );
     const last = recordOf(view, volume)?.lastRestore;
     if (last === undefined) throw refusal(`nothing to undo: no restore of volume ${volume} is recorded`);
     if (last.formerNode !== undefined)
