@@ -164,9 +164,9 @@ export class Repository {
     await this.run(['prune', '--quiet', waitForLock]);
   }
 
-  /** Frees what failed uploads have left, without needing space to rewrite data. Removes all locks, like `unlock`. */
+  /** Frees what failed uploads have left, without needing space to rewrite data. Fails while another process holds a lock. */
   async makeRoom(writerId?: string): Promise<void> {
-    await this.unlock();
+    await this.removeStaleLocks();
     // The partial snapshots of earlier attempts would keep their data from being pruned.
     await this.forget(abandonedIn(await this.snapshots(), writerId).map(({ id }) => id)).catch(
       () => undefined,
@@ -177,6 +177,10 @@ export class Repository {
   /** Removes all locks. The caller must know that nothing else is using the repository. */
   async unlock(): Promise<void> {
     await this.run(['unlock', '--remove-all']);
+  }
+
+  async hasLocks(): Promise<boolean> {
+    return (await this.run(['list', 'locks', '--no-lock'])).trim() !== '';
   }
 
   /** Removes the locks of processes that have died, and those that were not renewed for 30 minutes. */

@@ -28,6 +28,21 @@ export type Source = Wanted &
  */
 export const unnamedWriter: Writer = { id: '', host: '', ancestors: [], sinceMs: 0 };
 
+/**
+ * Returns whether it removed a lock that may be in use. That is usually a dead node's, but a first upload or a cluster with version 0.6.0
+ * looks the same, and a prune would delete what they have uploaded so far.
+ */
+export async function clearLocks(
+  repository: Pick<Repository, 'removeStaleLocks' | 'hasLocks' | 'unlock'>,
+  hasOtherWriters: boolean,
+  mayBeLocked: boolean,
+): Promise<boolean> {
+  if (hasOtherWriters || mayBeLocked) await repository.removeStaleLocks();
+  if (hasOtherWriters || !mayBeLocked || !(await repository.hasLocks())) return false;
+  await repository.unlock();
+  return true;
+}
+
 export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Promise<Source> {
   const { repository, mayBeLocked, isSuspect } = wanted;
   const { writer = unnamedWriter } = job;
@@ -36,9 +51,8 @@ export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Pr
   const { place, objection, notice } = planSuccession(situation);
   if (objection !== undefined && !job.isManual) throw new EnxameError('failed-precondition', objection);
   if (snapshots.length === 0) await repository.ensure();
-  if (isShared(situation)) await repository.removeStaleLocks();
-  else if (mayBeLocked) await repository.unlock();
-  // A backup reuses the data of earlier ones, so any damage in the repository would affect it too.
+  const hasBrokenLock = await clearLocks(repository, isShared(situation), mayBeLocked);
+  // A backup refers to the data of earlier ones, so it is only as good as the repository.
   const damage = await findDamage(repository, isSuspect ? Infinity : 0);
   if (damage !== undefined) await prepareReupload(repository, damage);
   const tags = job.writer === undefined ? [incompleteTag] : [incompleteTag, writerTag(writer.id)];
@@ -48,6 +62,7 @@ export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Pr
     notice,
     uploadOptions: { tags, force: damage !== undefined },
     wasDamaged: damage !== undefined,
-    isShared: isShared(situation),
+    isShared: isShared(situation) || hasBrokenLock,
+    shouldPrune: wanted.shouldPrune && !hasBrokenLock,
   };
 }
