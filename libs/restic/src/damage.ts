@@ -4,11 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { waitForLock, type Repository } from './repository.js';
 import { ResticError } from './restic-error.js';
+import { incompleteTag } from './volume-snapshots.js';
 
 export interface Damage {
   description: string;
   /** Data files whose contents are wrong. Files that are missing are not listed. */
   brokenPacks: string[];
+  /** The index lists data files that the target lacks. `prepareReupload` ends that. */
+  hasMissingPacks: boolean;
 }
 
 interface CheckSummary {
@@ -34,12 +37,18 @@ async function check(repository: Repository, readBytesMax: number): Promise<Dama
     const message = line.startsWith('{') && line.endsWith('}') ? (JSON.parse(line) as CheckSummary) : {};
     if (message.message_type === 'summary') summary = message;
   };
+  let [tail, hasMissingPacks] = ['', false];
+  const onStderr = (chunk: string): void => {
+    tail = tail.slice(-200) + chunk;
+    hasMissingPacks ||= /pack [0-9a-f]+: does not exist/.test(tail);
+  };
   const reading = Number.isFinite(readBytesMax)
     ? `--read-data-subset=${Math.ceil(readBytesMax / 1024)}K`
     : '--read-data';
   try {
     await repository.run(['check', '--json', '--no-lock', readBytesMax === 0 ? '--with-cache' : reading], {
       onLine,
+      onStderr,
     });
     return undefined;
   } catch (error) {
@@ -49,7 +58,7 @@ async function check(repository: Repository, readBytesMax: number): Promise<Dama
     const brokenPacks = broken ?? [];
     const description =
       brokenPacks.length > 0 ? 'some files have the wrong contents' : 'some files are missing';
-    return { description, brokenPacks };
+    return { description, brokenPacks, hasMissingPacks };
   }
 }
 
@@ -74,6 +83,17 @@ export async function damagedSnapshots(repository: Repository): Promise<string[]
     .split(/^snapshot /m)
     .filter((part) => /^would (save new|delete empty) snapshot/m.test(part))
     .map((part) => part.slice(0, 8));
+}
+
+/** Whether there is more damage than the `lost` snapshots that an earlier repair has left. */
+export async function isNewDamage(
+  repository: Repository,
+  damage: Damage,
+  lost: readonly string[],
+): Promise<boolean> {
+  if (damage.hasMissingPacks || damage.brokenPacks.length > 0) return true;
+  const incomplete = (await repository.snapshots([incompleteTag])).map(({ id }) => id.slice(0, 8));
+  return (await damagedSnapshots(repository)).some((id) => !lost.includes(id) && !incomplete.includes(id));
 }
 
 /** Replaces restic's message about a failed download, such as "lchown: no such file", if the cause is damage. */

@@ -45,6 +45,8 @@ export interface RunOptions extends ResticOptions {
   onLine?(line: string): void;
   /** Receives what restic printed as warnings, if it exits with 0. */
   onWarnings?(text: string): void;
+  /** Receives all of restic's error output, in pieces. */
+  onStderr?(chunk: string): void;
 }
 
 /**
@@ -131,6 +133,7 @@ async function run(
   signal?.addEventListener('abort', onAbort);
   if (signal?.aborted) onAbort();
   child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
+    options.onStderr?.(chunk);
     stderr = (stderr + chunk).slice(-stderrLengthMax);
     const retries = stderr.split('retrying after').length - 1;
     if (retries === 0) return;

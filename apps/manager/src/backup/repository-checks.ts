@@ -11,6 +11,7 @@ import { servicesMounting } from '#libs/orchestrator';
 import {
   clusterRepository,
   findDamage,
+  isNewDamage,
   Repository,
   sharingConnections,
   stateBackupOf,
@@ -47,7 +48,10 @@ export async function checkRepository(
     const found = await sharingConnections(() =>
       findDamage(repository, known === undefined ? readBytesMax : Infinity),
     );
-    const isReported = lostBackups !== undefined && found?.brokenPacks.length === 0;
+    const isReported =
+      lostBackups !== undefined &&
+      found !== undefined &&
+      !(await sharingConnections(() => isNewDamage(repository, found, lostBackups)));
     await updateRepository(store, view, name, {
       checkedAtMs: clock.nowMs(),
       checkError: undefined,

@@ -1,0 +1,36 @@
+import { expect } from 'chai';
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { findDamage, isNewDamage, prepareReupload } from './damage.js';
+import { Repository } from './repository.js';
+
+describe('a repository with a lost backup', function () {
+  this.timeout(300_000);
+  let address: string;
+  before(() => void (address = mkdtempSync(join(tmpdir(), 'enxame-damage-'))));
+  after(() => rmSync(address, { recursive: true }));
+
+  it('tells a newly missing file from the known loss', async () => {
+    const repository = new Repository({ target: { address, variables: {} }, name: 'r', password: 'key' });
+    const store = (bytes: number) =>
+      repository.backup({ stdin: Readable.from([randomBytes(bytes)]), filename: 'dump' });
+    const packs = join(address, 'r/data');
+    const removeLargest = (): void =>
+      rmSync(
+        readdirSync(packs, { recursive: true, encoding: 'utf8' })
+          .map((name) => join(packs, name))
+          .sort((a, b) => statSync(b).size - statSync(a).size)[0]!,
+      );
+    await repository.run(['init']);
+    const lost = [(await store(400_000)).id.slice(0, 8)];
+    await store(200_000);
+    removeLargest();
+    await prepareReupload(repository, { description: '', brokenPacks: [], hasMissingPacks: true });
+    expect(await isNewDamage(repository, (await findDamage(repository))!, lost)).to.equal(false);
+    removeLargest();
+    expect(await isNewDamage(repository, (await findDamage(repository))!, lost)).to.equal(true);
+  });
+});
