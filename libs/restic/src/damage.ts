@@ -62,11 +62,23 @@ async function check(repository: Repository, readBytesMax: number): Promise<Dama
   }
 }
 
-/**
- * Removes missing or broken data from the index. Until then, restic assumes that the target has that data, and does not
- * upload it again.
- */
-export async function prepareReupload(repository: Repository, { brokenPacks }: Damage): Promise<void> {
+/** Takes what is missing or broken out of the index. Until then, restic believes that the target has it, and does not upload it again. */
+export async function prepareReupload(repository: Repository, damage: Damage): Promise<void> {
+  await repair(repository, damage).catch((error: unknown) => {
+    const isRefused =
+      error instanceof ResticError &&
+      (error.kind === 'denied' ||
+        (error.kind === 'failed' && /Remove\(|failed to remove/.test(error.message)));
+    if (!isRefused) throw error;
+    throw new ResticError(
+      'damaged',
+      repository.location,
+      `no backup can be made until it is repaired, and the target refused the repair. If it is append-only, allow deleting in this repository until "enxame status" shows no damage, or set a new, empty target. The cause: ${error.message}`,
+    );
+  });
+}
+
+async function repair(repository: Repository, { brokenPacks }: Damage): Promise<void> {
   await repository.run(['repair', 'index', '--quiet', waitForLock]);
   if (brokenPacks.length === 0) return;
   // restic saves a copy of each broken file in its working directory.
