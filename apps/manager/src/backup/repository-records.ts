@@ -62,6 +62,15 @@ export function repairedFields(began: ClusterView, name: string): Fields {
   return repositoryRecordOf(began, name)?.damage === undefined ? {} : { damage: undefined };
 }
 
+/**
+ * Records a restore before its swap, whose answer may get lost. If the volume holds another restored backup, its data could be
+ * that of either until the swap is confirmed. The empty ID matches no backup, so the next backup would begin a new line.
+ */
+export function stagedFields(view: ClusterView, name: string, backupId: string): Fields {
+  const { restoredFrom = backupId } = repositoryRecordOf(view, name) ?? {};
+  return { restoredFrom: restoredFrom === backupId ? backupId : '' };
+}
+
 export function repositoryFindings(view: ClusterView): Identified[] {
   const cluster = { type: 'cluster', name: 'cluster' } as const;
   const findings = [...repositoryRecords.rows(view).all()].flatMap(({ id }) => {

@@ -8,17 +8,22 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { NodeJobs } from './node-jobs.js';
 import type { BackupOperation } from './tables.js';
 
+async function storeWithTarget(): Promise<MemoryStore> {
+  const cluster = await smallCluster();
+  const features = [...supportedFeatures];
+  const store = new MemoryStore({
+    ...cluster,
+    nodes: cluster.nodes!.map((each) => ({ ...each, description: { ...each.description, features } })),
+  });
+  await store.propose([
+    backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' }),
+  ]);
+  return store;
+}
+
 describe('damage that a check finds during a backup', () => {
   it('is reported until the next backup, which knows of it', async () => {
-    const cluster = await smallCluster();
-    const features = [...supportedFeatures];
-    const store = new MemoryStore({
-      ...cluster,
-      nodes: cluster.nodes!.map((each) => ({ ...each, description: { ...each.description, features } })),
-    });
-    await store.propose([
-      backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' }),
-    ]);
+    const store = await storeWithTarget();
     const nodes = {
       facts: async ({ id }: { id: string }) => (id === workerId ? { volume: {} } : {}),
       async ask() {
@@ -32,5 +37,19 @@ describe('damage that a check finds during a backup', () => {
       await jobs.backUp(store.view(), operation, 0, new AbortController().signal);
       expect(repositoryRecordOf(store.view(), 'volumes/data')?.damage).to.equal(expected);
     }
+  });
+});
+
+describe('a staged restore', () => {
+  it("is not taken for the volume's data while the volume holds another restored backup", async () => {
+    const store = await storeWithTarget();
+    const jobs = new NodeJobs({ ask: async () => ({}) } as unknown as NodeVolumes, {} as SelfNode, store);
+    const recorded = [];
+    for (const backupId of ['old', 'old', 'latest']) {
+      const backup = { volume: 'data', into: 'data', backupId };
+      await jobs.stage(store.view(), {} as never, backup as never, new AbortController().signal);
+      recorded.push(repositoryRecordOf(store.view(), 'volumes/data')?.restoredFrom);
+    }
+    expect(recorded).to.deep.equal(['old', 'old', '']);
   });
 });

@@ -23,7 +23,12 @@ import { stateBackupOf, type RepositoryAccess } from '#libs/restic';
 import { Inject, Injectable } from '@nestjs/common';
 import { SelfNode } from '../api/edge/self-node.js';
 import { storeToken } from '../api/edge/providers.js';
-import { repairedFields, repositoryRecordOf, updateRepository } from '../backup/repository-records.js';
+import {
+  repairedFields,
+  stagedFields,
+  repositoryRecordOf,
+  updateRepository,
+} from '../backup/repository-records.js';
 import { repositoryAccess, requireWritable } from '../backup/target-table.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { payloadsOf } from '../sessions/assignment-items.js';
@@ -165,7 +170,12 @@ export class NodeJobs {
     const staged = await this.#post<StagedRestore>(node, `/${into}/restore`, job, signal);
     // If the swap fails, the node ignores this, because the volume is still the copy that it backed up last.
     if (into === volume)
-      await updateRepository(this.store, view, `volumes/${volume}`, { restoredFrom: backupId });
+      await updateRepository(
+        this.store,
+        view,
+        `volumes/${volume}`,
+        stagedFields(this.store.view(), `volumes/${volume}`, backupId),
+      );
     return staged;
   }
 

@@ -182,7 +182,7 @@ export function planRestored(
 ): Change[] {
   if (restore === undefined) return [];
   const { node, formerNode } = restore;
-  return restore.backups.flatMap(({ volume: id, into, backup, fromVolume }) => {
+  return restore.backups.flatMap(({ volume: id, into, backup, backupId, fromVolume }) => {
     if (into !== id) return [];
     const replacedVolume = replacedVolumes.find((name) => name.replace(/-replaced-\d+$/, '') === id);
     const lastRestore = { atMs: nowMs, node, ...(formerNode ? { formerNode } : { replacedVolume }) };
@@ -194,7 +194,7 @@ export function planRestored(
         ...(backup && afterRestore(recordOf(view, id), backup)),
       }),
       // After an undo, the data no longer comes from that backup.
-      ...(fromVolume ? changeRepository(view, repositoryNameOf(id), { restoredFrom: undefined }) : []),
+      ...changeRepository(view, repositoryNameOf(id), { restoredFrom: fromVolume ? undefined : backupId }),
     ];
   });
 }

@@ -43,7 +43,7 @@ export function planSuccession(situation: Situation): Succession {
     writer: { id: writer.id, host: writer.host },
     line: continues ? lineOf(latest) : `${writer.id}.${sequence}`,
     sequence,
-    parent: continues ? latest.id : isSameCopy ? undefined : restoredFrom,
+    parent: continues ? latest.id : isSameCopy ? undefined : restoredFrom || undefined,
     ...(isBranch(situation) && { isBranch: true as const }),
   };
   if (continues) return { place };
