@@ -28,12 +28,13 @@ export const protobufPackage = "containerd.services.content.v1";
 export const protobufFileName = "buildkit-content.proto";
 
 /**
- * Folders of a building client in which blobs are kept by their digest: caches, and images as files. Which one is said in the
- * metadata. Names and numbers are those of containerd's api/services/content/v1/content.proto; what is not used is left out.
+ * A build client's directories of blobs stored by digest: caches, and images exported as files. The call's metadata
+ * selects the directory. Names and numbers follow containerd's api/services/content/v1/content.proto. Unused parts are
+ * omitted.
  */
 
 export enum WriteAction {
-  /** STAT - Asks how far a write has come that was begun under the same `ref`. */
+  /** STAT - Asks for the progress of the write with the same `ref`. */
   STAT = 0,
   WRITE = 1,
   COMMIT = 2,
@@ -56,7 +57,7 @@ export interface InfoResponse {
 export interface ReadContentRequest {
   digest: string;
   offset: number;
-  /** 0: all of it. */
+  /** 0 reads to the end. */
   size: number;
 }
 
@@ -605,7 +606,7 @@ export const ContentService = {
     responseSerialize: (value: ReadContentResponse): Buffer => Buffer.from(ReadContentResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadContentResponse => ReadContentResponse.decode(value),
   },
-  /** Each message is answered by one. */
+  /** Each request gets one response. */
   write: {
     path: "/containerd.services.content.v1.Content/Write" as const,
     requestStream: true as const,
@@ -621,7 +622,7 @@ export const ContentService = {
 export interface ContentServer extends UntypedServiceImplementation {
   info: handleUnaryCall<InfoRequest, InfoResponse>;
   read: handleServerStreamingCall<ReadContentRequest, ReadContentResponse>;
-  /** Each message is answered by one. */
+  /** Each request gets one response. */
   write: handleBidiStreamingCall<WriteContentRequest, WriteContentResponse>;
 }
 
@@ -644,7 +645,7 @@ export interface ContentClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<ReadContentResponse>;
-  /** Each message is answered by one. */
+  /** Each request gets one response. */
   write(): ClientDuplexStream<WriteContentRequest, WriteContentResponse>;
   write(options: Partial<CallOptions>): ClientDuplexStream<WriteContentRequest, WriteContentResponse>;
   write(

@@ -29,8 +29,8 @@ export const protobufPackage = "moby.buildkit.v1";
 export const protobufFileName = "buildkit-control.proto";
 
 /**
- * What docker buildx and docker compose ask of a builder: the part of BuildKit's control API that they use. Names and
- * numbers are those of moby/buildkit api/services/control/control.proto; fields that are not here are skipped.
+ * The part of BuildKit's control API that docker buildx and docker compose use. Names and numbers follow moby/buildkit
+ * api/services/control/control.proto. Fields that are not listed here are ignored.
  */
 
 export interface DiskUsageRequest {
@@ -44,7 +44,7 @@ export interface DiskUsageResponse {
 export interface PruneRequest {
   filter: string[];
   all: boolean;
-  /** Nanoseconds: after 104 days more than a number holds. */
+  /** Nanoseconds. It is a string because more than 104 days would exceed the precision of a JavaScript number. */
   keepDuration: string;
   keepBytes: string;
 }
@@ -70,11 +70,11 @@ export interface SolveRequest {
   definition?:
     | Buffer
     | undefined;
-  /** What clients before BuildKit 0.13 say instead of `exporters`. */
+  /** Clients before BuildKit 0.13 send these instead of `exporters`. */
   exporter: string;
   exporterAttrs: { [key: string]: string };
   session: string;
-  /** Empty: the client runs the build through the gateway. */
+  /** Empty if the client runs the build through the gateway. */
   frontend: string;
   frontendAttrs: { [key: string]: string };
   cache?: CacheOptions | undefined;
@@ -139,7 +139,7 @@ export interface StatusResponse {
   warnings: VertexWarning[];
 }
 
-/** A step of a build. Said again whenever something about it changes. */
+/** A step of a build. It is sent again whenever it changes. */
 export interface Vertex {
   digest: string;
   inputs: string[];
@@ -150,7 +150,7 @@ export interface Vertex {
   error: string;
 }
 
-/** Progress of something inside a step: a layer that is pulled, files that are sent. */
+/** Progress within a step, such as pulling a layer or sending files. */
 export interface VertexStatus {
   id: string;
   vertex: string;
@@ -2702,7 +2702,7 @@ export const ControlService = {
     responseSerialize: (value: StatusResponse): Buffer => Buffer.from(StatusResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): StatusResponse => StatusResponse.decode(value),
   },
-  /** A client's session, for clients that have no other connection for it: the bytes of one, both ways. */
+  /** Tunnels a client's session in both directions, for clients that have no separate connection for it. */
   session: {
     path: "/moby.buildkit.v1.Control/Session" as const,
     requestStream: true as const,
@@ -2738,7 +2738,7 @@ export interface ControlServer extends UntypedServiceImplementation {
   /** Lasts for the whole build. */
   solve: handleUnaryCall<SolveRequest, SolveResponse>;
   status: handleServerStreamingCall<StatusRequest, StatusResponse>;
-  /** A client's session, for clients that have no other connection for it: the bytes of one, both ways. */
+  /** Tunnels a client's session in both directions, for clients that have no separate connection for it. */
   session: handleBidiStreamingCall<BytesMessage, BytesMessage>;
   listWorkers: handleUnaryCall<ListWorkersRequest, ListWorkersResponse>;
   info: handleUnaryCall<InfoRequest, InfoResponse>;
@@ -2784,7 +2784,7 @@ export interface ControlClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<StatusResponse>;
-  /** A client's session, for clients that have no other connection for it: the bytes of one, both ways. */
+  /** Tunnels a client's session in both directions, for clients that have no separate connection for it. */
   session(): ClientDuplexStream<BytesMessage, BytesMessage>;
   session(options: Partial<CallOptions>): ClientDuplexStream<BytesMessage, BytesMessage>;
   session(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<BytesMessage, BytesMessage>;

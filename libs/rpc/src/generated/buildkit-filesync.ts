@@ -26,8 +26,8 @@ export const protobufPackage = "moby.filesync.v1";
 export const protobufFileName = "buildkit-filesync.proto";
 
 /**
- * What a building client serves on its session: its folders, a place for what was built, credentials. Names and numbers are
- * those of moby/buildkit session/filesync and session/auth, and of tonistiigi/fsutil types.
+ * The services that a build client offers on its session: its directories, a destination for the build's output, and
+ * credentials. Names and numbers follow moby/buildkit session/filesync and session/auth, and tonistiigi/fsutil types.
  */
 
 export interface Packet {
@@ -35,17 +35,17 @@ export interface Packet {
   stat?:
     | Stat
     | undefined;
-  /** A file's place among those that were told, from 0. */
+  /** The file's zero-based position in the announced list. */
   id: number;
   data: Buffer;
 }
 
 export enum Packet_PacketType {
-  /** STAT - A file, in the order of the tree; without `stat`: that was the last. */
+  /** STAT - Announces a file, in tree order. A packet without `stat` ends the list. */
   STAT = 0,
   /** REQUEST - The receiver wants the content of the file with that number. */
   REQUEST = 1,
-  /** DATA - A piece of it; an empty one is its end. */
+  /** DATA - A piece of a file's content. An empty piece ends the file. */
   DATA = 2,
   FINISHED = 3,
   ERROR = 4,
@@ -61,7 +61,7 @@ export interface Stat {
   size: bigint;
   /** Nanoseconds since 1970. */
   modTime: bigint;
-  /** Of a symbolic link; of a regular file: the earlier file that it is a hard link to. */
+  /** The target of a symbolic link. For a regular file, the earlier file that it is a hard link to. */
   linkname: string;
   devmajor: bigint;
   devminor: bigint;
@@ -82,7 +82,7 @@ export interface CredentialsRequest {
 }
 
 export interface CredentialsResponse {
-  /** Empty: the secret is an identity token. */
+  /** Empty if the secret is an identity token. */
   username: string;
   secret: string;
 }
@@ -621,7 +621,7 @@ export const CredentialsResponse: MessageFns<CredentialsResponse> = {
 
 export type FileSyncService = typeof FileSyncService;
 export const FileSyncService = {
-  /** Which folder, and which of its files, is said in the metadata. */
+  /** The call's metadata selects the directory and its files. */
   diffCopy: {
     path: "/moby.filesync.v1.FileSync/DiffCopy" as const,
     requestStream: true as const,
@@ -634,12 +634,12 @@ export const FileSyncService = {
 } as const;
 
 export interface FileSyncServer extends UntypedServiceImplementation {
-  /** Which folder, and which of its files, is said in the metadata. */
+  /** The call's metadata selects the directory and its files. */
   diffCopy: handleBidiStreamingCall<Packet, Packet>;
 }
 
 export interface FileSyncClient extends Client {
-  /** Which folder, and which of its files, is said in the metadata. */
+  /** The call's metadata selects the directory and its files. */
   diffCopy(): ClientDuplexStream<Packet, Packet>;
   diffCopy(options: Partial<CallOptions>): ClientDuplexStream<Packet, Packet>;
   diffCopy(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<Packet, Packet>;
@@ -653,7 +653,7 @@ export const FileSyncClient = makeGenericClientConstructor(FileSyncService, "mob
 
 export type FileSendService = typeof FileSendService;
 export const FileSendService = {
-  /** Of a client that takes one file. One that takes a folder gets packets instead. */
+  /** For a client that receives a single file. A client that receives a directory gets `Packet` messages instead. */
   diffCopy: {
     path: "/moby.filesync.v1.FileSend/DiffCopy" as const,
     requestStream: true as const,
@@ -666,12 +666,12 @@ export const FileSendService = {
 } as const;
 
 export interface FileSendServer extends UntypedServiceImplementation {
-  /** Of a client that takes one file. One that takes a folder gets packets instead. */
+  /** For a client that receives a single file. A client that receives a directory gets `Packet` messages instead. */
   diffCopy: handleBidiStreamingCall<BytesMessage, BytesMessage>;
 }
 
 export interface FileSendClient extends Client {
-  /** Of a client that takes one file. One that takes a folder gets packets instead. */
+  /** For a client that receives a single file. A client that receives a directory gets `Packet` messages instead. */
   diffCopy(): ClientDuplexStream<BytesMessage, BytesMessage>;
   diffCopy(options: Partial<CallOptions>): ClientDuplexStream<BytesMessage, BytesMessage>;
   diffCopy(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<BytesMessage, BytesMessage>;

@@ -24,9 +24,9 @@ export const protobufPackage = "moby.buildkit.v1.frontend";
 export const protobufFileName = "buildkit-gateway.proto";
 
 /**
- * How a client steers a build that it has opened with Control.Solve: the part of BuildKit's gateway that docker buildx and
- * docker compose use. Names and numbers are those of moby/buildkit frontend/gateway/pb/gateway.proto. Which build a call
- * belongs to is in its metadata: `buildkit-controlapi-buildid`.
+ * The part of BuildKit's gateway API that docker buildx and docker compose use to control a build that they opened with
+ * Control.Solve. Names and numbers follow moby/buildkit frontend/gateway/pb/gateway.proto. The metadata key
+ * `buildkit-controlapi-buildid` identifies the build.
  */
 
 export interface PingRequest {
@@ -85,7 +85,7 @@ export interface ReadFileRequest {
 
 export interface FileRange {
   offset: number;
-  /** 0: all that is left. */
+  /** 0 reads to the end. */
   length: number;
 }
 
@@ -122,7 +122,7 @@ export interface ReturnRequest {
   error?: Status | undefined;
 }
 
-/** Of an image for one platform. */
+/** The result of building an image for one platform. */
 export interface Result {
   ref?:
     | Ref
@@ -138,7 +138,7 @@ export interface Result_MetadataEntry {
 
 export interface Ref {
   id: string;
-  /** A graph with it, for builds that go on from there. */
+  /** A graph that refers to this result, for builds that continue from it. */
   def: Buffer;
 }
 
@@ -1833,7 +1833,7 @@ export const LLBBridgeService = {
     responseSerialize: (value: StatFileResponse): Buffer => Buffer.from(StatFileResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): StatFileResponse => StatFileResponse.decode(value),
   },
-  /** Asks for a result to be there. */
+  /** Forces a result to be built. */
   evaluate: {
     path: "/moby.buildkit.v1.frontend.LLBBridge/Evaluate" as const,
     requestStream: false as const,
@@ -1860,7 +1860,7 @@ export interface LLBBridgeServer extends UntypedServiceImplementation {
   solve: handleUnaryCall<SolveRequest, SolveResponse>;
   readFile: handleUnaryCall<ReadFileRequest, ReadFileResponse>;
   statFile: handleUnaryCall<StatFileRequest, StatFileResponse>;
-  /** Asks for a result to be there. */
+  /** Forces a result to be built. */
   evaluate: handleUnaryCall<EvaluateRequest, EvaluateResponse>;
   /** Ends the build: with the result that is to be exported, or with the client's error. */
   return: handleUnaryCall<ReturnRequest, ReturnResponse>;
@@ -1924,7 +1924,7 @@ export interface LLBBridgeClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: StatFileResponse) => void,
   ): ClientUnaryCall;
-  /** Asks for a result to be there. */
+  /** Forces a result to be built. */
   evaluate(
     request: EvaluateRequest,
     callback: (error: ServiceError | null, response: EvaluateResponse) => void,

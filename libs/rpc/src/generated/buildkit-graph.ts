@@ -12,12 +12,12 @@ export const protobufPackage = "pb";
 export const protobufFileName = "buildkit-graph.proto";
 
 /**
- * What is needed of BuildKit's build graphs (moby/buildkit solver/pb/ops.proto) to name an image in one: builds that go on
- * from each other's results pass them on as graphs.
+ * The subset of BuildKit's build graphs (moby/buildkit solver/pb/ops.proto) that is needed to refer to an image. Builds
+ * that use each other's results pass them as graphs.
  */
 
 export interface Definition {
-  /** Operations, encoded. The last one only names the one whose output it is. */
+  /** The encoded operations. The last one only points to the operation whose output is the graph's result. */
   def: Buffer[];
   /** By the digest of an encoded operation. */
   metadata: { [key: string]: OpMetadata };
@@ -57,9 +57,9 @@ export interface FileOp {
 }
 
 export interface FileAction {
-  /** Number among the operation's inputs of the files that are changed; -1: there are none yet. */
+  /** The position, among the operation's inputs, of the files to modify. -1 starts with no files. */
   input: number;
-  /** Of those that are copied. */
+  /** The position of the input to copy from. */
   secondaryInput: number;
   copy?: FileActionCopy | undefined;
   mkfile?: FileActionMkFile | undefined;

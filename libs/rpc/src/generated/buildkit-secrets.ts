@@ -23,7 +23,7 @@ export const protobufPackage = "moby.buildkit.secrets.v1";
 
 export const protobufFileName = "buildkit-secrets.proto";
 
-/** Secrets that a building client serves on its session (moby/buildkit session/secrets). */
+/** Secrets that a build client serves on its session (moby/buildkit session/secrets). */
 
 export interface GetSecretRequest {
   id: string;

@@ -25,7 +25,7 @@ export const protobufPackage = "moby.sshforward.v1";
 
 export const protobufFileName = "buildkit-sshforward.proto";
 
-/** SSH agents that a building client lends on its session (moby/buildkit session/sshforward). */
+/** SSH agents that a build client forwards on its session (moby/buildkit session/sshforward). */
 
 export interface BytesMessage {
   data: Buffer;
@@ -202,7 +202,7 @@ export const SSHService = {
     responseSerialize: (value: CheckAgentResponse): Buffer => Buffer.from(CheckAgentResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CheckAgentResponse => CheckAgentResponse.decode(value),
   },
-  /** One connection to the agent. Which agent is said in the metadata. */
+  /** One connection to an agent. The call's metadata selects the agent. */
   forwardAgent: {
     path: "/moby.sshforward.v1.SSH/ForwardAgent" as const,
     requestStream: true as const,
@@ -216,7 +216,7 @@ export const SSHService = {
 
 export interface SSHServer extends UntypedServiceImplementation {
   checkAgent: handleUnaryCall<CheckAgentRequest, CheckAgentResponse>;
-  /** One connection to the agent. Which agent is said in the metadata. */
+  /** One connection to an agent. The call's metadata selects the agent. */
   forwardAgent: handleBidiStreamingCall<BytesMessage, BytesMessage>;
 }
 
@@ -236,7 +236,7 @@ export interface SSHClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CheckAgentResponse) => void,
   ): ClientUnaryCall;
-  /** One connection to the agent. Which agent is said in the metadata. */
+  /** One connection to an agent. The call's metadata selects the agent. */
   forwardAgent(): ClientDuplexStream<BytesMessage, BytesMessage>;
   forwardAgent(options: Partial<CallOptions>): ClientDuplexStream<BytesMessage, BytesMessage>;
   forwardAgent(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<BytesMessage, BytesMessage>;

@@ -23,7 +23,7 @@ export const protobufPackage = "moby.upload.v1";
 export const protobufFileName = "buildkit-upload.proto";
 
 /**
- * A stream that a building client was given as its context, as in `docker build - < context.tar` (moby/buildkit
+ * A stream that a build client received as its build context, as in `docker build - < context.tar` (moby/buildkit
  * session/upload).
  */
 
@@ -88,7 +88,7 @@ export const BytesMessage: MessageFns<BytesMessage> = {
 
 export type UploadService = typeof UploadService;
 export const UploadService = {
-  /** Which stream is said in the metadata. */
+  /** The call's metadata selects the stream. */
   pull: {
     path: "/moby.upload.v1.Upload/Pull" as const,
     requestStream: true as const,
@@ -101,12 +101,12 @@ export const UploadService = {
 } as const;
 
 export interface UploadServer extends UntypedServiceImplementation {
-  /** Which stream is said in the metadata. */
+  /** The call's metadata selects the stream. */
   pull: handleBidiStreamingCall<BytesMessage, BytesMessage>;
 }
 
 export interface UploadClient extends Client {
-  /** Which stream is said in the metadata. */
+  /** The call's metadata selects the stream. */
   pull(): ClientDuplexStream<BytesMessage, BytesMessage>;
   pull(options: Partial<CallOptions>): ClientDuplexStream<BytesMessage, BytesMessage>;
   pull(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<BytesMessage, BytesMessage>;

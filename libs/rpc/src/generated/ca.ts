@@ -38,17 +38,20 @@ export interface IssueRequest {
   hostname: string;
   /** Underlay address the other nodes reach the caller at. */
   address: string;
-  /** Of a new node: active, pause or drain; empty is active. */
+  /** A new node's availability: active, pause or drain. Empty means active. */
   availability: string;
   /**
-   * Of a new node: WireGuard's public key and its port, so that managers other than this one can be reached by them alone.
-   * Empty: the node cannot have encrypted links.
+   * A new node's WireGuard public key and port, so that it can reach the other managers even if they accept only
+   * encrypted links. Empty if the node does not support encrypted links.
    */
   linkKey: string;
   enginePort: number;
-  /** What a new node can store. It cannot join as a manager if the cluster uses a feature that is not listed. */
+  /**
+   * The features whose data a new node can store. It cannot join as a manager if the cluster uses a feature that is not
+   * listed.
+   */
   features: string[];
-  /** The caller's certificate, where TLS refuses it as not valid yet. The request must be for the same key. */
+  /** The caller's certificate, if TLS rejects it as not valid yet. The request must be for the same key. */
   earlyCertificatePem: string;
 }
 
@@ -56,7 +59,7 @@ export interface IssueReply {
   nodeId: string;
   certificatePem: string;
   rootCertificatePem: string;
-  /** When the cluster that issued it came from a backup; 0: never. Absent from managers of before it was told. */
+  /** When the issuing cluster was restored from a backup, or 0 if it never was. Older managers do not send this. */
   restoredAtMs?: number | undefined;
 }
 
@@ -410,10 +413,7 @@ export const IssueReply: MessageFns<IssueReply> = {
   },
 };
 
-/**
- * How a node comes by its certificate. The two calls are the only ones a manager answers to a caller that has no
- * certificate yet.
- */
+/** Issues node certificates. These two calls are the only ones that a manager serves to a caller without a certificate. */
 export type CertificateAuthorityService = typeof CertificateAuthorityService;
 export const CertificateAuthorityService = {
   /** The root certificate, to be checked against the hash in the join token before it is trusted. */
@@ -428,7 +428,10 @@ export const CertificateAuthorityService = {
       Buffer.from(RootCertificateReply.encode(value).finish()),
     responseDeserialize: (value: Buffer): RootCertificateReply => RootCertificateReply.decode(value),
   },
-  /** A certificate for the request's key: to a new node by its join token, to a known one by its present certificate. */
+  /**
+   * Issues a certificate for the request's key. A new node authenticates with its join token, and a known node with its
+   * current certificate.
+   */
   issueCertificate: {
     path: "/enxame.ca.CertificateAuthority/IssueCertificate" as const,
     requestStream: false as const,
@@ -443,7 +446,10 @@ export const CertificateAuthorityService = {
 export interface CertificateAuthorityServer extends UntypedServiceImplementation {
   /** The root certificate, to be checked against the hash in the join token before it is trusted. */
   getRootCertificate: handleUnaryCall<RootCertificateRequest, RootCertificateReply>;
-  /** A certificate for the request's key: to a new node by its join token, to a known one by its present certificate. */
+  /**
+   * Issues a certificate for the request's key. A new node authenticates with its join token, and a known node with its
+   * current certificate.
+   */
   issueCertificate: handleUnaryCall<IssueRequest, IssueReply>;
 }
 
@@ -464,7 +470,10 @@ export interface CertificateAuthorityClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RootCertificateReply) => void,
   ): ClientUnaryCall;
-  /** A certificate for the request's key: to a new node by its join token, to a known one by its present certificate. */
+  /**
+   * Issues a certificate for the request's key. A new node authenticates with its join token, and a known node with its
+   * current certificate.
+   */
   issueCertificate(
     request: IssueRequest,
     callback: (error: ServiceError | null, response: IssueReply) => void,

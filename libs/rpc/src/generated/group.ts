@@ -24,11 +24,11 @@ export const protobufPackage = "enxame.group";
 export const protobufFileName = "group.proto";
 
 export interface JoinRequest {
-  /** Made by the caller for its data folder; never used again once the member was removed. */
+  /** The caller generates this id for its data directory. It is never reused after the member is removed. */
   raftId: string;
   /** host:port where the other managers reach it. */
   address: string;
-  /** What the caller can store. It is refused if the cluster uses a feature that is not listed. */
+  /** The features whose data the caller can store. It is refused if the cluster uses a feature that is not listed. */
   features: string[];
 }
 
@@ -40,7 +40,7 @@ export interface JoinReply {
 export interface GroupPeer {
   raftId: string;
   address: string;
-  /** Its certificate speaks for this member, and no other one does. */
+  /** The only node whose certificate may act as this member. */
   nodeId: string;
 }
 
@@ -257,10 +257,10 @@ export const GroupPeer: MessageFns<GroupPeer> = {
   },
 };
 
-/** How a manager comes into the Raft group of its cluster. Any manager answers; the caller shows a manager certificate. */
+/** Adds managers to the cluster's Raft group. Any manager serves it, and the caller must present a manager certificate. */
 export type ManagerGroupService = typeof ManagerGroupService;
 export const ManagerGroupService = {
-  /** Takes the caller in as a member, or notes its new address. May be asked again and again. */
+  /** Adds the caller as a member, or records its new address. Safe to repeat. */
   join: {
     path: "/enxame.group.ManagerGroup/Join" as const,
     requestStream: false as const,
@@ -273,12 +273,12 @@ export const ManagerGroupService = {
 } as const;
 
 export interface ManagerGroupServer extends UntypedServiceImplementation {
-  /** Takes the caller in as a member, or notes its new address. May be asked again and again. */
+  /** Adds the caller as a member, or records its new address. Safe to repeat. */
   join: handleUnaryCall<JoinRequest, JoinReply>;
 }
 
 export interface ManagerGroupClient extends Client {
-  /** Takes the caller in as a member, or notes its new address. May be asked again and again. */
+  /** Adds the caller as a member, or records its new address. Safe to repeat. */
   join(request: JoinRequest, callback: (error: ServiceError | null, response: JoinReply) => void): ClientUnaryCall;
   join(
     request: JoinRequest,

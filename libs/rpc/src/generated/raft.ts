@@ -25,10 +25,10 @@ export const protobufFileName = "raft.proto";
 export interface Envelope {
   body?:
     | //
-    /** First message either way, and only the first. */
+    /** The first message in each direction. It is sent only once. */
     { $case: "hello"; hello: Hello }
     | //
-    /** Whole messages, one after the other: all of one turn of the sender's event loop. */
+    /** Complete messages, concatenated. They all come from one turn of the sender's event loop. */
     { $case: "messages"; messages: Buffer }
     | //
     /** A piece of one large message. Small messages may pass between the pieces. */
@@ -40,11 +40,11 @@ export interface Hello {
   protocolVersion: number;
   clusterId: string;
   from: string;
-  /** Whom the opener wants to reach; empty in the answer. */
+  /** The member that the opener wants to reach. Empty in the response. */
   to: string;
-  /** Host and port where the sender is reached; a member may come back with another one. */
+  /** The sender's host and port, which may change when a member restarts. */
   address: string;
-  /** Drawn anew whenever the sender's process starts. */
+  /** A random value that changes whenever the sender's process starts. */
   incarnation: string;
 }
 
@@ -56,13 +56,13 @@ export interface Piece {
 export interface SnapshotPart {
   body?:
     | //
-    /** First, and only first. */
+    /** The first message. It is sent only once. */
     { $case: "header"; header: SnapshotHeader }
     | //
-    /** In order, from the number that the receiver has named. */
+    /** In order, starting with the number that the receiver asked for. */
     { $case: "chunk"; chunk: SnapshotChunk }
     | //
-    /** Nothing more comes. */
+    /** The last message. */
     { $case: "end"; end: SnapshotEnd }
     | undefined;
 }
@@ -71,13 +71,13 @@ export interface SnapshotHeader {
   hello?:
     | Hello
     | undefined;
-  /** The core's message that names the snapshot: JSON. */
+  /** The core's message that describes the snapshot, as JSON. */
   message: Buffer;
-  /** Equal ids, equal chunks. */
+  /** The same id always means the same chunks. */
   id: string;
 }
 
-/** A large chunk comes in several pieces of one number. */
+/** A large chunk is sent as several pieces with the same number. */
 export interface SnapshotChunk {
   number: number;
   piece?: Piece | undefined;
@@ -89,7 +89,7 @@ export interface SnapshotEnd {
 export interface SnapshotProgress {
   body?:
     | //
-    /** The receiver holds the chunks before this number: the sender goes on there. */
+    /** The receiver has the chunks before this number, so the sender continues from here. */
     { $case: "wanted"; wanted: number }
     | //
     /** The whole snapshot is on the receiver's disk. */
@@ -746,8 +746,8 @@ export const SnapshotProgress: MessageFns<SnapshotProgress> = {
 };
 
 /**
- * Between the managers of one cluster. Log entries and messages are framed by hand inside these envelopes
- * (libs/raft/src/transport/wire.ts): thousands of them a second must not each cost a protobuf message.
+ * Raft traffic between the managers of a cluster. Log entries and messages use a custom encoding inside these envelopes
+ * (libs/raft/src/transport/wire.ts), because thousands per second would be too costly as separate protobuf messages.
  */
 export type RaftPeerService = typeof RaftPeerService;
 export const RaftPeerService = {
@@ -761,7 +761,7 @@ export const RaftPeerService = {
     responseSerialize: (value: Envelope): Buffer => Buffer.from(Envelope.encode(value).finish()),
     responseDeserialize: (value: Buffer): Envelope => Envelope.decode(value),
   },
-  /** One stream per snapshot, on a connection of its own: the sender opens it. */
+  /** The sender opens one stream per snapshot, on a separate connection. */
   sendSnapshot: {
     path: "/enxame.raft.RaftPeer/SendSnapshot" as const,
     requestStream: true as const,
@@ -776,7 +776,7 @@ export const RaftPeerService = {
 export interface RaftPeerServer extends UntypedServiceImplementation {
   /** One stream per pair of members carries everything but snapshots, in both directions, whoever opened it. */
   connect: handleBidiStreamingCall<Envelope, Envelope>;
-  /** One stream per snapshot, on a connection of its own: the sender opens it. */
+  /** The sender opens one stream per snapshot, on a separate connection. */
   sendSnapshot: handleBidiStreamingCall<SnapshotPart, SnapshotProgress>;
 }
 
@@ -785,7 +785,7 @@ export interface RaftPeerClient extends Client {
   connect(): ClientDuplexStream<Envelope, Envelope>;
   connect(options: Partial<CallOptions>): ClientDuplexStream<Envelope, Envelope>;
   connect(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<Envelope, Envelope>;
-  /** One stream per snapshot, on a connection of its own: the sender opens it. */
+  /** The sender opens one stream per snapshot, on a separate connection. */
   sendSnapshot(): ClientDuplexStream<SnapshotPart, SnapshotProgress>;
   sendSnapshot(options: Partial<CallOptions>): ClientDuplexStream<SnapshotPart, SnapshotProgress>;
   sendSnapshot(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<SnapshotPart, SnapshotProgress>;

@@ -25,34 +25,34 @@ export const protobufFileName = "session.proto";
 export interface AgentMessage {
   body?:
     | //
-    /** First message of every session, and only the first. */
+    /** The first message of every session. It is sent only once. */
     { $case: "register"; register: Register }
     | { $case: "heartbeat"; heartbeat: Heartbeat }
     | { $case: "statuses"; statuses: StatusBatch }
     | { $case: "applied"; applied: Applied }
     | //
-    /** Whole list, again after every change. */
+    /** The whole list, resent after every change. */
     { $case: "images"; images: ImageList }
     | { $case: "events"; events: EventBatch }
     | { $case: "stats"; stats: StatsBatch }
     | { $case: "imageQuery"; imageQuery: ImageQuery }
     | { $case: "farewell"; farewell: Farewell }
     | //
-    /** Again after every change. */
+    /** Resent after every change. */
     { $case: "tls"; tls: HeldTls }
     | //
-    /** Whole list, again after every change. */
+    /** The whole list, resent after every change. */
     { $case: "attachments"; attachments: AttachmentList }
     | { $case: "networkQuery"; networkQuery: NetworkQuery }
     | //
-    /** Again after every change, and at the beginning of a session where there is one. */
+    /** Sent after every change, and at the start of a session if there is a fault. */
     { $case: "startFault"; startFault: StartFault }
     | { $case: "restart"; restart: Restart }
     | //
-    /** After every change. */
+    /** Sent after every change. */
     { $case: "linkKey"; linkKey: LinkKey }
     | //
-    /** After every change. */
+    /** Sent after every change. */
     { $case: "described"; described: Described }
     | { $case: "imageAccessQuery"; imageAccessQuery: ImageAccessQuery }
     | { $case: "stopping"; stopping: Stopping }
@@ -94,67 +94,70 @@ export interface Register {
   /** Underlay address and engine port: where the other nodes reach this one. */
   address: string;
   enginePort: number;
-  /** Newest generation this node has applied, ever: the leader goes on above it. */
+  /** The newest generation that this node has ever applied. The leader continues with higher numbers. */
   appliedGeneration: number;
   tls?:
     | HeldTls
     | undefined;
-  /** Where overlay traffic to the node goes; empty: `address`. */
+  /** The address for overlay traffic to the node. If empty, `address` is used. */
   dataPathAddress: string;
-  /** Of the device that has that address; 0: the node does not tell. */
+  /** The MTU of the device that has that address, or 0 if the node does not report it. */
   dataPathMtu: number;
-  /** WireGuard's public key in base64; empty: the node cannot have encrypted links. */
+  /** The WireGuard public key in base64. Empty if the node does not support encrypted links. */
   linkKey: string;
-  /** It can also encrypt what goes to single nodes, and not whole networks alone. */
+  /** The node can also encrypt all traffic to individual nodes, not only whole networks. */
   linksNodes: boolean;
-  /** Where its own connections to IPv4 addresses come from, if overlay traffic goes by IPv6; empty: nowhere. */
+  /** The source address of the node's IPv4 connections, if overlay traffic uses IPv6. Empty if there is none. */
   ipv4Address: string;
-  /** It understands `changes` of an Assignment. */
+  /** The agent supports `Assignment.changes`. */
   readsChanges: boolean;
-  /** It understands `packed` of an Assignment. */
+  /** The agent supports `Assignment.packed`. */
   unpacks: boolean;
   /** As in Stopping; empty unless the machine is shutting down. */
   stopping: string;
 }
 
-/** What one end of a connection holds: the root that it trusts, and who issued its certificate. */
+/** A node's TLS state: the root that it trusts, and the issuer of its certificate. */
 export interface HeldTls {
   trustRootPem: string;
-  /** DER in base64, as Docker's API has it: the subject, and the public key. */
+  /** The issuer's subject and public key, as DER in base64, like in Docker's API. */
   issuerSubject: string;
   issuerPublicKey: string;
 }
 
 export interface Registered {
   heartbeatPeriodMs: number;
-  /** Absent from managers of before it was told. */
+  /** Older managers do not send this. */
   history?:
     | History
     | undefined;
-  /** It answers an ImageAccessQuery. */
+  /** The leader supports ImageAccessQuery. */
   checksImageAccess: boolean;
 }
 
-/** Which of several clusters with one id this is: a backup that was restored goes on beside the cluster it was made of. */
+/** Distinguishes clusters with the same id: a cluster restored from a backup can run alongside the original. */
 export interface History {
-  /** 0: never restored. */
+  /** 0 if the cluster was never restored. */
   restoredAtMs: number;
-  /** The operator wants this one to take the place of a cluster that lives. */
+  /** The operator wants this cluster to replace the original, even if that is still running. */
   takesOver: boolean;
 }
 
-/** What the node is in its cluster: after Registered, and again after every change. */
+/** The node's role and settings in the cluster. Sent after Registered, and again after every change. */
 export interface Directives {
-  /** What its next certificate will say: manager or worker. */
+  /** The role in the node's next certificate: manager or worker. */
   role: string;
   managers: ManagerPeer[];
-  /** What the node is to hold. Absent until its turn comes: not all of a large cluster renew at once. */
+  /**
+   * The root and issuer that the node should have. Absent until it is this node's turn, so that the nodes of a large
+   * cluster do not all renew at once.
+   */
   wantedTls?:
     | HeldTls
     | undefined;
   /**
-   * What the node's key is sealed with on disk: a manager's, while managers lock themselves. Empty: it lies open.
-   * Absent: as it is.
+   * The key that seals the node's private key on disk. Managers get one while autolock is on. Empty means that the
+   * private key is stored unencrypted, and absent means no change.
    */
   unlockKey?:
     | string
@@ -163,9 +166,9 @@ export interface Directives {
   roster?: ManagerRoster | undefined;
 }
 
-/** Whose manager certificates are in force. */
+/** Says which manager certificates still count. */
 export interface ManagerRoster {
-  /** Also nodes that are being promoted, which `managers` does not list yet. */
+  /** Includes nodes that are being promoted, which `managers` does not list yet. */
   managerIds: string[];
   /** By node id. */
   demotedAtMs: { [key: string]: number };
@@ -176,7 +179,7 @@ export interface ManagerRoster_DemotedAtMsEntry {
   value: number;
 }
 
-/** The answer of a manager that does not lead; it ends the session after it. */
+/** Sent by a manager that is not the leader, which then ends the session. */
 export interface Redirect {
   /** host:port; empty while there is no leader. */
   leaderAddress: string;
@@ -184,7 +187,7 @@ export interface Redirect {
   history?:
     | History
     | undefined;
-  /** Settings, and managers as peers: the leader may be there by encrypted links alone. */
+  /** The link settings, and the managers as peers, because the leader may only be reachable over an encrypted link. */
   links: Item[];
 }
 
@@ -192,15 +195,15 @@ export interface ManagerPeer {
   nodeId: string;
   /** host:port of its cluster port. */
   address: string;
-  /** Of its node; 0 while it is not known. */
+  /** The engine port of the manager's node, or 0 if it is not known yet. */
   enginePort: number;
 }
 
-/** The node leaves the cluster and does not come back. */
+/** The node is leaving the cluster for good. */
 export interface Farewell {
 }
 
-/** The agent ends to be started again, and containers keep running: the leader waits longer before it replaces the tasks. */
+/** The agent is restarting while its containers keep running, so the leader waits longer before it replaces the tasks. */
 export interface Restart {
 }
 
@@ -211,7 +214,7 @@ export interface Stopping {
 }
 
 export interface Heartbeat {
-  /** From the leader: the period to keep from now on. From an agent: 0. */
+  /** From the leader, the heartbeat period to use from now on. Agents send 0. */
   periodMs: number;
 }
 
@@ -236,13 +239,19 @@ export interface Assignment {
   complete: boolean;
   put: Item[];
   remove: ItemKey[];
-  /** A large set comes in several messages; only the last one makes it take effect. */
+  /** True if more messages follow. A large set is sent in several messages, and takes effect only with the last one. */
   more: boolean;
-  /** Each is an ItemChange, JSON, of an item that the node has or that `put` brings. To be made after `put`, in their order. */
+  /**
+   * Each is an ItemChange as JSON, for an item that the node already has or that is in `put`. They are applied in
+   * order, after `put`.
+   */
   changes: Buffer[];
-  /** Nobody waits for the node to have it: it may keep its Applied to itself. Earlier agents do not know that. */
+  /** The leader is not waiting for this assignment, so the node may skip its Applied message. Older agents ignore this. */
   silent: boolean;
-  /** Each is `put`, `changes` and `remove` of an Assignment, deflated (RFC 1951). What many nodes are told is packed once. */
+  /**
+   * Each holds the `put`, `changes` and `remove` of an Assignment, deflated (RFC 1951). Data for many nodes is
+   * compressed only once.
+   */
   packed: Buffer[];
 }
 
@@ -280,7 +289,7 @@ export interface EventBatch {
   events: Buffer[];
 }
 
-/** What a feature tells the leader. Leaders ignore kinds that they do not know. */
+/** A feature's report to the leader. Leaders ignore kinds that they do not know. */
 export interface FeatureReport {
   /** FEATURE/NOUN. */
   kind: string;
@@ -293,14 +302,14 @@ export interface StatsBatch {
   report: Buffer;
 }
 
-/** Each claim is an AttachmentClaim, JSON: a container of this node that is to be on a network of the cluster. */
+/** Each claim is an AttachmentClaim as JSON: a container on this node that needs to be attached to a cluster network. */
 export interface AttachmentList {
   claims: Buffer[];
 }
 
 export interface NetworkQuery {
   queryId: number;
-  /** Name, id, or the beginning of an id. */
+  /** A name, an id or an id prefix. */
   reference: string;
 }
 
@@ -311,7 +320,7 @@ export interface NetworkAnswer {
   name: string;
   /** Containers outside services may join it. */
   attachable: boolean;
-  /** JSON of a `NodeLocalNetwork`. Empty: an overlay. */
+  /** A `NodeLocalNetwork` as JSON. Empty for an overlay network. */
   nodeLocal: Buffer;
 }
 
@@ -323,7 +332,7 @@ export interface ImageQuery {
 export interface ImageLocations {
   queryId: number;
   locations: ImageLocation[];
-  /** What the tag means on other nodes: on each manager, and the newest meanings among workers. */
+  /** What the tag refers to on other nodes: on each manager, and the newest among the workers. */
   tags: ImageTag[];
   /** A manager has not sent its images to this leader yet. */
   awaitsManagers: boolean;
@@ -333,11 +342,11 @@ export interface ImageLocation {
   nodeId: string;
   address: string;
   enginePort: number;
-  /** As in its ImageList. */
+  /** As in the node's ImageList. */
   listsTags: boolean;
 }
 
-/** What a tag means on one node; see HeldTag in libs/images. */
+/** What a tag refers to on one node. See HeldTag in libs/images. */
 export interface ImageTag {
   reference: string;
   digest: string;
@@ -349,7 +358,7 @@ export interface ImageTag {
   isManager: boolean;
 }
 
-/** Another node wants to fetch an image from this one. */
+/** Asks the leader whether another node may fetch an image from this one. */
 export interface ImageAccessQuery {
   queryId: number;
   nodeId: string;
@@ -381,7 +390,7 @@ export interface UnusedImage {
 export interface ImageCleanup {
   queryId: number;
   removableIds: string[];
-  /** The queried volumes that a service mounts, or would mount after a rollback. Leaders before 0.7.0 name none. */
+  /** The queried volumes that a service mounts, or would mount after a rollback. Leaders before 0.7.0 leave this empty. */
   neededVolumes: string[];
 }
 
@@ -4016,8 +4025,9 @@ export const ImageCleanup: MessageFns<ImageCleanup> = {
 };
 
 /**
- * One stream per agent carries all there is between a node and the leader: a unary call costs ten times a message.
- * Documents (task templates, statuses, events) travel as JSON inside typed envelopes: they hold the user's own words.
+ * One stream per agent carries all traffic between a node and the leader, because a unary call costs ten times as much
+ * as a message. Documents (task templates, statuses, events) travel as JSON inside typed envelopes, because they
+ * contain the user's input as it was written.
  */
 export type AgentSessionService = typeof AgentSessionService;
 export const AgentSessionService = {
