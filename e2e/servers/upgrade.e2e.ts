@@ -186,7 +186,7 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     renameSync(`${launcher}.away`, launcher);
     await cluster.allRunning('there', 1, 60_000);
     expect(await status()).to.equal('ready ');
-    await cluster.docker(['service', 'rm', 'there']);
+    // The service stays: removing it would archive its rollouts, which rules out the downgrade below.
   });
 
   it('downgrades node by node without a restarted container', async () => {
