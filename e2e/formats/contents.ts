@@ -2,6 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { enxameMain, eventually, run, type ApiTask, type TestCluster } from '../harness/cluster.js';
+import { ProjectDirectory } from '../harness/project-directory.js';
 
 export const storedManagers = 3;
 export const storedCluster = 'e2e-formats';
@@ -198,7 +199,21 @@ async function fillOperations(cluster: TestCluster): Promise<void> {
     'db',
   ]);
   await enxame(cluster, 'volume backup rows');
+  await fillDeployments(cluster);
   await enxame(cluster, 'backup now');
+}
+
+/** Two deployments of one stack, so that a later version has one to undo. */
+async function fillDeployments(cluster: TestCluster): Promise<void> {
+  const project = new ProjectDirectory(cluster.dockerEnvironment());
+  try {
+    for (const version of [1, 2]) {
+      project.write({ 'compose.yaml': `name: blog\nservices:\n  app:\n    image: enxame/demo:${version}\n` });
+      await project.deploy('--yes', '--resolve-image', 'never', '--message', `version ${version}`);
+    }
+  } finally {
+    project.remove();
+  }
 }
 
 async function firstRun(cluster: TestCluster): Promise<Thing | undefined> {
@@ -238,6 +253,7 @@ export async function look(cluster: TestCluster): Promise<Record<string, unknown
       await cluster.ask<{ destinations: Thing[] }>(1, 'GET', '/enxame/v1/alerts')
     ).body.destinations.map((each) => pick(each, 'name', 'kind', 'stacks')),
     tokens: await items('tokens'),
+    deployments: (await cluster.ask(1, 'GET', '/enxame/v1/stacks/blog/deployments')).body,
     history: await items('services/web/history'),
     routes: (await items('routes')).map((each) => pick(each, 'name', 'rule', 'service')),
     gatewayCa: (await cluster.ask(1, 'GET', '/enxame/v1/gateway/ca')).body,

@@ -37,6 +37,7 @@ describe('the state of', function () {
     [3, 'e36edd82'],
     [4, 'f7b8baba'],
     [5, '5159433f'],
+    [6, '8061365f'],
   ] as const) {
     it(`format ${format} (${commit}) opens whole: three managers whose certificates have expired`, async () => {
       await cluster.purge();
@@ -67,6 +68,13 @@ describe('the state of', function () {
         await enxame(cluster, 'volume restore rows --as restored --node node-1 --yes');
         const directory = await cluster.docker(['volume', 'inspect', '-f', '{{.Mountpoint}}', 'restored']);
         expect(readFileSync(join(directory.trim(), 'first'), 'utf8')).to.equal(storedRow);
+      }
+      if (format >= 6) {
+        await enxame(cluster, 'stack undo blog --yes');
+        const image = ['--format', '{{.Spec.TaskTemplate.ContainerSpec.Image}}'];
+        expect(await cluster.docker(['service', 'inspect', ...image, 'blog_app'])).to.contain(
+          'enxame/demo:1',
+        );
       }
       expect(await cluster.docker(['service', 'rollback', '--detach', 'web'])).to.contain('web');
       await eventually('the service is back at its first version', 60_000, async () => {
