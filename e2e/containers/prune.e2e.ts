@@ -83,15 +83,16 @@ const rows: Row[] = [
   {
     title: 'keeps the container of a task that waits to restart',
     given: `${service} --name waiting --restart-delay 1h $image false`,
-    until: `id=$(docker ps -aq -f name=waiting -f status=created) && [ -n "$id" ] && save waiting $id &&
-      docker service ps waiting | grep -q 'Ready  *Ready'`,
+    until: `docker service ps waiting | grep -q Failed && task=$(docker service ps -q -f desired-state=ready waiting) &&
+      id=$(docker ps -aq -f name=\${task:-none} -f status=created) && [ -n "$id" ] && save waiting $id`,
     command: 'container prune -f',
     kept: ['container inspect $(saved waiting)'],
     removed: ['container inspect owner'],
   },
   {
     title: 'keeps tagged images, and an untagged one that a service names',
-    given: `${commit('plain')} && ${commit('lost')} && ${commit('pinned')}
+    given: `${commit('plain')} && ${commit('lost')}
+      printf 'FROM %s\\nLABEL built=1\\n' $image | DOCKER_BUILDKIT=0 docker build -q -t pinned -
       for name in lost pinned; do save $name $(docker inspect -f '{{.Id}}' $name); done
       ${service} --name pinned --replicas 0 $(saved pinned) true
       docker tag plain lost && docker tag plain pinned`,
