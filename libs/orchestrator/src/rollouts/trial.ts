@@ -55,8 +55,9 @@ export function planTrial(board: ServiceBoard): boolean {
     enter(board, { ...rollout, phase: 'starting' });
   else if (awaited !== undefined) checkDeadline(board, rollout, awaited);
   else if (!isAbsent || rollout.promotedBy !== undefined) advance(board, rollout, result);
-  // No node that has an old task of this global service takes a new one.
-  else if (board.isGlobal) checkDeadline(board, rollout, undefined);
+  // No node that runs an old task of this global service takes a new one. Drained nodes are waited for instead.
+  else if (board.isGlobal && board.tasks().some((task) => board.isRunning(task)))
+    checkDeadline(board, rollout, undefined);
   return true;
 }
 
