@@ -3,7 +3,11 @@
  * ended early. So a snapshot is uploaded as `incomplete`, and becomes a backup only when the whole job has succeeded. Pure.
  */
 import { backupKinds, inWrittenOrder, type VolumeBackup } from '#libs/model';
-import type { Snapshot } from './repository.js';
+
+interface Snapshot {
+  id: string;
+  tags: string[];
+}
 
 export type Manifest = Omit<VolumeBackup, 'id' | 'isKept'>;
 
@@ -28,7 +32,7 @@ export function tagsOf(manifest: Manifest): string[] {
  * Returns the backups in the order in which they were written. Snapshots that other tools have put into the repository
  * are neither listed nor removed.
  */
-export function backupsIn(snapshots: readonly Pick<Snapshot, 'id' | 'tags'>[]): VolumeBackup[] {
+export function backupsIn(snapshots: readonly Snapshot[]): VolumeBackup[] {
   return inWrittenOrder(
     snapshots.flatMap(({ id, tags }): VolumeBackup[] => {
       const manifest = tags.includes(completeTag) || tags.includes(branchTag) ? manifestIn(tags) : undefined;
