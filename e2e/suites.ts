@@ -197,7 +197,7 @@ const expectedSkips: readonly (readonly [file: string, title: string])[] = [
   ['/launcher.system.spec.js', 'ipvlan'],
   ['/app-armor.system.spec.js', ''],
   // The version of cgroups that the host does not have
-  ['/limits.system.spec.js', 'cgroups of the container’s own'],
+  ['/limits.system.spec.js', 'nested cgroups in the container'],
   ['/launcher.system.spec.js', 'with cgroup v2'],
   ['/launcher-cgroup-v1.system.spec.js', ''],
   ['/cgroup.system.spec.js', ''],
