@@ -105,6 +105,7 @@ const tables: Readonly<Record<string, Bound>> = {
   volumeLocations: { onePer: 'volume and replica' },
   volumeLocks: { onePer: 'volume' },
   volumeMoves: { onePer: 'volume' },
+  volumeTurns: { onePer: 'operation that waits for a volume' },
 };
 
 const root = new URL('../../', import.meta.url);

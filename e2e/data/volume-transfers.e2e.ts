@@ -51,12 +51,10 @@ describe('volume transfers', function () {
       waitMs,
       async () => read(home, 'shop_uploads', 'starts') === 'started\n'.repeat(count),
     );
+  const waitsFor = async (path: string) =>
+    ((await cluster.ask(1, 'GET', `/enxame/v1/volumes/${path}`)).body as { waitsFor?: string }).waitsFor;
   const unlocked = (volume: string) =>
-    eventually(
-      'the end of the lock',
-      waitMs,
-      async () => (await cluster.ask(1, 'GET', `/enxame/v1/volumes/${volume}/import-plan`)).status === 200,
-    );
+    eventually('the end of the lock', waitMs, async () => !(await waitsFor(`${volume}/import-plan`)));
 
   /** Runs with the stack's token, unless `env` is given. */
   async function enxame(line: string, env = project.environment): Promise<string> {
@@ -145,13 +143,40 @@ describe('volume transfers', function () {
     const importer = start('volume import shop_data - --yes');
     importer.stdin.write(execFileSync('tar', ['-cC', local('uploads'), '.']));
     await eventually('the upload', waitMs, async () => existsSync(onNode(home, '.incoming-shop_data')));
-    await expectFailure(`volume move shop_data --replace --to node-${5 - home}`, 'is being imported', asRoot);
+    const move = expectFailure(`volume move shop_data --replace --to node-${5 - home}`, 'cancelled', asRoot);
+    await eventually('the waiting move', waitMs, async () => (await waitsFor('shop_data/move')) === 'import');
+    await enxame('volume cancel shop_data', asRoot);
+    await move;
     importer.kill('SIGKILL');
     await eventually('the cleanup', waitMs, async () => !existsSync(onNode(home, '.incoming-shop_data')));
     await unlocked('shop_data');
     await expectFailure(`volume import shop_data ${local('data/large')} --yes`, 'cannot unpack the archive');
     expect(read(home, 'shop_data', 'rows')).to.match(/^first/);
     await startsAre(3);
+  });
+
+  it('start a move that has waited for an import, and then an import on the new node', async () => {
+    await enxame(`volume import shop_spare ${local('uploads')} --node node-2`, asRoot);
+    const importer = start('volume import shop_spare - --yes');
+    importer.stdin.write(execFileSync('tar', ['-cC', local('uploads'), '--transform=s/photo/first/', '.']));
+    await eventually('the upload', waitMs, async () => existsSync(onNode(2, '.incoming-shop_spare')));
+    const move = enxame('volume move shop_spare --to node-3', asRoot);
+    await eventually(
+      'the waiting move',
+      waitMs,
+      async () => (await waitsFor('shop_spare/move')) === 'import',
+    );
+    const later = start(`volume import shop_spare ${local('uploads')} --yes`);
+    let output = '';
+    later.stdout.on('data', (chunk) => (output += chunk));
+    const ended = once(later, 'close');
+    await eventually('the waiting import', waitMs, async () => output.includes('Waiting for the import'));
+    importer.stdin.end();
+    await move;
+    expect((await ended)[0]).to.equal(0);
+    expect(output).to.contain('into volume shop_spare on node-3');
+    expect(read(3, 'shop_spare', 'photo')).to.equal('cat');
+    expect(read(3, /shop_spare-replaced-\d+/.exec(output)![0], 'first')).to.equal('cat');
   });
 
   it("keep a token away from other stacks' volumes", async () => {

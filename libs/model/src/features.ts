@@ -32,8 +32,8 @@ export const features = {
   'volume-backups': '0.6.0',
   'volume-locations': '0.3.0',
   'volume-homes': '0.5.0',
-  // Each volume's backups in the target and its last restore, in the records of `volume-backups`. On a node it means
-  // that it can undo a restore.
+  // Each volume's backups in the target and its last restore, in the records of `volume-backups`, and the queue of
+  // operations on volumes. On a node it means that it can undo a restore.
   'volume-protection': '0.7.0',
   // Locks on volumes, and the fields of a move that copies while its tasks run.
   'volume-transfers': '0.6.0',

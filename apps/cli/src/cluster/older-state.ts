@@ -1,6 +1,13 @@
 /** Keeps a restored cluster from repeating or undoing operations that happened after its backup was made. Pure. */
 import { isCommandRun, type Change, type ClusterView, type FeatureRow } from '#libs/model';
-import { cronRuns, cronStarts, isActiveMove, volumeLocks, volumeMoves } from '#libs/orchestrator';
+import {
+  cronRuns,
+  cronStarts,
+  isActiveMove,
+  volumeLocks,
+  volumeMoves,
+  volumeTurns,
+} from '#libs/orchestrator';
 import { repositoryRecords } from '#libs/restic';
 
 /** The fields of the manager's token table that a restore needs. */
@@ -11,7 +18,12 @@ type Deployment = FeatureRow & { stack: string; number: number; state: string; s
 const tokenTable = 'api-tokens/token';
 const deploymentTable = 'deployments/deployment';
 /** Work that was under way. Repeating the restore of a volume, for example, would replace newer data. */
-const tablesOfWork = [volumeLocks.name, 'volume-backups/operation', 'alerts/message'] as const;
+const tablesOfWork = [
+  volumeLocks.name,
+  volumeTurns.name,
+  'volume-backups/operation',
+  'alerts/message',
+] as const;
 /** These tables describe the original cluster's backups. The restored cluster starts its own backup lines. */
 const tablesOfBackups = ['volume-backups/record', repositoryRecords.name] as const;
 const unknownOutcome = 'the cluster was restored from a backup that does not show how this ended';

@@ -9,6 +9,7 @@ import { currentEndpoint } from '../endpoint/endpoint.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { UserError } from '../user-error.js';
 import { directoryArchive, parseOwner } from './directory-archive.js';
+import { waitingLine } from './volume-data.js';
 
 type Import = Operations['importVolume'];
 
@@ -24,7 +25,7 @@ export async function importVolume(
   const archive = archiveOf(source, options.owner);
   const client = apiClient();
   const params = { name };
-  const { node, hasFiles, services } = await client
+  const { node, hasFiles, services, waitsFor } = await client
     .call('planVolumeImport', { params, query: { node: options.node } })
     .catch(explainOldCluster);
   if (hasFiles) {
@@ -32,14 +33,17 @@ export async function importVolume(
     console.log(`Volume ${name} has files. The import replaces them, keeps the old ones${restart}.`);
     await askWhetherToGoOn(options);
   }
-  const replaced = await upload(
+  if (waitsFor !== undefined) console.log(waitingLine(waitsFor));
+  // A volume with files may move before the import starts, so the manager chooses its node then.
+  const query = { node: options.node ?? (hasFiles ? undefined : node), replace: hasFiles };
+  const { node: filled = node, replacedVolume: replaced } = await upload(
     client,
-    { params, query: { node: options.node ?? node, replace: hasFiles } },
+    { params, query },
     archive(),
   );
-  console.log(`Imported ${source === '-' ? 'the archive' : source} into volume ${name} on ${node}.`);
+  console.log(`Imported ${source === '-' ? 'the archive' : source} into volume ${name} on ${filled}.`);
   if (replaced !== undefined)
-    console.log(`The old files are kept. To remove them, run on ${node}: docker volume rm ${replaced}`);
+    console.log(`The old files are kept. To remove them, run on ${filled}: docker volume rm ${replaced}`);
 }
 
 function archiveOf(source: string, ownerText: string | undefined): () => AsyncIterable<Uint8Array> {
@@ -56,12 +60,12 @@ function archiveOf(source: string, ownerText: string | undefined): () => AsyncIt
   return () => directoryArchive(source, { owner });
 }
 
-/** Returns the name under which the volume's earlier files are kept, if it had any. */
+/** Returns the last line of the response. Throws unless the import has succeeded. */
 export async function upload(
   client: ApiClient,
   request: Import['request'],
   archive: AsyncIterable<Uint8Array>,
-): Promise<string | undefined> {
+): Promise<Import['line']> {
   const { name } = request.params;
   let reason: string | undefined;
   let isSent = false;
@@ -80,7 +84,7 @@ export async function upload(
       headers: { 'content-type': 'application/x-tar' },
     });
     for await (const line of jsonLines<Import['line']>(body)) {
-      if (line.state === 'done') return line.replacedVolume;
+      if (line.state === 'done') return line;
       if ((reason ??= line.error) !== undefined) break;
     }
   } catch (error) {

@@ -50,6 +50,10 @@ export function backupLines({ backup, targetError }: VolumeData, nowMs: number):
   ];
 }
 
+export function waitingLine(operation: string): string {
+  return `Waiting for the ${operation === 'backup' ? 'backup or drill' : operation} of the volume to end`;
+}
+
 /** Without a terminal, continues without asking, because these commands never prompted before 0.7.0. */
 export function askOnTerminal(yes: boolean, question?: string): Promise<void> {
   return askWhetherToGoOn({ yes: yes || !process.stdin.isTTY || !process.stdout.isTTY }, question);

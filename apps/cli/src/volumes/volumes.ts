@@ -8,7 +8,7 @@ import { printJson } from '../print-json.js';
 import { throughOutage } from '../through-outage.js';
 import { UserError } from '../user-error.js';
 import { cancelOperations } from './volume-backups.js';
-import { askOnTerminal, backupLines, describeCopy, readVolumeData } from './volume-data.js';
+import { askOnTerminal, backupLines, describeCopy, readVolumeData, waitingLine } from './volume-data.js';
 
 type Move = Operations['getVolumeMove']['response'];
 
@@ -131,8 +131,7 @@ async function showProgress(client: ApiClient, first: Move): Promise<Move> {
 }
 
 function progressLine({ state, isLive, waitsFor, copiedBytes, totalBytes }: Move): string {
-  if (waitsFor !== undefined)
-    return `Waiting for a ${waitsFor === 'backup' ? 'backup or drill' : waitsFor} of the volume to end`;
+  if (waitsFor !== undefined) return waitingLine(waitsFor);
   if (state === 'stopping') return 'Stopping the tasks that use the volume';
   if (state === 'verifying') return 'Finishing the copy';
   // The archive is a little larger than the files.

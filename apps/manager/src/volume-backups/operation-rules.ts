@@ -1,15 +1,17 @@
 /** Which operations may start, and what is stored when one starts and ends. Pure. */
 import { isTerminal, type Change, type ClusterView } from '#libs/model';
-import { isLostVolume, lostVolumes, operationOn, servicesMounting } from '#libs/orchestrator';
+import { isLostVolume, lostVolumes, servicesMounting } from '#libs/orchestrator';
 import { dataNodesOf } from './backup-sources.js';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
 import { targetOf } from '../backup/target-table.js';
+import { operationAhead } from '../volumes/volume-queue.js';
 import { afterBackup, afterRestore } from './doubts.js';
 import {
   activeOperations,
   backupOperations,
   changeRecord,
   recordOf,
+  touchedBy,
   type BackupOperation,
   type RestorePlan,
 } from './tables.js';
@@ -34,10 +36,6 @@ export interface Attempt {
   startedAtMs: number;
 }
 
-/** The volumes that the operation locks. */
-export const touchedBy = ({ restore, volumes }: Operation): string[] =>
-  restore?.backups.map(({ into }) => into) ?? volumes;
-
 /**
  * Returns the operations that may start. A repository has one operation at a time, in request order, which makes it
  * safe to remove restic's locks.
@@ -50,7 +48,7 @@ export function startable(view: ClusterView, running: readonly Operation[]): Ope
   return activeOperations(view).filter((operation) => {
     const isFree = operation.volumes.every((name) => !taken.has(name));
     for (const name of operation.volumes) taken.add(name);
-    if (!isFree || touchedBy(operation).some((name) => operationOn(view, name) !== undefined)) return false;
+    if (!isFree || operationAhead(view, touchedBy(operation), operation.id) !== undefined) return false;
     const node = nodeOf(operation);
     const isBusy =
       busyNodes.filter((id) => id === node).length >= operationsPerNodeMax ||

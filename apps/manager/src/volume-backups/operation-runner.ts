@@ -5,7 +5,7 @@
 import { untilAborted } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import { describeError, errorCodeOf, type Change, type ClusterStore, type ClusterView } from '#libs/model';
-import { dataNodesOf, operationOn, volumeLocks, type NodeReference } from '#libs/orchestrator';
+import { dataNodesOf, volumeLocks, type NodeReference } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
@@ -17,6 +17,7 @@ import { LeaderLoop } from '../leader-loop.js';
 import { checkOnlyTasksUse } from '../volumes/move-rules.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks, type HeldLock, type Swap } from '../volumes/volume-locks.js';
+import { operationAhead } from '../volumes/volume-queue.js';
 import { refusal } from './backup-sources.js';
 import { afterInspection, afterListing, referenceOf, type Knowledge } from './doubts.js';
 import { firstUsedAtMs } from './first-backup.js';
@@ -29,7 +30,6 @@ import {
   planSwap,
   planUnswapped,
   startable,
-  touchedBy,
   type Outcome,
 } from './operation-rules.js';
 import { restorePlanAtStart } from './restore-rules.js';
@@ -41,6 +41,7 @@ import {
   activeOperations,
   backupOperations,
   isActive,
+  touchedBy,
   type BackupOperation,
   type RestorePlan,
 } from './tables.js';
@@ -133,7 +134,12 @@ export class OperationRunner extends LeaderLoop {
           'the leader changed while the restored data was being swapped in. Check which data the service has, or restore again',
         );
       }
-      const request = { volumes: touched, operation: restore ? 'restore' : 'backup', signal } as const;
+      const request = {
+        volumes: touched,
+        operation: restore ? 'restore' : 'backup',
+        turnId: operation.id,
+        signal,
+      } as const;
       isQueued = true;
       await this.locks.hold(request, async (lock) => {
         isQueued = false;
@@ -143,7 +149,7 @@ export class OperationRunner extends LeaderLoop {
       });
     } catch (error) {
       // A move or an import took the lock first. The operation keeps its place in the queue.
-      if (isQueued && touched.some((name) => operationOn(this.store.view(), name))) return;
+      if (isQueued && operationAhead(this.store.view(), touched, operation.id) !== undefined) return;
       if (!signal.aborted) this.log('warn', `a volume ${kind} failed`, { volumes: volumes.join(), error });
       await run.end({
         error: describeError(error).slice(0, errorLengthMax) + howToFinish(this.store.view(), operation),

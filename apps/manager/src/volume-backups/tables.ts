@@ -125,11 +125,17 @@ export function isActive(operation: Readonly<BackupOperation> | undefined): bool
   return operation !== undefined && operation.state !== 'done' && operation.state !== 'failed';
 }
 
-/** Oldest first. */
+/** The volumes that the operation locks. */
+export const touchedBy = ({ restore, volumes }: Readonly<BackupOperation>): string[] =>
+  restore?.backups.map(({ into }) => into) ?? volumes;
+
+/** The operation's place in the queue. One that has started stays in front when a new leader starts it again. */
+export const placeOf = ({ state, version }: Readonly<BackupOperation>): number =>
+  state === 'waiting' ? version : 0;
+
+/** In the order of the queue. */
 export function activeOperations(view: ClusterView): Readonly<BackupOperation>[] {
-  return [...backupOperations.rows(view).all()]
-    .filter(isActive)
-    .sort((a, b) => a.createdAtMs - b.createdAtMs);
+  return [...backupOperations.rows(view).all()].filter(isActive).sort((a, b) => placeOf(a) - placeOf(b));
 }
 
 export function activeOperationsOn(

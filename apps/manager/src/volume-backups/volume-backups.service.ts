@@ -21,6 +21,7 @@ import { requireTarget } from '../backup/target-table.js';
 import type { Clock } from '../clock.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { requireVolumeAccess } from '../volumes/volume-access.js';
+import { waitingMoveOf } from '../volumes/volume-queue.js';
 import { findNode } from '../volumes/volumes.service.js';
 import { dataNodesOf, refusal, setWith } from './backup-sources.js';
 import { knownBackup } from './doubts.js';
@@ -171,8 +172,8 @@ export class VolumeBackupsService {
       const operations = activeOperationsOn(view, [volume]);
       for (const name of [volume, ...operations.flatMap(({ volumes }) => volumes)])
         requireVolumeAccess(view, access, name);
-      // During a move, `enxame volume cancel` means the move, and not a backup that waits for it.
-      if (operations.length === 0 || operationOn(view, volume) === 'move')
+      // During a move, `enxame volume cancel` means the move, and not the other operations in the queue.
+      if (operations.length === 0 || operationOn(view, volume) === 'move' || waitingMoveOf(view, volume))
         throw new EnxameError('not-found', `volume ${volume} has no backup, drill or restore to cancel`);
       if (operations.some(({ state }) => state === 'swapping'))
         throw refusal(`too late to cancel: the restored data of volume ${volume} is being swapped in`);

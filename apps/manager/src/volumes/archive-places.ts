@@ -113,6 +113,20 @@ export function checkNotDisplaced(view: ClusterView, name: string): void {
   }
 }
 
+/** Throws if an import would take the volume back to `formerHome`, which it has left while the import waited. */
+export function checkNotLeft(
+  view: ClusterView,
+  name: string,
+  formerHome: NodeReference | undefined,
+  node: NodeReference,
+): void {
+  const [home] = recordedNodesOf(view, name);
+  if (home !== undefined && home.id !== node.id && formerHome?.id === node.id)
+    throw refuse(
+      `volume ${name} went from ${node.hostname} to ${home.hostname} while the import waited. Nothing was imported. Run the command again`,
+    );
+}
+
 function holderOf(name: string, places: Place[]): Place | undefined {
   if (places.length === 1) return places[0];
   const holders = places.filter(({ volume }) => volume !== undefined && volume.movedTo === undefined);

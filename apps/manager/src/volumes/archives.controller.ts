@@ -14,11 +14,13 @@ import type { ServerResponse } from 'node:http';
 import { finished, pipeline } from 'node:stream/promises';
 import { storeToken } from '../api/edge/providers.js';
 import { Caller, Operation, parseQuery, Permission, Raw, type Access } from '../api/routing/index.js';
-import { ArchivePlaces } from './archive-places.js';
+import { ArchivePlaces, checkNotLeft } from './archive-places.js';
 import { ExportQueryDto, ImportPlanDto, ImportProgressDto, ImportQueryDto } from './archives.dto.js';
+import { recordedNodesOf } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 import { requireVolumeAccess } from './volume-access.js';
 import { VolumeLocks, type HeldLock } from './volume-locks.js';
+import { operationAhead } from './volume-queue.js';
 
 const keepAliveMs = 5_000;
 
@@ -40,12 +42,12 @@ export class ArchivesController {
     @Caller() access: Access,
   ): Promise<ImportPlanDto> {
     requireVolumeAccess(this.store.view(), access, name);
-    this.locks.requireFree([name], 'backup');
     const { node, hasFiles } = await this.places.forImport(name, query);
     return {
       node: node.hostname,
       hasFiles,
       services: servicesMounting(this.store.view(), name).map(({ spec }) => spec.Name),
+      waitsFor: operationAhead(this.store.view(), [name])?.operation,
     };
   }
 
@@ -70,21 +72,25 @@ export class ArchivesController {
     let output: ServerResponse | undefined;
     const tell = (line: ImportProgressDto): void => void output?.write(`${JSON.stringify(line)}\n`);
     const open = (): ServerResponse => response.stream(200, { 'Content-Type': 'application/x-ndjson' });
+    const [home] = recordedNodesOf(this.store.view(), name);
+    let isWaiting = true;
     const keepAlive = setInterval(() => {
-      // The client must not give up while the import waits for a backup.
-      if (this.locks.isBackingUp(name)) output ??= open();
+      // The client must not give up while the import waits for its turn.
+      if (isWaiting) output ??= open();
       tell({ state: 'working' });
     }, keepAliveMs);
     try {
-      const replacedVolume = await this.locks.hold(
+      const { node, replacedVolume } = await this.locks.hold(
         { volumes: [name], operation: 'import', signal, waitsForBackup: true },
         async (lock) => {
+          isWaiting = false;
           const node = await this.#admit(name, query);
+          checkNotLeft(this.store.view(), name, home, node);
           output ??= open();
-          return this.#fill({ name, node, query, raw }, lock);
+          return { node, replacedVolume: await this.#fill({ name, node, query, raw }, lock) };
         },
       );
-      tell({ state: 'done', ...(replacedVolume && { replacedVolume }) });
+      tell({ state: 'done', node: node.hostname, ...(replacedVolume && { replacedVolume }) });
     } catch (error) {
       if (output === undefined) throw error;
       tell({ state: 'failed', error: describeError(error) });

@@ -22,6 +22,8 @@ export class ImportPlanDto {
   @Field('string', { description: 'The host name of the node that would get the data' }) node!: string;
   @Field('boolean', { description: 'Whether the import needs `replace`' }) hasFiles!: boolean;
   @Field(['string'], { description: 'The services that mount the volume' }) services!: string[];
+  @Field('string', { optional: true, description: 'An operation that must end before the import starts' })
+  waitsFor?: string;
 }
 
 export class ImportProgressDto {
@@ -31,6 +33,8 @@ export class ImportProgressDto {
   })
   state!: 'working' | 'done' | 'failed';
   @Field('string', { optional: true }) error?: string;
+  @Field('string', { optional: true, description: 'The host name of the node that got the data' })
+  node?: string;
   @Field('string', { optional: true, description: 'The name under which the earlier files are kept' })
   replacedVolume?: string;
 }

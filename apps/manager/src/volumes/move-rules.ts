@@ -181,3 +181,23 @@ export function storeMove(view: ClusterView, row: Draft<VolumeMove>): Change {
   const { error, replacedVolume, isLive, together, sourceCreatedByMs } = row;
   return volumeMoves.patch(last, { ...row, error, replacedVolume, isLive, together, sourceCreatedByMs });
 }
+
+/** Starts moves that were requested together. */
+export function planStart(view: ClusterView, planned: readonly Draft<VolumeMove>[]): Change[] {
+  return planned.map((row) => {
+    const together = planned.flatMap(({ id }) => (id === row.id ? [] : id));
+    return storeMove(
+      view,
+      canTransfer(view, row.from, row.to) ? { ...row, state: 'copying', isLive: true, together } : row,
+    );
+  });
+}
+
+/** Ends moves that never started. */
+export function planFailure(
+  view: ClusterView,
+  planned: readonly Draft<VolumeMove>[],
+  error: string,
+): Change[] {
+  return planned.map((row) => storeMove(view, { ...row, state: 'failed', error }));
+}

@@ -1,6 +1,6 @@
 /**
- * Runs one operation on a volume at a time, on any manager. The holder of a lock renews it, and the leader deletes a lock whose holder
- * has died, so a crash never leaves tasks stopped.
+ * Runs one operation on a volume at a time, on any manager, in the order of `volume-queue.ts`. The holder of a lock or a turn renews it,
+ * and the leader deletes those whose holder has died, so a crash never leaves tasks stopped or the queue stuck.
  */
 import type { Log } from '#libs/log';
 import {
@@ -21,6 +21,7 @@ import {
   volumeLocks,
   volumeMoves,
   volumeOperations,
+  volumeTurns,
   type NodeReference,
   type VolumeLock,
   type VolumeOperation,
@@ -34,19 +35,20 @@ import { LeaderLoop } from '../leader-loop.js';
 import { isTold } from '../sessions/assignment-items.js';
 import { recordedNodesOf, relocate, storeMove } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
+import { canQueue, lastPlace, operationAhead } from './volume-queue.js';
 
 const renewEveryMs = 10_000;
 const abandonedAfterMs = 30_000;
 const pollMs = 100;
-/** Short, so that a waiting request comes before the next scheduled backup. */
-const queuePollMs = 20;
 
 export interface LockRequest {
   volumes: readonly string[];
   operation: VolumeOperation;
   signal: AbortSignal;
-  /** Backups and drills start automatically at any time, so a user's request waits for them instead of failing. */
+  /** Wait in the queue instead of failing. While a manager is too old for the queue, only backups and drills are waited for. */
   waitsForBackup?: boolean;
+  /** Set for an operation that has its own row in the queue. */
+  turnId?: string;
 }
 
 export interface Swap {
@@ -68,6 +70,13 @@ export interface HeldLock {
   swapIn(swap: Swap): Promise<{ replacedVolume: string | undefined }>;
 }
 
+function busy({ volume, operation }: { volume: string; operation: VolumeOperation }): EnxameError {
+  return new EnxameError(
+    'conflict',
+    `volume ${volume} is being ${volumeOperations[operation]}. Try again when the ${operation} has ended`,
+  );
+}
+
 @Injectable()
 export class VolumeLocks {
   constructor(
@@ -77,7 +86,7 @@ export class VolumeLocks {
     @Inject(clockToken) private readonly clock: Clock,
   ) {}
 
-  /** Runs `work` with the volumes locked. Throws `conflict` if another operation has locked one of them. */
+  /** Runs `work` with the volumes locked. Unless the request waits, throws `conflict` if another operation is ahead. */
   async hold<T>(request: LockRequest, work: (lock: HeldLock) => Promise<T>): Promise<T> {
     const { operation } = request;
     const volumes = [...new Set(request.volumes)];
@@ -90,17 +99,7 @@ export class VolumeLocks {
     const change = async (plan: (row: Readonly<VolumeLock>) => Change): Promise<void> => {
       if (own().length > 0) await proposeInSequence(this.store, () => own().map(plan)).catch(() => undefined);
     };
-    for (;;) {
-      const waits = (): boolean =>
-        request.waitsForBackup === true && volumes.some((name) => this.isBackingUp(name));
-      while (waits()) await sleep(queuePollMs, undefined, { signal: request.signal });
-      try {
-        await this.#take(volumes, { operation, holderId });
-        break;
-      } catch (error) {
-        if (!waits()) throw error;
-      }
-    }
+    await this.#takeInTurn({ ...request, volumes }, holderId);
     const lost = new AbortController();
     const signal = AbortSignal.any([request.signal, lost.signal]);
     const check = (): void => {
@@ -119,7 +118,8 @@ export class VolumeLocks {
     );
     try {
       // Another manager may have started a move just before the rows were stored.
-      this.requireFree(volumes, operation);
+      const moved = volumes.find((name) => operationOn(this.store.view(), name) === 'move');
+      if (moved !== undefined && operation !== 'move') throw busy({ volume: moved, operation: 'move' });
       return await work({ signal, swapIn: (swap) => this.#swapIn(swap, signal) });
     } catch (error) {
       throw lost.signal.aborted ? lost.signal.reason : error;
@@ -130,36 +130,58 @@ export class VolumeLocks {
     }
   }
 
-  async #take(volumes: string[], holder: Pick<VolumeLock, 'operation' | 'holderId'>): Promise<void> {
+  async #takeInTurn(request: LockRequest, holderId: string): Promise<void> {
+    const { volumes, operation, signal, turnId = holderId } = request;
     const [old] = managersWithout(this.store.view(), transfersFeature);
     if (old !== undefined)
       throw new EnxameError(
         'conflict',
-        `a volume ${holder.operation} needs Enxame 0.6.0 or newer on all managers. Upgrade ${old.description.hostname} first`,
+        `a volume ${operation} needs Enxame 0.6.0 or newer on all managers. Upgrade ${old.description.hostname} first`,
       );
-    this.requireFree(volumes);
+    const ahead = (): ReturnType<typeof operationAhead> => operationAhead(this.store.view(), volumes, turnId);
+    const leaveQueue = (): Change[] =>
+      volumeTurns.rows(this.store.view()).get(holderId) ? [volumeTurns.delete(holderId)] : [];
     try {
-      await this.store.propose(volumes.map((id) => volumeLocks.put({ id, ...holder, renewals: 0 })));
+      for (;;) {
+        const other = ahead();
+        if (other === undefined) {
+          const locks = volumes.map((id) => volumeLocks.put({ id, operation, holderId, renewals: 0 }));
+          try {
+            return void (await this.store.propose([...locks, ...leaveQueue()]));
+          } catch (error) {
+            // A conflict means that another manager was faster.
+            if (!isEnxameError(error) || error.code !== 'conflict' || ahead() === undefined) throw error;
+            continue;
+          }
+        }
+        const isQueued = canQueue(this.store.view());
+        if (!request.waitsForBackup || !(isQueued || other.operation === 'backup')) throw busy(other);
+        // A failure is harmless: at worst, the request goes to the end of the queue.
+        if (isQueued) await this.#keepTurn(request, holderId).catch(() => undefined);
+        const renewAtMs = performance.now() + renewEveryMs;
+        do await sleep(pollMs, undefined, { signal });
+        while (ahead() !== undefined && performance.now() < renewAtMs);
+      }
     } catch (error) {
-      if (isEnxameError(error) && error.code === 'conflict') this.requireFree(volumes);
+      if (leaveQueue().length > 0) await this.store.propose(leaveQueue()).catch(() => undefined);
       throw error;
     }
+  }
+
+  /** Stores the request's turn, or renews it. */
+  #keepTurn({ volumes, operation }: LockRequest, id: string): Promise<unknown> {
+    const view = this.store.view();
+    const turn = volumeTurns.rows(view).get(id);
+    return this.store.propose([
+      turn === undefined
+        ? volumeTurns.put({ id, volumes: [...volumes], operation, place: lastPlace(view), renewals: 0 })
+        : volumeTurns.patch(turn, { renewals: turn.renewals + 1 }),
+    ]);
   }
 
   /** A drill holds the same lock as a backup. */
   isBackingUp(volume: string): boolean {
     return operationOn(this.store.view(), volume) === 'backup';
-  }
-
-  requireFree(volumes: string[], except?: VolumeOperation): void {
-    for (const volume of volumes) {
-      const other = operationOn(this.store.view(), volume);
-      if (other !== undefined && other !== except)
-        throw new EnxameError(
-          'conflict',
-          `volume ${volume} is being ${volumeOperations[other]}. Try again when the ${other} has ended`,
-        );
-    }
   }
 
   async #swapIn(
@@ -225,12 +247,12 @@ export class VolumeLocks {
 }
 
 /**
- * Deletes locks that are no longer renewed. Uses only the leader's own clock, because the clocks of managers may
+ * Deletes locks and turns that are no longer renewed. Uses only the leader's own clock, because the clocks of managers may
  * differ.
  */
 @Injectable()
 export class AbandonedLocks extends LeaderLoop {
-  /** When each lock expires, keyed by volume and row version. */
+  /** When each row expires, keyed by its ID and version. */
   #expiries = new Map<string, number>();
 
   constructor(
@@ -244,7 +266,7 @@ export class AbandonedLocks extends LeaderLoop {
       log,
       name: 'volume locks',
       failure: 'cannot release the lock of a volume',
-      runsAfter: ({ table }) => table === volumeLocks.name,
+      runsAfter: ({ table }) => table === volumeLocks.name || table === volumeTurns.name,
     });
   }
 
@@ -257,10 +279,17 @@ export class AbandonedLocks extends LeaderLoop {
     const known = this.#expiries;
     this.#expiries = new Map();
     const changes: Change[] = [];
-    for (const { id, version } of volumeLocks.rows(this.store.view()).all()) {
+    const view = this.store.view();
+    const rows = [
+      ...[...volumeLocks.rows(view).all()].map((row) => [volumeLocks, row] as const),
+      ...[...volumeTurns.rows(view).all()]
+        .filter(({ move }) => !move)
+        .map((row) => [volumeTurns, row] as const),
+    ];
+    for (const [table, { id, version }] of rows) {
       const atMs = known.get(`${id} ${version}`) ?? nowMs + abandonedAfterMs;
       this.#expiries.set(`${id} ${version}`, atMs);
-      if (atMs <= nowMs) changes.push(volumeLocks.delete(id, version));
+      if (atMs <= nowMs) changes.push(table.delete(id, version));
     }
     if (changes.length > 0) await this.store.propose(changes);
     else this.wakeAt(this.#expiries.size === 0 ? undefined : Math.min(...this.#expiries.values()));

@@ -9,6 +9,7 @@ import { AbandonedLocks, VolumeLocks } from './volume-locks.js';
 import { VolumeMover } from './volume-mover.js';
 import { VolumesController } from './volumes.controller.js';
 import { VolumesService } from './volumes.service.js';
+import { WaitingMoves } from './waiting-moves.js';
 
 @Module({
   controllers: [ArchivesController, VolumesController],
@@ -21,6 +22,7 @@ import { VolumesService } from './volumes.service.js';
     VolumeHomesService,
     VolumeMover,
     VolumesService,
+    WaitingMoves,
   ],
   exports: [VolumeHomesService, NodeVolumes, VolumeLocks],
 })

@@ -2,13 +2,13 @@ import {
   compareTaskStates,
   isWanted,
   type ClusterView,
+  type Draft,
   type Node,
   type NodeVolume,
   type Task,
 } from '#libs/model';
 import {
   dataPlacementOf,
-  isActiveMove,
   isNode,
   operationAheadOfMove,
   describeBackup,
@@ -81,7 +81,7 @@ export function presentLocation(view: ClusterView, location: Readonly<VolumeLoca
   };
 }
 
-export function presentMove(view: ClusterView, move: Readonly<VolumeMove>): MoveDto {
+export function presentMove(view: ClusterView, move: Readonly<Draft<VolumeMove>>): MoveDto {
   const { id, from, to, state, copiedBytes, totalBytes, error, replacedVolume } = move;
   const waitingTasks = locationsOfVolume(view, id)
     .filter(({ node }) => node.id === from.id || node.id === to.id)
@@ -98,7 +98,7 @@ export function presentMove(view: ClusterView, move: Readonly<VolumeMove>): Move
     to: to.hostname,
     state,
     ...(move.isLive && state === 'copying' && { isLive: true }),
-    ...(isActiveMove(move) && { waitsFor: operationAheadOfMove(view, id) }),
+    ...(state !== 'done' && state !== 'failed' && { waitsFor: operationAheadOfMove(view, id) }),
     copiedBytes,
     totalBytes,
     ...(error && { error }),

@@ -14,8 +14,10 @@ import {
   isActiveMove,
   referenceTo,
   volumeMoves,
+  volumeTurns,
   type NodeReference,
   type VolumeMove,
+  type VolumeTurn,
 } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
@@ -23,22 +25,25 @@ import { idSourceToken, storeToken } from '../api/edge/providers.js';
 import { planForgetting, planNewHome } from './home-changes.js';
 import {
   canTransfer,
-  storeMove,
   checkNodes,
   checkTarget,
   checkVolumes,
+  planFailure,
+  planStart,
   recordedNodesOf,
   whyUnreachable,
 } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 import { checkName } from './volume-access.js';
 import { VolumeLocks } from './volume-locks.js';
+import { canQueue, lastPlace, operationAhead, waitingMoveOf } from './volume-queue.js';
 import type { MoveDto, MoveRequestDto, VolumeListDto } from './volumes.dto.js';
 import { presentMove, presentVolumes } from './volumes.presenter.js';
 
 const nodesAtOnce = 32;
 /** Shorter than the CLI's response timeout. */
 const answerWaitMs = 45_000;
+const cancelled = 'the move was cancelled';
 
 @Injectable()
 export class VolumesService {
@@ -73,34 +78,63 @@ export class VolumesService {
     return list;
   }
 
-  /** Repeating a request is safe: it returns the move that is under way or done, and starts a failed one again. */
-  async move(volume: string, request: MoveRequestDto): Promise<MoveDto> {
+  /** Repeating a request is safe: it returns the move that waits, is under way or is done, and starts a failed one again. */
+  async move(volume: string, { together, ...request }: MoveRequestDto): Promise<MoveDto> {
     const view = this.store.view();
-    const rows: Draft<VolumeMove>[] = [];
-    for (const name of new Set([volume, ...(request.together ?? [])])) {
-      const row = await this.#planMove(name, request);
-      if (row !== undefined) rows.push(row);
+    const names = [...new Set([volume, ...(together ?? [])])].filter(
+      (name) => !this.#isWaiting(name, request),
+    );
+    const planned = await this.#planMoves(names, request);
+    if (planned.length === 0) return this.showMove(volume);
+    const volumes = planned.map(({ id }) => id);
+    const now = this.store.view();
+    if (canQueue(now) && operationAhead(now, volumes) !== undefined) {
+      // The ID makes a second request for the volume fail.
+      const turn = { id: `move/${volumes[0]}`, volumes, place: lastPlace(now), renewals: 0 };
+      await this.store.propose([volumeTurns.put({ ...turn, operation: 'move', move: { request, planned } })]);
+      return this.showMove(volume);
     }
-    if (rows.length === 0) return this.showMove(volume);
-    const volumes = rows.map(({ id }) => id);
-    const changes = rows.map((row) => {
-      const together = volumes.filter((name) => name !== row.id);
-      return storeMove(
-        view,
-        canTransfer(view, row.from, row.to) ? { ...row, state: 'copying', isLive: true, together } : row,
-      );
-    });
     // Fails if another request has started a move meanwhile.
-    const start = (): Promise<unknown> => this.store.propose(changes);
+    const start = (): Promise<unknown> => this.store.propose(planStart(view, planned));
     const { signal } = new AbortController();
-    // The mover waits for a backup, unless the tasks would be stopped meanwhile.
-    const free = rows.flatMap(({ id, from, to }) =>
+    // Without the queue, the mover waits for a backup, unless the tasks would be stopped meanwhile.
+    const free = planned.flatMap(({ id, from, to }) =>
       this.locks.isBackingUp(id) && canTransfer(view, from, to) ? [] : id,
     );
     await (canTransfer(view) && free.length > 0
       ? this.locks.hold({ volumes: free, operation: 'move', signal }, start)
       : start());
     return this.showMove(volume);
+  }
+
+  /** Plans the move again, because the operations ahead of it may have put the volumes on another node. */
+  startWaitingMove({ id, version, volumes, move }: Readonly<VolumeTurn>): Promise<void> {
+    const { signal } = new AbortController();
+    return this.locks.hold({ volumes, operation: 'move', turnId: id, signal }, async () => {
+      const changes = await this.#planMoves(volumes, move!.request).then(
+        (planned) => planStart(this.store.view(), planned),
+        (error: unknown) => planFailure(this.store.view(), move!.planned, describeError(error)),
+      );
+      // Fails if the move has been cancelled meanwhile.
+      await this.store.propose([volumeTurns.delete(id, version), ...changes]);
+    });
+  }
+
+  /** Throws if the volume waits for a move to another node. */
+  #isWaiting(volume: string, request: MoveRequestDto): boolean {
+    const view = this.store.view();
+    const to = waitingMoveOf(view, volume)?.move?.planned[0]?.to;
+    if (to !== undefined && to.id !== findNode(view, request.to).id) throw alreadyMoving(volume, to);
+    return to !== undefined;
+  }
+
+  async #planMoves(volumes: readonly string[], request: MoveRequestDto): Promise<Draft<VolumeMove>[]> {
+    const planned: Draft<VolumeMove>[] = [];
+    for (const name of volumes) {
+      const row = await this.#planMove(name, request);
+      if (row !== undefined) planned.push(row);
+    }
+    return planned;
   }
 
   /** Undefined if that move is under way or done. */
@@ -111,10 +145,7 @@ export class VolumesService {
     const last = volumeMoves.rows(view).get(checkName(volume));
     if (isActiveMove(last)) {
       if (last.to.id === to.id) return undefined;
-      throw new EnxameError(
-        'conflict',
-        `volume ${volume} is already being moved to node ${last.to.hostname}`,
-      );
+      throw alreadyMoving(volume, last.to);
     }
     const from = request.from ? referenceTo(findNode(view, request.from)) : await this.#findSource(volume);
     const isRepeated = last?.to.id === to.id;
@@ -142,15 +173,27 @@ export class VolumesService {
 
   showMove(volume: string): MoveDto {
     const view = this.store.view();
-    return presentMove(view, findMove(view, volume));
+    const turn = waitingMoveOf(view, volume);
+    const planned = turn?.move?.planned.find(({ id }) => id === volume);
+    if (turn === undefined || planned === undefined) return presentMove(view, findMove(view, volume));
+    const { operation } = operationAhead(view, turn.volumes, turn.id) ?? {};
+    return {
+      ...presentMove(view, { ...planned, state: 'copying', isLive: true }),
+      // The move takes the lock itself while it is planned again.
+      waitsFor: operation === 'move' ? undefined : operation,
+    };
   }
 
   cancelMove(volume: string): Promise<void> {
     return proposeInSequence(this.store, () => {
-      const move = findMove(this.store.view(), volume);
+      const view = this.store.view();
+      const { id = '', version, move: waiting } = waitingMoveOf(view, volume) ?? {};
+      if (waiting !== undefined)
+        return [volumeTurns.delete(id, version), ...planFailure(view, waiting.planned, cancelled)];
+      const move = findMove(view, volume);
       if (!isActiveMove(move))
         throw new EnxameError('conflict', `nothing to cancel: volume ${volume} is not being moved`);
-      return [volumeMoves.patch(move, { state: 'failed', error: 'the move was cancelled' })];
+      return [volumeMoves.patch(move, { state: 'failed', error: cancelled })];
     });
   }
 
@@ -195,6 +238,9 @@ export class VolumesService {
     );
   }
 }
+
+const alreadyMoving = (volume: string, { hostname }: NodeReference): EnxameError =>
+  new EnxameError('conflict', `volume ${volume} is already being moved to node ${hostname}`);
 
 function findMove(view: ClusterView, volume: string): Readonly<VolumeMove> {
   const move = volumeMoves.rows(view).get(volume);

@@ -673,12 +673,16 @@ export interface ImportPlan {
   hasFiles: boolean;
   /** The services that mount the volume */
   services: Array<string>;
+  /** An operation that must end before the import starts */
+  waitsFor?: string;
 }
 
 export interface ImportProgress {
   /** The import has succeeded only if the last line says `done` */
   state: 'working' | 'done' | 'failed';
   error?: string;
+  /** The host name of the node that got the data */
+  node?: string;
   /** The name under which the earlier files are kept */
   replacedVolume?: string;
 }

@@ -1,7 +1,15 @@
 /** Only one operation runs on a volume at a time. An operation that replaces the data also keeps the volume's tasks stopped. */
-import { FeatureTable, type ClusterView, type NodeId, type ObjectMeta, type Task } from '#libs/model';
+import {
+  FeatureTable,
+  type ClusterView,
+  type Draft,
+  type NodeId,
+  type ObjectMeta,
+  type Task,
+} from '#libs/model';
 import { dataMountsOf } from '../task-data.js';
-import { isActiveMove, volumeMoves } from './tables.js';
+import { protectionFeature } from './backup-records.js';
+import { isActiveMove, volumeMoves, type VolumeMove } from './tables.js';
 
 export const transfersFeature = 'volume-transfers';
 
@@ -28,6 +36,24 @@ export interface VolumeLock extends ObjectMeta {
 }
 
 export const volumeLocks = new FeatureTable<VolumeLock>({ name: `${transfersFeature}/lock`, isStatus: true });
+
+/** An operation that waits for the locks of its volumes. */
+export interface VolumeTurn extends ObjectMeta {
+  id: string;
+  volumes: string[];
+  operation: VolumeOperation;
+  /** An index of the Raft log. The lowest goes first. */
+  place: number;
+  /** The waiting request increments this to show that it is alive. */
+  renewals: number;
+  /** A move outlives its request, so it needs no renewals. The leader plans it again when its turn comes. */
+  move?: { request: { to: string; from?: string; replace?: boolean }; planned: Draft<VolumeMove>[] };
+}
+
+export const volumeTurns = new FeatureTable<VolumeTurn>({
+  name: `${protectionFeature}/turn`,
+  isStatus: true,
+});
 
 /** A move outlives the manager that started it, so its own row serves as its lock. */
 export function operationOn(view: ClusterView, volume: string): VolumeOperation | undefined {
