@@ -10,11 +10,14 @@ const aptLocks = [
   '/var/cache/apt/archives/lock',
 ];
 
-/** Prints the first process that has locked one of the files. It reads /proc, because minimal machines have no fuser or lsof. */
+/**
+ * Prints the first process that has locked one of the files, and skips one that exits meanwhile. It reads /proc, because
+ * minimal machines have no fuser or lsof.
+ */
 const findHolder = `for pid in $(awk '$2 != "->" { print $5 }' /proc/locks | sort -u); do
   for open in /proc/"$pid"/fd/*; do
     for file; do
-      if [ "$open" -ef "$file" ]; then echo "$(cat /proc/"$pid"/comm) (process $pid)"; exit 0; fi
+      if [ "$open" -ef "$file" ] && name=$(cat /proc/"$pid"/comm 2>/dev/null); then echo "$name (process $pid)"; exit 0; fi
     done
   done
 done`;
