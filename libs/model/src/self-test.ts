@@ -22,6 +22,7 @@ export const selfTestSteps = [
   'dns',
   'outgoing',
   'published-port',
+  'vxlan',
 ] as const;
 export type SelfTestStep = (typeof selfTestSteps)[number];
 

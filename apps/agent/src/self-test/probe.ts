@@ -82,6 +82,12 @@ export class Neighbour {
     return runProbe('nsenter', this.#inside(...probe));
   }
 
+  /** Fails if the kernel lacks the module that overlay networks need. The device stays down, so it opens no port. */
+  async createVxlanDevice(): Promise<void> {
+    const device = ['test', 'type', 'vxlan', 'id', '1', 'dstport', '4789'];
+    await run('nsenter', ...this.#inside('ip', 'link', 'add', ...device));
+  }
+
   async stop(): Promise<void> {
     // Delete the veth pair now, because the kernel would remove it only some time after the process exits.
     await run('ip', 'link', 'delete', this.#device).catch(() => undefined);

@@ -155,6 +155,7 @@ export class SelfTest {
           container.probe('connect', neighbour.address, probePort, id, patienceSeconds),
         ),
         this.#attempt(run, 'published-port', () => neighbour.connect(port, id, patienceSeconds)),
+        this.#attempt(run, 'vxlan', () => neighbour.createVxlanDevice()),
       ]);
     } finally {
       await neighbour.stop();

@@ -16,6 +16,7 @@ describe('the likely cause of a failed self-test', () => {
       ['image', 'ENOSPC: no space left on device', {}, [/disk is full/]],
       ['signal', 'permission denied', { securityModule: 'apparmor' }, [/AppArmor profile docker-default/]],
       ['start', 'permission denied', { securityModule: 'selinux' }, [/setenforce 0/]],
+      ['vxlan', 'Error: Unknown device type.', {}, [/linux-modules-extra/]],
       ['exec', 'something new', {}, [/node's log/]],
       ['outgoing', 'timed out', { filteredDevices: ['e1-a'] }, [/rp_filter must be 0 on e1-a/]],
       [

@@ -17,6 +17,11 @@ type Suspects = SelfTestFailure['suspects'];
 
 const byMessage: readonly [RegExp, reason: string, command: string][] = [
   [/apparmor/i, 'AppArmor does not accept the default container profile', 'journalctl -b -g apparmor'],
+  [
+    /unknown device type/i,
+    "the kernel lacks a module, such as vxlan or veth. Install Ubuntu's linux-modules-extra or RHEL's kernel-modules-extra, or reboot if the kernel was upgraded",
+    'modprobe -a vxlan veth bridge',
+  ],
   [/no space|ENOSPC/i, 'the disk is full', 'df -h /var/lib/enxame'],
   [
     /overlay/i,

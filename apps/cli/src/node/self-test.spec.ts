@@ -18,7 +18,7 @@ describe('the report of a cluster self-test', () => {
     const nodes = [node(1), { ...node(2), steps: [...steps] }, { ...node(3), steps: [...steps] }, older];
     expect(reportOf({ nodes, nodesReady: 4 }, 'root').summary.slice(1)).to.deep.equal([
       'Not tested on m2 and m3: memory limits (no controller).',
-      'Not tested on old: changing user, signals, shared memory, memory limits (this needs Enxame 0.7.0 on the node and the manager).',
+      'Not tested on old: changing user, signals, shared memory, memory limits, VXLAN (this needs Enxame 0.7.0 on the node and the manager).',
     ]);
   });
 

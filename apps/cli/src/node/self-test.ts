@@ -36,6 +36,7 @@ const failedSteps = {
   dns: 'has no working DNS in containers',
   outgoing: 'does not forward outgoing traffic of containers',
   'published-port': 'does not answer on published ports',
+  vxlan: 'cannot create overlay networks',
 } as const satisfies Record<SelfTestStep, string>;
 
 const stepNames = {
@@ -50,10 +51,11 @@ const stepNames = {
   dns: 'DNS',
   outgoing: 'outgoing traffic',
   'published-port': 'published ports',
+  vxlan: 'VXLAN',
 } as const satisfies Record<SelfTestStep, string>;
 
 /** Versions before 0.7.0 lack these steps, and report only failures. */
-const newerSteps = ['user', 'signal', 'shared-memory', 'memory-limit'] as const;
+const newerSteps = ['user', 'signal', 'shared-memory', 'memory-limit', 'vxlan'] as const;
 
 /** One line for each reason why steps did not run. */
 function untestedLines(nodes: readonly Pick<TestedNode, 'name' | 'steps'>[]): string[] {
