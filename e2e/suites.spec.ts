@@ -1,7 +1,12 @@
 import { expect } from 'chai';
+import { readdirSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { filesCovering } from './runner/changes.js';
+import { root } from './runner/commands.js';
 import { parts } from './runner/parts.js';
 import {
   aloneFiles,
+  coveredPaths,
   filesToRepeat,
   findEndToEndFiles,
   longFiles,
@@ -31,6 +36,30 @@ describe('the test runner', () => {
 
   it('repeats nothing when many files fail', () => {
     expect(repeated(['build', 'engine', 'images', 'status'], false)).to.deep.equal([]);
+  });
+
+  it('adds the files that cover changed code, or have changed themselves, the most changed first', () => {
+    const covered = { little: ['libs/a/'], much: ['libs/b/'], itself: ['libs/c/'], specs: ['libs/d/'] };
+    const numstat = [
+      '1\t1\tlibs/a/one.ts',
+      '-\t-\tlibs/b/picture.png',
+      '0\t9\tlibs/b/two.ts',
+      '1\t0\te2e/data/itself.e2e.ts',
+      '50\t0\tlibs/d/three.spec.ts',
+    ];
+    expect(filesCovering(numstat.join('\n'), covered)).to.deep.equal(['much', 'little', 'itself']);
+    expect(filesCovering('', covered)).to.deep.equal([]);
+  });
+
+  it('covers only paths that exist, with release-only files', () => {
+    const exists = (prefix: string): boolean =>
+      readdirSync(join(root, dirname(prefix))).some((name) => name.startsWith(basename(prefix)));
+    expect(
+      Object.values(coveredPaths)
+        .flat()
+        .filter((prefix) => !exists(prefix)),
+    ).to.deep.equal([]);
+    expect(releaseFiles).to.include.members(Object.keys(coveredPaths));
   });
 
   it('names only files that exist', () => {

@@ -76,7 +76,7 @@ export const releaseFiles = [
   'readme',
   'reboot-alerts',
   'release',
-  'rollout-upgrade',
+  'rhel-like',
   'self-test',
   'server-traits',
   'take-over',
@@ -84,6 +84,37 @@ export const releaseFiles = [
   'ubuntu-like',
   'user-namespaces',
 ];
+
+/**
+ * The paths that a release-only file covers, as prefixes. `npm run test:slow` adds the files whose paths have changed
+ * most. A file is missing here if it needs the release's set-up, or takes more than a few minutes.
+ */
+export const coveredPaths: Readonly<Record<string, readonly string[]>> = {
+  'api-versions': ['libs/docker-api/', 'apps/agent/src/engine/front-door/'],
+  'build-sources': ['apps/agent/src/engine/build/'],
+  buildkit: ['apps/agent/src/engine/buildkit/'],
+  certificates: ['libs/pki/', 'apps/manager/src/rotation/'],
+  'container-options': ['apps/agent/src/engine/containers/request/', 'libs/runtime/src/plan/'],
+  'example-shop': ['apps/cli/src/deploy/', 'apps/manager/src/deployments/', 'deploy/examples/'],
+  'generic-resources': ['libs/scheduler/'],
+  'host-settings': ['libs/network/src/kernel/firewall', 'libs/network/src/kernel/sysctls'],
+  'image-cleanup': ['apps/agent/src/engine/images/'],
+  journal: ['apps/agent/src/log-drivers/'],
+  'large-requests': ['apps/manager/src/api/'],
+  leftovers: ['apps/cli/src/leftovers', 'libs/runtime/native/'],
+  'manager-loss': ['apps/manager/src/backup/', 'apps/manager/src/membership/'],
+  'network-drivers': ['apps/agent/src/engine/networks/'],
+  'on-call': ['libs/status/', 'apps/manager/src/why/'],
+  plugins: ['apps/agent/src/engine/plugins/'],
+  'quorum-alerts': ['apps/manager/src/alerts/'],
+  'self-test': ['apps/agent/src/self-test/'],
+  'take-over': ['apps/cli/src/cluster/'],
+  telemetry: ['libs/telemetry/'],
+  'user-namespaces': ['libs/runtime/src/sandbox/'],
+};
+
+/** More would not fit the time that CI has. */
+export const changedFilesMax = 3;
 
 /** Each of these files boots an emulated machine, and runs as a separate part. */
 export const separateFiles = {
@@ -108,6 +139,7 @@ export const longFiles = [
   'up',
   'machines',
   'mixed-versions',
+  'rollout-upgrade',
   'formats',
   'on-call',
   'data-churn',

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * `npm run package [-- amd64 arm64 deb client]` builds a .deb and a tarball for each architecture, and the client, in
- * build/package. With `deb` it builds only the .deb, and the client only if that is named too. The build is reproducible.
+ * `npm run package [-- amd64 arm64 deb tarball client]` builds a .deb and a tarball for each architecture, and the client,
+ * in build/package. Naming `deb` or `tarball` builds only the kinds that are named. The build is reproducible.
  */
 import { copyFileSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,8 +21,10 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 const output = join(root, 'build', 'package');
 
 const given = process.argv.slice(2);
-const wanted = given.filter((name) => name !== 'deb' && name !== 'client');
-const makers = given.includes('deb') ? [makeDebianPackage] : [makeDebianPackage, makeTarball];
+const wanted = given.filter((name) => !['deb', 'tarball', 'client'].includes(name));
+/** @param {string} kind */
+const builds = (kind) => given.includes(kind) || !(given.includes('deb') || given.includes('tarball'));
+const makers = [...(builds('deb') ? [makeDebianPackage] : []), ...(builds('tarball') ? [makeTarball] : [])];
 for (const name of wanted.filter((name) => !(name in architectures))) {
   console.error(`unknown architecture "${name}": choose ${Object.keys(architectures).join(' or ')}`);
   process.exit(2);
@@ -69,4 +71,4 @@ for (const name of wanted.length > 0 ? wanted : Object.keys(architectures)) {
     console.log(`${file} (${Math.ceil(statSync(file).size / 1e6)} MB)`);
   }
 }
-if (given.includes('client') || !given.includes('deb')) console.log(makeClientPackage(output));
+if (builds('client')) console.log(makeClientPackage(output));

@@ -107,6 +107,27 @@ net.ipv4.conf.all.rp_filter = 2
         if dpkg -L coreutils | grep -qxF "/usr/bin/\${tool##*/}"; then /bin/ln -s "$tool" /usr/local/bin; fi
       done`,
   },
+  // Debian 13 with what RHEL, Alma and Rocky have by default. The SELinux policy is Debian's, not Red Hat's.
+  'rhel-like': {
+    ...debian[13],
+    installed: [
+      ...debian[13].installed.filter((name) => name !== 'ufw'),
+      'selinux-policy-default',
+      'policycoreutils',
+      'firewalld',
+      'xfsprogs',
+      'conntrack',
+      'wireguard-tools',
+    ],
+    files: {
+      ...debian[13].files,
+      '/etc/selinux/config': 'SELINUX=enforcing\nSELINUXTYPE=default\n',
+      '/etc/sysctl.d/50-rhel.conf': 'net.ipv4.conf.*.rp_filter = 1\n',
+      '/etc/fstab': '/dev/vda / ext4 defaults 0 1\n/var/xfs /var/lib/enxame xfs loop 0 0\n',
+    },
+    script: `useradd -m -s /bin/bash alma; mkdir /var/lib/enxame; truncate -s 1G /var/xfs; mkfs.xfs -q /var/xfs
+      rm -f /.autorelabel; setfiles -F /etc/selinux/default/contexts/files/file_contexts /`,
+  },
 };
 
 const commonFiles = {

@@ -65,23 +65,28 @@ rm -r "$2"`;
 export const clientPackageBeside = (packageFile: string): string =>
   packageFile.replace(/enxame_([^_]+)_amd64\.deb$/, 'enxame-client-$1.tgz');
 
-/** Builds the amd64 package of this tree. Resolves with its path. */
-export async function makePackage(): Promise<string> {
-  const command = [join(repository, 'deploy/package/main.mjs'), 'deb', 'client', 'amd64'];
+/** Builds the amd64 .deb of this tree, and the client. Resolves with the path of the .deb. */
+export const makePackage = async (): Promise<string> =>
+  join(repository, `build/package/enxame_${await buildPackages('deb', 'client')}_amd64.deb`);
+
+export const makeTarball = async (): Promise<string> =>
+  join(repository, `build/package/enxame-${await buildPackages('tarball')}-amd64.tar.gz`);
+
+/** Resolves with the packages' version. */
+async function buildPackages(...kinds: string[]): Promise<string> {
+  const command = [join(repository, 'deploy/package/main.mjs'), ...kinds, 'amd64'];
   // Test files run side by side, and all build in the same directory.
   const lock = join(repository, 'build/package.lock');
   // The test runner hides these certificates from other processes, but npm may need them to download Node.js.
   const certificates = process.env['ENXAME_TEST_EXTRA_CA_CERTS'];
   const prefix = certificates ? ['env', `NODE_EXTRA_CA_CERTS=${certificates}`] : [];
-  // The lock file names the test run that built the package last, so the files of one run share one build.
-  const script = 'file=$0 id=$1; shift; [ "$(cat "$file")" = "$id" ] || { "$@" && echo "$id" > "$file"; }';
-  const once = ['sh', '-c', script, lock, process.env['ENXAME_TEST_RUN'] ?? randomUUID()];
+  // A stamp file names the test run that built these kinds last, so the files of one run share one build.
+  const script = 'file=$0 id=$1; shift; grep -qsx "$id" "$file" || { "$@" && echo "$id" > "$file"; }';
+  const stamp = join(repository, `build/package.${kinds.join('-')}`);
+  const once = ['sh', '-c', script, stamp, process.env['ENXAME_TEST_RUN'] ?? randomUUID()];
   const { code, stderr } = await run('flock', [lock, ...once, ...prefix, process.execPath, ...command], {
     timeoutMs: 560_000,
   });
   if (code !== 0) throw new Error(`cannot build the package: ${stderr}`);
-  const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as {
-    version: string;
-  };
-  return join(repository, `build/package/enxame_${version}_amd64.deb`);
+  return (JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as { version: string }).version;
 }

@@ -1,7 +1,8 @@
 /** The parts that the suites are made of. */
 import { spawnSync } from 'node:child_process';
 import { mainFiles, releaseFiles, separateFiles } from '../suites.js';
-import { check, mocha, root, type Output, type Results } from './commands.js';
+import { filesForChanges } from './changes.js';
+import { check, inherited, mocha, root, type Output, type Results } from './commands.js';
 import { endToEnd, endToEndFiles } from './end-to-end.js';
 
 export interface PartOptions {
@@ -91,7 +92,9 @@ export const parts: Readonly<Record<string, Part>> = {
   simulation: ({ output }) =>
     mocha({ files: [raftSimulation], timeoutMs: 20_000, output, environment: freshWorlds() }),
   'e2e-main': files(mainFiles),
-  'e2e-rest': files(otherFiles),
+  // A release runs every file anyway.
+  'e2e-rest': (options) =>
+    files([...otherFiles, ...('ENXAME_TEST_RELEASE' in inherited ? [] : filesForChanges())])(options),
   'e2e-release': files(releaseFiles),
   ...Object.fromEntries(Object.entries(separateFiles).map(([part, name]) => [part, files([name])])),
 };

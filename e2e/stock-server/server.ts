@@ -30,7 +30,7 @@ export class StockServer {
   #emulator: ChildProcess | undefined;
 
   /** Makes the disk if it is not cached, which takes a minute. Resolves when sshd answers. */
-  async start(kind: string): Promise<void> {
+  async start(kind: string, ...bootOptions: string[]): Promise<void> {
     this.#disk = output('making the disk', await run(process.execPath, [diskProgram, kind], { timeoutMs }));
     const flags = {
       machine: 'q35',
@@ -44,8 +44,10 @@ export class StockServer {
       kernel: join(this.#disk, 'kernel'),
       initrd: join(this.#disk, 'initrd'),
       // The emulator translates code again for every address that it is loaded at, hence `norandmaps`.
-      append:
+      append: [
         'root=/dev/vda console=ttyS0 quiet net.ifnames=0 mitigations=off norandmaps init_on_alloc=0 nowatchdog no_timer_check',
+        ...bootOptions,
+      ].join(' '),
       drive: `file=${join(this.#disk, 'disk')},format=raw,if=virtio,snapshot=on`,
       netdev: 'tap,id=lan,ifname=lan,script=no,downscript=no',
       serial: `file:${join(this.#folder, 'console')}`,
