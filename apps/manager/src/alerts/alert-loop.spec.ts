@@ -1,6 +1,7 @@
 import type { Problem } from '#libs/status';
 import { expect } from 'chai';
-import type { ApiDependencies } from '../api/edge/providers.js';
+import type { Clock } from '../clock.js';
+import type { EventHistory } from '../events/event-history.js';
 import { MemoryStore, smallCluster } from '../api/testing/test-api.js';
 import type { ProblemWatch } from '../health/problem-watch.js';
 import { AlertLoop } from './alert-loop.js';
@@ -28,12 +29,10 @@ describe('the alert loop', () => {
     };
     let problems: Problem[] = [];
     const loop = new SteppedLoop(
-      {
-        store,
-        leaderStore: store,
-        clock: { nowMs: () => 1 },
-        history: { incidents: [] },
-      } as unknown as ApiDependencies,
+      store,
+      { nowMs: () => 1 } as Clock,
+      { incidents: [] } as unknown as EventHistory,
+      () => undefined,
       {
         addSource: () => undefined,
         current: () => problems,

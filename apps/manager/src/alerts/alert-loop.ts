@@ -1,10 +1,13 @@
 /** Queues messages after each of the leader's checks for problems. */
-import type { ClusterView } from '#libs/model';
+import type { Log } from '#libs/log';
+import type { ClusterView, ClusterStore } from '#libs/model';
 import { runsOf } from '#libs/orchestrator';
 import { about, evidenceLines, problem, type Problem } from '#libs/status';
 import { Inject, Injectable } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { clockToken, historyToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
 import { EngineClient } from '../api/engine/engine-client.js';
+import type { Clock } from '../clock.js';
+import type { EventHistory } from '../events/event-history.js';
 import { ProblemWatch } from '../health/problem-watch.js';
 import { addEvidence } from '../health/task-evidence.js';
 import { LeaderLoop } from '../leader-loop.js';
@@ -18,11 +21,14 @@ export class AlertLoop extends LeaderLoop {
   #planner = new AlertPlanner();
 
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(leaderStoreToken) private readonly leaderStore: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(historyToken) private readonly history: EventHistory,
+    @Inject(logToken) log: Log,
     @Inject(ProblemWatch) private readonly watch: ProblemWatch,
     @Inject(EngineClient) private readonly client: EngineClient,
   ) {
-    super({ ...deps, name: 'alerts', failure: 'cannot queue alerts' });
+    super({ store: leaderStore, clock, log, name: 'alerts', failure: 'cannot queue alerts' });
     watch.addSource((view) =>
       [...destinations.rows(view).all()].flatMap(({ name, failure }) => {
         if (failure === undefined) return [];
@@ -42,7 +48,7 @@ export class AlertLoop extends LeaderLoop {
   }
 
   protected async run(): Promise<void> {
-    const { leaderStore, clock, history } = this.deps;
+    const { leaderStore, clock, history } = this;
     const newest = history.incidents.at(-1)?.index ?? 0;
     await this.#addEvidence();
     const view = leaderStore.view();
@@ -66,7 +72,7 @@ export class AlertLoop extends LeaderLoop {
 
   /** Fetches the last log lines of the failed task in each unsent incident. Each incident is looked up only once. */
   async #addEvidence(): Promise<void> {
-    const { leaderStore, history } = this.deps;
+    const { leaderStore, history } = this;
     const told = [...destinations.rows(leaderStore.view()).all()].filter(({ kind }) => kind !== 'heartbeat');
     const handledIndex = Math.min(...told.map((each) => each.handledIndex));
     const unsent = history.incidents.filter(

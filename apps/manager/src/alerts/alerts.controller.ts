@@ -1,7 +1,21 @@
-import { EnxameError, invalidArgument, stackLabel, type ClusterView } from '#libs/model';
+import {
+  EnxameError,
+  invalidArgument,
+  stackLabel,
+  type ClusterView,
+  type ClusterStore,
+  type IdSource,
+} from '#libs/model';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import {
+  clockToken,
+  idSourceToken,
+  randomToken,
+  storeToken,
+  type RandomBytes,
+} from '../api/edge/providers.js';
 import { authorOf, Caller, Operation, Permission, type Access } from '../api/routing/index.js';
+import type { Clock } from '../clock.js';
 import {
   chatKinds,
   destinations,
@@ -31,7 +45,10 @@ const destinationsMax = 50;
 @Controller('enxame/v1/alerts')
 export class AlertsController {
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(randomToken) private readonly randomBytes: RandomBytes,
     @Inject(Courier) private readonly courier: Courier,
     @Inject(QuorumAlarm) private readonly alarm: QuorumAlarm,
   ) {}
@@ -40,7 +57,7 @@ export class AlertsController {
   @Permission('viewer', { scoped: true })
   @Operation({ summary: 'List open alerts, destinations and mutes', response: AlertListDto })
   listAlerts(@Caller() access: Access): AlertListDto {
-    return presentAlerts(this.deps.store.view(), access, this.deps.clock.nowMs());
+    return presentAlerts(this.store.view(), access, this.clock.nowMs());
   }
 
   @Get('quorum')
@@ -60,7 +77,7 @@ export class AlertsController {
     @Caller() access: Access,
     @Body() body: AddAlertDestinationDto,
   ): Promise<AddedAlertDestinationDto> {
-    const { store, newId, randomBytes } = this.deps;
+    const { store, newId, randomBytes } = this;
     const { name, kind, stacks, afterSeconds } = body;
     access.audit.object = `alert destination ${name}`;
     const view = store.view();
@@ -98,7 +115,7 @@ export class AlertsController {
   @Permission('admin')
   @Operation({ summary: 'Remove a destination and its undelivered messages' })
   async removeAlertDestination(@Caller() access: Access, @Param('name') name: string): Promise<void> {
-    await this.deps.store.propose([destinations.delete(this.#find(access, name).id)]);
+    await this.store.propose([destinations.delete(this.#find(access, name).id)]);
   }
 
   @Post('destinations/:name/test')
@@ -106,7 +123,7 @@ export class AlertsController {
   @Permission('admin')
   @Operation({ summary: 'Send a test message from this manager', response: AlertTestDto })
   async testAlertDestination(@Caller() access: Access, @Param('name') name: string): Promise<AlertTestDto> {
-    const { store, clock, newId } = this.deps;
+    const { store, clock, newId } = this;
     const destination = this.#find(access, name);
     const atMs = clock.nowMs();
     const subject = {
@@ -145,7 +162,7 @@ export class AlertsController {
     @Caller() access: Access,
     @Body() { target, seconds }: MuteAlertsDto,
   ): Promise<AlertMuteDto> {
-    const { store, clock } = this.deps;
+    const { store, clock } = this;
     const view = store.view();
     const id = target ?? everything;
     access.audit.object = `alerts of ${target ?? 'the cluster'}`;
@@ -167,7 +184,7 @@ export class AlertsController {
 
   #find(access: Access, name: string): Readonly<Destination> {
     access.audit.object = `alert destination ${name}`;
-    const destination = destinations.find(this.deps.store.view(), 'name', name);
+    const destination = destinations.find(this.store.view(), 'name', name);
     if (destination === undefined) throw new EnxameError('not-found', `alert destination ${name} not found`);
     return destination;
   }

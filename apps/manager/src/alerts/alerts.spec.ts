@@ -142,12 +142,15 @@ describe('alerts', function () {
       },
       outcomeChanges: () => [],
     };
+    const alarmParts = ({ store, config, clock, leadership, history, log }: ApiDependencies) =>
+      [store, config, clock, leadership, history, log] as const;
     const add = (kind: 'webhook' | 'heartbeat') =>
       deps.store.propose([
         destinations.put({ id: 'd', name: 'd', kind, url, afterMs: 60_000, handledIndex: 0 }),
       ]);
     async function deliverFor(minutes: number): Promise<void> {
-      const loop = new DeliveryLoop(deps, courier as Courier);
+      const { store, clock, leadership, history, log } = deps;
+      const loop = new DeliveryLoop(store, store, clock, leadership, history, log, courier as Courier);
       loop.start();
       for (let minute = 0; minute < minutes; minute++, nowMs += 60_000) {
         loop.reconciler.kick('time passed');
@@ -200,7 +203,7 @@ describe('alerts', function () {
       const steps: string[] = [];
       for (hasQuorum of [false, false, false, false, true, true]) {
         const alarm = new QuorumAlarm(
-          deps,
+          ...alarmParts(deps),
           { withoutLeader: async () => [lost] },
           courier,
           {
@@ -245,7 +248,7 @@ describe('alerts', function () {
           alarms.set(
             name,
             new QuorumAlarm(
-              own,
+              ...alarmParts(own),
               { withoutLeader: async () => [lost] },
               { send },
               { announce: () => undefined },

@@ -2,8 +2,20 @@
  * Sends heartbeats, and the queued messages in order. Each destination has its own lane, so a slow destination does not
  * delay the others.
  */
+import type { Log } from '#libs/log';
+import type { ClusterStore } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import {
+  clockToken,
+  historyToken,
+  leadershipToken,
+  leaderStoreToken,
+  logToken,
+  storeToken,
+  type Leadership,
+} from '../api/edge/providers.js';
+import type { Clock } from '../clock.js';
+import type { EventHistory } from '../events/event-history.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { destinations, queuedMessages, queueOf, type Destination } from './alert-tables.js';
 import { Courier } from './courier.js';
@@ -28,11 +40,18 @@ export class DeliveryLoop extends LeaderLoop {
   readonly #lanes = new Map<string, Lane>();
 
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(leaderStoreToken) private readonly leaderStore: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(leadershipToken) private readonly leadership: Leadership,
+    @Inject(historyToken) private readonly history: EventHistory,
+    @Inject(logToken) private readonly log: Log,
     @Inject(Courier) private readonly courier: Courier,
   ) {
     super({
-      ...deps,
+      store,
+      clock,
+      log,
       name: 'alert delivery',
       failure: 'cannot deliver alerts',
       runsAfter: ({ table }) => table === queuedMessages.name || table === destinations.name,
@@ -40,7 +59,7 @@ export class DeliveryLoop extends LeaderLoop {
   }
 
   protected async run(): Promise<void> {
-    const { leaderStore, clock } = this.deps;
+    const { leaderStore, clock } = this;
     const view = leaderStore.view();
     const isRemoved = (id: string): boolean => destinations.rows(view).get(id) === undefined;
     const waits: number[] = [];
@@ -60,7 +79,7 @@ export class DeliveryLoop extends LeaderLoop {
   }
 
   async #advance(destination: Readonly<Destination>, lane: Lane): Promise<void> {
-    const { clock, log } = this.deps;
+    const { clock, log } = this;
     lane.isBusy = true;
     const pauseMs = await this.#sendNext(destination, lane).catch((error: unknown) => {
       log('warn', 'cannot record the delivery of an alert', { destination: destination.name, error });
@@ -74,7 +93,7 @@ export class DeliveryLoop extends LeaderLoop {
 
   /** Returns the pause before the lane's next delivery. */
   async #sendNext(destination: Readonly<Destination>, lane: Lane): Promise<number> {
-    const { store, leadership } = this.deps;
+    const { store, leadership } = this;
     // A partitioned leader must not duplicate its successor's messages, or send a heartbeat that says that all is well.
     await leadership.current();
     const [message] = queueOf(store.view(), destination.id);
@@ -100,7 +119,7 @@ export class DeliveryLoop extends LeaderLoop {
   }
 
   #recordDrop({ name }: Readonly<Destination>, notice: Notice): void {
-    const { history, clock } = this.deps;
+    const { history, clock } = this;
     const message = `An alert was dropped because ${name} keeps rejecting it: ${notice.message}`;
     history.add({ id: notice.id, atMs: clock.nowMs(), kind: 'destination', name, level: 'problem', message });
   }

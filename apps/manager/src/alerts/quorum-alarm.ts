@@ -8,11 +8,23 @@
  */
 import { Turns } from '#libs/concurrency';
 import { makeFolderSync, replaceDurably } from '#libs/files';
+import type { Log } from '#libs/log';
+import type { ClusterStore, NodeConfig } from '#libs/model';
 import type { Problem } from '#libs/status';
 import { Inject, Injectable, type OnModuleDestroy, type OnModuleInit } from '@nestjs/common';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import {
+  clockToken,
+  configToken,
+  historyToken,
+  leadershipToken,
+  logToken,
+  storeToken,
+  type Leadership,
+} from '../api/edge/providers.js';
+import type { Clock } from '../clock.js';
+import type { EventHistory } from '../events/event-history.js';
 import { HistoryExchange } from '../events/history-exchange.js';
 import { beginningOf, endOf } from '../events/problem-recorder.js';
 import { ProblemWatch } from '../health/problem-watch.js';
@@ -54,13 +66,18 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
   #timer: NodeJS.Timeout | undefined;
 
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(configToken) private readonly config: NodeConfig,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(leadershipToken) private readonly leadership: Leadership,
+    @Inject(historyToken) private readonly history: EventHistory,
+    @Inject(logToken) private readonly log: Log,
     @Inject(ProblemWatch) private readonly watch: Pick<ProblemWatch, 'withoutLeader'>,
     @Inject(Courier) private readonly courier: Pick<Courier, 'send'>,
     @Inject(HistoryExchange) private readonly exchange: Pick<HistoryExchange, 'announce'>,
     @Inject(QuorumPeers) private readonly peers: Pick<QuorumPeers, 'ask'>,
   ) {
-    this.#file = join(deps.history.files.directory, 'quorum.json');
+    this.#file = join(history.files.directory, 'quorum.json');
   }
 
   async onModuleInit(): Promise<void> {
@@ -71,7 +88,7 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     this.#resolvedAtMs = saved?.resolvedAtMs ?? {};
     this.#timer = setTimeout(() => {
       void this.check()
-        .catch((error: unknown) => this.deps.log('warn', 'cannot check the quorum', { error }))
+        .catch((error: unknown) => this.log('warn', 'cannot check the quorum', { error }))
         .then(() => this.#timer?.refresh());
     }, checkIntervalMs).unref();
   }
@@ -87,13 +104,13 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
       Object.entries(times).map(([destinationId, atMs]) => ({ destinationId, isResolved, atMs }));
     return {
       // The manager that asks may have noticed the loss first.
-      isReporting: this.#outage !== undefined || this.deps.leadership.leaderId() === undefined,
+      isReporting: this.#outage !== undefined || this.leadership.leaderId() === undefined,
       sent: [...messages(this.#resolvedAtMs, true), ...messages(this.#outage?.sentAtMs ?? {}, false)],
     };
   }
 
   async check(): Promise<void> {
-    const { leadership, store, clock } = this.deps;
+    const { leadership, store, clock } = this;
     if (this.#outage === undefined && leadership.leaderId() !== undefined) return;
     const atMs = clock.nowMs();
     // This waits for some seconds, which is enough for an ordinary election.
@@ -127,7 +144,7 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
       if (atMs <= this.#lastSentAtMs(outage, id)) continue;
       // The quorum has probably come back since this check began.
       if (isResolved && id in outage.sentAtMs)
-        this.#notBeforeMs.set(id, Math.max(this.#notBeforeMs.get(id) ?? 0, this.deps.clock.nowMs() + turnMs));
+        this.#notBeforeMs.set(id, Math.max(this.#notBeforeMs.get(id) ?? 0, this.clock.nowMs() + turnMs));
       await this.#noteSent(outage, message);
     }
     return peers.filter(({ isAhead, isReporting }) => isAhead && isReporting).length * turnMs;
@@ -151,7 +168,7 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
       return;
     }
     this.#outage = { problem, sinceMs: atMs, sentAtMs: this.#outage?.sentAtMs ?? {} };
-    this.deps.history.add(beginningOf(problem, atMs));
+    this.history.add(beginningOf(problem, atMs));
     await this.#save();
   }
 
@@ -159,7 +176,7 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     const outage = this.#outage;
     if (outage === undefined || outage.endedAtMs !== undefined) return;
     outage.endedAtMs = atMs;
-    this.deps.history.add(endOf(beginningOf(outage.problem, outage.sinceMs), atMs));
+    this.history.add(endOf(beginningOf(outage.problem, outage.sinceMs), atMs));
     this.exchange.announce();
     await this.#save();
   }
@@ -170,7 +187,7 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     outage: Outage,
     waitMs: number,
   ): Notice['type'] | undefined {
-    const [view, nowMs, lastMs] = [this.deps.store.view(), this.deps.clock.nowMs(), outage.sentAtMs[id]];
+    const [view, nowMs, lastMs] = [this.store.view(), this.clock.nowMs(), outage.sentAtMs[id]];
     if (nowMs < (this.#notBeforeMs.get(id) ?? 0)) return undefined;
     if (outage.endedAtMs !== undefined)
       return lastMs === undefined || Math.abs(nowMs - outage.endedAtMs) < waitMs ? undefined : 'resolved';
@@ -183,7 +200,7 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
   }
 
   async #send(destination: Readonly<Destination>, outage: Outage, type: Notice['type']): Promise<void> {
-    const { clock, config, log } = this.deps;
+    const { clock, config, log } = this;
     const { id, name } = destination;
     const { problem, sinceMs, sentAtMs, endedAtMs: atMs = clock.nowMs() } = outage;
     this.#notBeforeMs.set(id, Infinity);
@@ -217,14 +234,12 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
   #save(): Promise<void> {
     return this.#saves
       .take(async () => {
-        makeFolderSync(this.deps.history.files.directory);
+        makeFolderSync(this.history.files.directory);
         await replaceDurably(
           this.#file,
           JSON.stringify({ outage: this.#outage, resolvedAtMs: this.#resolvedAtMs } satisfies Saved),
         );
       })
-      .catch((error: unknown) =>
-        this.deps.log('warn', 'cannot store the state of the quorum alert', { error }),
-      );
+      .catch((error: unknown) => this.log('warn', 'cannot store the state of the quorum alert', { error }));
   }
 }

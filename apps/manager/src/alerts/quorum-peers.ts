@@ -1,7 +1,7 @@
 /** Asks the other managers what they have sent about a lost quorum. */
-import { managerOfNode } from '#libs/model';
+import { managerOfNode, type ClusterStore } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { storeToken } from '../api/edge/providers.js';
 import { SelfNode } from '../api/edge/self-node.js';
 import { EngineClient } from '../api/engine/engine-client.js';
 import type { QuorumAlertsDto } from './alerts.dto.js';
@@ -18,14 +18,14 @@ export interface QuorumPeer extends QuorumAlertsDto {
 @Injectable()
 export class QuorumPeers {
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
     @Inject(EngineClient) private readonly client: EngineClient,
     @Inject(SelfNode) private readonly self: SelfNode,
   ) {}
 
   /** Omits managers that do not respond, or whose version lacks the route. */
   async ask(): Promise<QuorumPeer[]> {
-    const view = this.deps.store.view();
+    const view = this.store.view();
     const ownId = this.self.idIn(view) ?? '';
     const others = view.managers().filter(({ id }) => id !== ownId);
     const answers = others.map(async ({ id }) => {

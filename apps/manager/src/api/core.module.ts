@@ -1,10 +1,18 @@
 /** Makes the parts of the manager that start before NestJS (store, Raft, clock) injectable in every module. */
+import { undivided } from '#libs/model';
 import { ExternalSigner } from '#libs/pki';
 import { Module, type DynamicModule } from '@nestjs/common';
 import {
   clockToken,
   configToken,
-  dependenciesToken,
+  enginesToken,
+  faultsToken,
+  historyToken,
+  latenciesToken,
+  loopsToken,
+  reportsToken,
+  snapshotToken,
+  statsToken,
   idSourceToken,
   leaderStoreToken,
   logToken,
@@ -37,7 +45,14 @@ export class CoreModule {
       { provide: telemetryToken, useValue: deps.telemetry },
       { provide: trafficToken, useValue: deps.traffic },
       { provide: logToken, useValue: deps.log },
-      { provide: dependenciesToken, useValue: deps },
+      { provide: historyToken, useValue: deps.history },
+      { provide: statsToken, useValue: deps.stats },
+      { provide: reportsToken, useValue: deps.reports },
+      { provide: enginesToken, useValue: deps.engines },
+      { provide: faultsToken, useValue: deps.faults ?? undivided },
+      { provide: latenciesToken, useValue: deps.latencies ?? {} },
+      { provide: loopsToken, useValue: deps.loops },
+      { provide: snapshotToken, useValue: deps.snapshot },
       { provide: ApiRouter, useValue: router },
       { provide: EngineClient, useValue: client },
       { provide: EngineProxy, useValue: new EngineProxy(deps.store, client) },

@@ -1,4 +1,5 @@
 /** Runs the autoscaler on the leader: feeds it the nodes' reports, and writes its decisions. */
+import type { Log } from '#libs/log';
 import {
   callReportKind,
   isEnxameError,
@@ -8,11 +9,15 @@ import {
   type NodeId,
   type ServiceId,
   type TaskLoad,
+  type ClusterStore,
 } from '#libs/model';
 import { Autoscaler, scalePeriodMs, scaleSettingsOf, type Verdict } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { clockToken, leaderStoreToken, logToken, reportsToken, trafficToken } from '../api/edge/providers.js';
+import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
+import type { NodeReports } from '../sessions/node-reports.js';
+import type { TrafficFeed } from '../stats/traffic-feed.js';
 
 const problemLengthMax = 300;
 
@@ -20,11 +25,17 @@ const problemLengthMax = 300;
 export class ScalingLoop extends LeaderLoop {
   #autoscaler = new Autoscaler();
 
-  constructor(@Inject(dependenciesToken) private readonly deps: ApiDependencies) {
+  constructor(
+    @Inject(leaderStoreToken) private readonly leaderStore: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(reportsToken) private readonly reports: NodeReports,
+    @Inject(trafficToken) private readonly traffic: TrafficFeed,
+    @Inject(logToken) private readonly log: Log,
+  ) {
     super({
-      store: deps.leaderStore,
-      clock: deps.clock,
-      log: deps.log,
+      store: leaderStore,
+      clock,
+      log,
       name: 'autoscaling',
       failure: 'cannot scale services',
       retryMs: { first: scalePeriodMs, max: 5 * scalePeriodMs },
@@ -38,7 +49,7 @@ export class ScalingLoop extends LeaderLoop {
   }
 
   protected override begin(): (() => void)[] {
-    const { leaderStore, traffic, reports, clock, log } = this.deps;
+    const { leaderStore, traffic, reports, clock, log } = this;
     this.#autoscaler = new Autoscaler();
     // A failed write is retried with the node's next report.
     const wake = (changes: readonly Change[]): void =>
@@ -57,7 +68,7 @@ export class ScalingLoop extends LeaderLoop {
   }
 
   protected run(): Promise<void> {
-    const { leaderStore, traffic, clock } = this.deps;
+    const { leaderStore, traffic, clock } = this;
     return this.#write(this.#autoscaler.plan(leaderStore.view(), traffic, clock.nowMs()));
   }
 
@@ -70,7 +81,7 @@ export class ScalingLoop extends LeaderLoop {
   }
 
   #noteLoads(nodeId: NodeId, body: unknown): void {
-    const { leaderStore, clock } = this.deps;
+    const { leaderStore, clock } = this;
     const { tasks } = leaderStore.view();
     for (const [id, load] of Object.entries(body ?? {})) {
       const task = tasks.get(id);
@@ -82,7 +93,7 @@ export class ScalingLoop extends LeaderLoop {
   async #write(changes: readonly Change[]): Promise<void> {
     await Promise.all(
       changes.map((change) =>
-        this.deps.leaderStore.propose([change]).catch((error: unknown) => {
+        this.leaderStore.propose([change]).catch((error: unknown) => {
           if (!isEnxameError(error) || !['version-mismatch', 'not-found'].includes(error.code)) throw error;
         }),
       ),

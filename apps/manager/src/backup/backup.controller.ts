@@ -10,24 +10,29 @@ import {
   publicBackup,
   publicBackupMade,
   type BackupReport,
+  type ClusterStore,
 } from '#libs/model';
 import { Controller, Get, Inject, Post } from '@nestjs/common';
 import { pipeline } from 'node:stream/promises';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { leadershipToken, storeToken, type Leadership } from '../api/edge/providers.js';
 import { Operation, Permission, Raw } from '../api/routing/index.js';
 import { keepPlan } from './daily-backup.js';
-import { captureState } from './state-file.js';
+import { StateCapture } from './state-file.js';
 
 @Controller()
 export class BackupController {
-  constructor(@Inject(dependenciesToken) private readonly deps: ApiDependencies) {}
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(leadershipToken) private readonly leadership: Leadership,
+    @Inject(StateCapture) private readonly state: StateCapture,
+  ) {}
 
   @Get(clusterBackup)
   @Raw()
   @Permission('local')
   async download(_request: ApiRequest, response: ApiResponse): Promise<void> {
-    await this.deps.leadership.current();
-    await pipeline(captureState(this.deps), response.stream(200, { 'content-type': 'application/x-ndjson' }));
+    await this.leadership.current();
+    await pipeline(this.state.capture(), response.stream(200, { 'content-type': 'application/x-ndjson' }));
   }
 
   /** A POST, so that the audit log records it. */
@@ -63,7 +68,7 @@ export class BackupController {
         'a backup report requires the fields "to", "keep" and "lastAtMs"',
       );
     }
-    const { store } = this.deps;
+    const { store } = this;
     const before = store.view().cluster?.backup;
     if (isRemote && daily === undefined && before?.daily) return response.empty(200);
     await keepPlan(store, {

@@ -8,12 +8,13 @@ import { RepositoriesController } from './repositories.controller.js';
 import { RepositoryCheckLoop } from './repository-checks.js';
 import { repositoryFindings } from './repository-records.js';
 import { StateBackupLoop } from './state-backup-loop.js';
+import { StateCapture } from './state-file.js';
 import { TargetController } from './target.controller.js';
 
 @Module({
   imports: [HealthModule],
   controllers: [BackupController, RepositoriesController, TargetController],
-  providers: [DailyBackupLoop, RepositoryCheckLoop, StateBackupLoop],
+  providers: [DailyBackupLoop, RepositoryCheckLoop, StateBackupLoop, StateCapture],
 })
 export class BackupModule {
   constructor(@Inject(ProblemWatch) watch: ProblemWatch) {

@@ -1,5 +1,13 @@
 /** Backs up the cluster's state and images to the target, and removes old backups. */
-import { describeError, nextSequence, writerOf, type ClusterView } from '#libs/model';
+import type { Log } from '#libs/log';
+import {
+  describeError,
+  nextSequence,
+  writerOf,
+  type ClusterView,
+  type ClusterStore,
+  type NodeConfig,
+} from '#libs/model';
 import {
   clusterRepository,
   clusterSnapshotsOf,
@@ -21,14 +29,15 @@ import {
 import { Inject, Injectable } from '@nestjs/common';
 import { Readable } from 'node:stream';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { clockToken, configToken, leaderStoreToken, logToken, storeToken } from '../api/edge/providers.js';
 import { EngineClient } from '../api/engine/engine-client.js';
+import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { dayMs } from './daily-backup.js';
 import { backUpImages } from './image-backup.js';
 import { changeRepository, repairedFields, repositoryRecordOf } from './repository-records.js';
-import { captureState } from './state-file.js';
+import { StateCapture } from './state-file.js';
 import { dueAtMs, fingerprintOf, mayChangeFingerprint } from './state-schedule.js';
 import { backupTargets, repositoryAccess, targetOf } from './target-table.js';
 
@@ -40,10 +49,14 @@ export class StateBackupLoop extends LeaderLoop {
   #running = new AbortController();
 
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(leaderStoreToken) private readonly leaderStore: ClusterStore,
+    @Inject(configToken) private readonly config: NodeConfig,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(logToken) private readonly log: Log,
+    @Inject(StateCapture) private readonly state: StateCapture,
     @Inject(EngineClient) private readonly engines: EngineClient,
   ) {
-    const { store, clock, log } = deps;
     super({
       store,
       clock,
@@ -56,7 +69,7 @@ export class StateBackupLoop extends LeaderLoop {
   }
 
   protected override begin(): (() => void)[] {
-    const { store, clock } = this.deps;
+    const { store, clock } = this;
     this.#changedAtMs = clock.nowMs();
     const unwatch = store.watch(({ changes }) => {
       if (changes.some(({ table }) => table === backupTargets.name)) this.#running.abort();
@@ -68,7 +81,7 @@ export class StateBackupLoop extends LeaderLoop {
   }
 
   protected async run(): Promise<void> {
-    const { store, leaderStore, clock } = this.deps;
+    const { store, leaderStore, clock } = this;
     const view = store.view();
     const state = stateBackupOf(view);
     if (state === undefined || whyReadOnly(view) !== undefined) return;
@@ -96,12 +109,12 @@ export class StateBackupLoop extends LeaderLoop {
   }
 
   async #backUp(view: ClusterView, state: Readonly<StateBackup>, signal: AbortSignal): Promise<Outcome> {
-    const { clock, log } = this.deps;
+    const { clock, log } = this;
     const atMs = clock.nowMs();
     const repository = new Repository(repositoryAccess(view, clusterRepository), { signal });
     const outcome: Outcome = { failure: undefined };
     try {
-      const lines = captureState(this.deps);
+      const lines = this.state.capture();
       // Another cluster may share the target, so remove only stale locks. This also detects an unreachable target
       // quickly.
       await repository.removeStaleLocks();
@@ -134,7 +147,7 @@ export class StateBackupLoop extends LeaderLoop {
     signal: AbortSignal,
   ): Promise<{ failures: string[]; lostBackups: string[] }> {
     const cluster = requireCluster(view);
-    const { id: writer, ancestors, host } = writerOf(cluster, this.deps.config.nodeName);
+    const { id: writer, ancestors, host } = writerOf(cluster, this.config.nodeName);
     const isSuspect = repositoryRecordOf(view, clusterRepository)?.damage !== undefined;
     const damage = await findDamage(repository, isSuspect ? Infinity : 0);
     if (damage !== undefined) await prepareReupload(repository, damage);

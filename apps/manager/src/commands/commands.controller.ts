@@ -3,9 +3,9 @@
  * messages in the channel.
  */
 import { exchangeOf, findService, validateBody, type ApiRequest, type ApiResponse } from '#libs/docker-api';
-import { invalidArgument, type Service } from '#libs/model';
+import { invalidArgument, type Service, type ClusterStore, type IdSource } from '#libs/model';
 import { Controller, HttpCode, Inject, Post } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { idSourceToken, storeToken } from '../api/edge/providers.js';
 import { Operation, Permission, Raw, requireInScope, type Access } from '../api/routing/index.js';
 import { ServiceWriter } from '../services/service-writer.js';
 import { requireEnterable } from '../tokens/policy/container-access.js';
@@ -25,7 +25,8 @@ export class CommandsController {
   readonly #auditedForwards = new Set<string>();
 
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(idSourceToken) private readonly newId: IdSource,
     @Inject(ServiceWriter) private readonly services: ServiceWriter,
     @Inject(TaskChannels) private readonly channels: TaskChannels,
   ) {}
@@ -59,10 +60,10 @@ export class CommandsController {
     const asked = validateBody(RunCommandDto, (await request.json()) ?? {});
     const program = asked.entrypoint || asked.command[0] || 'its own command';
     access.audit.object += `: ${program}${asked.write ? ', with --write' : ''}`;
-    const view = this.deps.store.view();
+    const view = this.store.view();
     const { service, notice } = versionToRun(view, stored, asked);
     requireEnterable(view, access, service.revisionId);
-    const spec = runSpecOf(view, service, asked, this.deps.newId());
+    const spec = runSpecOf(view, service, asked, this.newId());
     const login = view.revisions.get(service.revisionId)?.registryAuth;
     const { id, warnings } = await this.services.create(access, spec, login);
     await WaitingClient.serve(response, access, (client) => {
@@ -98,7 +99,7 @@ export class CommandsController {
   }
 
   #permittedService(request: ApiRequest, access: Access): Readonly<Service> {
-    const view = this.deps.store.view();
+    const view = this.store.view();
     const service = findService(view, request.params['id'] ?? '');
     requireInScope(access, 'service', service.spec);
     requireEnterable(view, access, service.revisionId);

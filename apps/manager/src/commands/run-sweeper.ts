@@ -1,8 +1,10 @@
 /** Removes the temporary job of an `enxame run` whose manager died before cleaning up. */
-import { isCommandRun } from '#libs/model';
+import type { Log } from '#libs/log';
+import { isCommandRun, type ClusterStore, type IdSource } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { clockToken, idSourceToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
 import { rootAccess } from '../api/routing/access.js';
+import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { planRemoval } from '../services/service-changes.js';
 import { isAbandoned } from './task-choice.js';
@@ -13,8 +15,12 @@ const checkMs = 5_000;
 export class RunSweeper extends LeaderLoop {
   readonly #runs = new Set<string>();
 
-  constructor(@Inject(dependenciesToken) private readonly deps: ApiDependencies) {
-    const { leaderStore: store, clock, log } = deps;
+  constructor(
+    @Inject(leaderStoreToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(logToken) log: Log,
+  ) {
     super({
       store,
       clock,
@@ -25,7 +31,7 @@ export class RunSweeper extends LeaderLoop {
   }
 
   protected override begin(): (() => void)[] {
-    const { leaderStore: store } = this.deps;
+    const { store } = this;
     const follow = (id: string): void => {
       this.#runs.add(id);
       this.reconciler.kick('a run exists');
@@ -40,7 +46,7 @@ export class RunSweeper extends LeaderLoop {
   }
 
   protected async run(): Promise<void> {
-    const { leaderStore: store, clock, newId } = this.deps;
+    const { store, clock, newId } = this;
     for (const id of this.#runs) {
       const [view, nowMs] = [store.view(), clock.nowMs()];
       const service = view.services.get(id);

@@ -11,10 +11,12 @@ import {
   type ClusterView,
   type ServiceId,
   type Task,
+  type ClusterStore,
+  type NodeConfig,
 } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { configToken, storeToken } from '../api/edge/providers.js';
 import { EngineClient } from '../api/engine/engine-client.js';
 import type { Access } from '../api/routing/index.js';
 import { requireEnterable } from '../tokens/policy/container-access.js';
@@ -28,7 +30,8 @@ const nodeTimeoutMs = 10_000;
 @Injectable()
 export class TaskChannels {
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(configToken) private readonly config: NodeConfig,
     @Inject(EngineClient) private readonly engines: EngineClient,
   ) {}
 
@@ -39,7 +42,7 @@ export class TaskChannels {
     id: ServiceId,
     request: ChannelRequest,
   ): Promise<void> {
-    const { store, config } = this.deps;
+    const { store, config } = this;
     const { spec } = findService(store.view(), id);
     const maySleep = scaleRangeOf(spec)?.min === 0;
     const task = await this.#waitForTask(client, id, async (view, waitedMs) => {
@@ -86,7 +89,7 @@ export class TaskChannels {
   ): Promise<Readonly<Task>> {
     const startedAtMs = performance.now();
     for (;;) {
-      const view = this.deps.store.view();
+      const view = this.store.view();
       if (view.services.get(id) === undefined) throw new EnxameError('not-found', 'the service was removed');
       const waitedMs = performance.now() - startedAtMs;
       const found = await find(view, waitedMs);
@@ -105,7 +108,7 @@ export class TaskChannels {
     { nodeId, status }: Readonly<Task>,
     json: ChannelRequest,
   ): Promise<void> {
-    const node = this.deps.store.view().nodes.get(nodeId ?? '');
+    const node = this.store.view().nodes.get(nodeId ?? '');
     if (!node?.description.features?.includes('commands'))
       throw new EnxameError(
         'failed-precondition',

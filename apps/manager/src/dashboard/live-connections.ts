@@ -4,11 +4,14 @@
  */
 import { liveProtocol } from '#libs/api-client';
 import { createApiServer, type Exchange } from '#libs/docker-api';
+import type { Log } from '#libs/log';
+import type { ClusterStore, FaultDomains } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { createServer } from 'node:http';
 import { Duplex } from 'node:stream';
 import { WebSocketServer } from 'ws';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { clockToken, faultsToken, logToken, storeToken } from '../api/edge/providers.js';
+import type { Clock } from '../clock.js';
 import { TokenGate } from '../tokens/https/token-gate.js';
 import { LiveConnection } from './live-connection.js';
 
@@ -25,21 +28,24 @@ export class LiveConnections {
   });
 
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(logToken) log: Log,
+    @Inject(faultsToken) faults: FaultDomains,
     @Inject(TokenGate) gate: TokenGate,
   ) {
     createApiServer({
       routes: [],
       before: (exchange) => gate.answerApi(exchange).then(() => true),
-      log: (error, request) => deps.log('error', 'request failed', { request, error }),
-      faults: deps.faults,
+      log: (error, request) => log('error', 'request failed', { request, error }),
+      faults,
     }).attach(this.#inner);
   }
 
   /** The connection ends with the exchange: when its token is removed, or the manager stops or loses quorum. */
   open(exchange: Exchange, authorization: string): void {
     const { remoteAddress } = exchange.request.socket;
-    const { store, clock } = this.deps;
+    const { store, clock } = this;
     this.#sockets.handleUpgrade(exchange.request, exchange.takeConnection(), Buffer.alloc(0), (socket) => {
       const connect = (): Duplex => this.#connect(remoteAddress);
       new LiveConnection(socket, { store, clock, authorization, connect }).start();

@@ -2,11 +2,20 @@
  * A login link is a row of the token table that no request can use yet. Opening the link turns the row into an ordinary
  * token, so roles, expiry, `enxame token rm` and the audit log apply to dashboard sessions as they are.
  */
-import { EnxameError, isEnxameError } from '#libs/model';
+import { EnxameError, isEnxameError, type ClusterStore, type IdSource } from '#libs/model';
 import { apiTokenSecretBytes, createApiToken, hashApiToken } from '#libs/pki';
 import { Inject, Injectable } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import {
+  clockToken,
+  idSourceToken,
+  leadershipToken,
+  randomToken,
+  storeToken,
+  type Leadership,
+  type RandomBytes,
+} from '../api/edge/providers.js';
 import type { Role } from '../api/routing/index.js';
+import type { Clock } from '../clock.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { isExpired, tokenTable, type Token } from '../tokens/token-table.js';
 
@@ -19,14 +28,20 @@ const hashOfLink = (code: string): string => `link:${hashApiToken(code)}`;
 
 @Injectable()
 export class Sessions {
-  constructor(@Inject(dependenciesToken) private readonly deps: ApiDependencies) {}
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(randomToken) private readonly randomBytes: RandomBytes,
+    @Inject(leadershipToken) private readonly leadership: Leadership,
+  ) {}
 
   async createLink(role: Role): Promise<{ name: string; code: string; expiresAtMs: number }> {
-    const id = this.deps.newId<never>();
+    const id = this.newId<never>();
     const name = `dashboard-${String(id).slice(-8)}`;
-    const code = Buffer.from(this.deps.randomBytes(codeBytes)).toString('hex');
-    const expiresAtMs = this.deps.clock.nowMs() + linkLifeMs;
-    await this.deps.store.propose([
+    const code = Buffer.from(this.randomBytes(codeBytes)).toString('hex');
+    const expiresAtMs = this.clock.nowMs() + linkLifeMs;
+    await this.store.propose([
       tokenTable.put({ id, name, role, hash: hashOfLink(code), expiresAtMs, isSession: true }),
     ]);
     return { name, code, expiresAtMs };
@@ -34,9 +49,9 @@ export class Sessions {
 
   /** Returns the session's token. Of two requests with the same code, on any managers, only one succeeds. */
   async redeem(code: string): Promise<string> {
-    const { leadership, clock, randomBytes } = this.deps;
+    const { leadership, clock, randomBytes } = this;
     await leadership.current();
-    const view = this.deps.store.view();
+    const view = this.store.view();
     const link = tokenTable.find(view, 'hash', hashOfLink(code));
     if (link === undefined || isExpired(link, clock.nowMs())) throw usedLink();
     const secret = createApiToken(
@@ -44,7 +59,7 @@ export class Sessions {
       randomBytes(apiTokenSecretBytes),
     );
     const fields = { hash: hashApiToken(secret), expiresAtMs: clock.nowMs() + sessionLifeMs };
-    await this.deps.store.propose([tokenTable.patch(link, fields)]).catch((error: unknown) => {
+    await this.store.propose([tokenTable.patch(link, fields)]).catch((error: unknown) => {
       throw isEnxameError(error) && error.code === 'version-mismatch' ? usedLink() : error;
     });
     return secret;
@@ -52,7 +67,7 @@ export class Sessions {
 
   /** Deletes a session's token. A token that the user pasted into the login form stays valid. */
   async end(token: Readonly<Token>): Promise<void> {
-    if (token.isSession) await this.deps.store.propose([tokenTable.delete(token.id)]);
+    if (token.isSession) await this.store.propose([tokenTable.delete(token.id)]);
   }
 }
 

@@ -4,11 +4,14 @@
  * when a gap may have appeared.
  */
 import { Reconciler } from '#libs/concurrency';
-import { EnxameError, managerOfNode, type Node, type NodeId } from '#libs/model';
+import type { Log } from '#libs/log';
+import { EnxameError, managerOfNode, type Node, type NodeId, type ClusterStore } from '#libs/model';
 import { Inject, Injectable, type OnModuleDestroy, type OnModuleInit } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { clockToken, historyToken, logToken, storeToken } from '../api/edge/providers.js';
 import { SelfNode } from '../api/edge/self-node.js';
 import { EngineClient } from '../api/engine/engine-client.js';
+import type { Clock } from '../clock.js';
+import type { EventHistory } from './event-history.js';
 import { isEventRecord } from './event-record.js';
 import type { EventHourDto, EventHoursDto } from './history.dto.js';
 
@@ -26,7 +29,10 @@ export class HistoryExchange implements OnModuleInit, OnModuleDestroy {
   #unwatch: (() => void) | undefined;
 
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) clock: Clock,
+    @Inject(historyToken) private readonly history: EventHistory,
+    @Inject(logToken) log: Log,
     @Inject(EngineClient) private readonly client: EngineClient,
     @Inject(SelfNode) private readonly self: SelfNode,
   ) {
@@ -34,15 +40,15 @@ export class HistoryExchange implements OnModuleInit, OnModuleDestroy {
       name: 'history exchange',
       run: () => this.fetch().then(() => 1_000),
       retryMs: { first: 2_000, max: 15_000 },
-      failed: (error) => deps.log('debug', 'cannot fetch the events of another manager', { error }),
-      nowMs: () => deps.clock.nowMs(),
+      failed: (error) => log('debug', 'cannot fetch the events of another manager', { error }),
+      nowMs: () => clock.nowMs(),
     });
   }
 
   onModuleInit(): void {
     this.#reconciler.start();
     this.announce();
-    this.#unwatch = this.deps.store.watch(({ changes }) => {
+    this.#unwatch = this.store.watch(({ changes }) => {
       if (changes.some((each) => each.table === 'nodes' && hasCopy(each.after) && !hasCopy(each.before)))
         this.announce();
     });
@@ -56,7 +62,7 @@ export class HistoryExchange implements OnModuleInit, OnModuleDestroy {
 
   /** Makes the other managers fetch this one's records. */
   announce(): void {
-    for (const { id } of this.deps.store.view().managers()) this.#untold.add(id);
+    for (const { id } of this.store.view().managers()) this.#untold.add(id);
     this.fetchSoon();
   }
 
@@ -66,14 +72,14 @@ export class HistoryExchange implements OnModuleInit, OnModuleDestroy {
 
   /** Rejects if any manager did not answer, after fetching from the rest. */
   async fetch(): Promise<void> {
-    const view = this.deps.store.view();
+    const view = this.store.view();
     const others = view.managers().filter((node) => hasCopy(node) && node.id !== this.self.idIn(view));
     const results = await Promise.allSettled(others.map(({ id }) => this.#fetchFrom(id)));
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
   async #fetchFrom(nodeId: NodeId): Promise<void> {
-    const { history } = this.deps;
+    const { history } = this;
     const hasNews = this.#untold.delete(nodeId);
     const { digests } = await this.#get<EventHoursDto>(nodeId, `?hasNews=${hasNews}`).catch(
       (error: unknown) => {

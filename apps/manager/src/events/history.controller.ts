@@ -1,6 +1,6 @@
-import { invalidArgument } from '#libs/model';
+import { invalidArgument, type ClusterStore } from '#libs/model';
 import { Controller, Get, Inject, Param, Query } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { clockToken, historyToken, storeToken } from '../api/edge/providers.js';
 import {
   Caller,
   Operation,
@@ -9,7 +9,9 @@ import {
   seesOutput,
   type Access,
 } from '../api/routing/index.js';
+import type { Clock } from '../clock.js';
 import { hourPattern } from './event-files.js';
+import type { EventHistory } from './event-history.js';
 import { isInStacks, type EventRecord } from './event-record.js';
 import { EventFolder, type FoldedEvent } from './fold-events.js';
 import { HistoryExchange } from './history-exchange.js';
@@ -25,7 +27,9 @@ import {
 @Controller('enxame/v1/events')
 export class HistoryController {
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(historyToken) private readonly history: EventHistory,
     @Inject(HistoryExchange) private readonly exchange: HistoryExchange,
   ) {}
 
@@ -36,7 +40,7 @@ export class HistoryController {
     response: EventListDto,
   })
   async listEvents(@Caller() access: Access, @Query() query: EventQueryDto): Promise<EventListDto> {
-    const { store, clock, history } = this.deps;
+    const { store, clock, history } = this;
     const view = store.view();
     const spec = query.service
       ? (view.serviceByName(query.service) ?? view.services.get(query.service))?.spec
@@ -66,8 +70,8 @@ export class HistoryController {
   @Operation({ summary: "List the hours in this manager's copy of the history", response: EventHoursDto })
   async listEventHours(@Query() { hasNews }: EventHoursQueryDto): Promise<EventHoursDto> {
     if (hasNews) this.exchange.fetchSoon();
-    await this.deps.history.flush();
-    return { digests: await this.deps.history.files.digests() };
+    await this.history.flush();
+    return { digests: await this.history.files.digests() };
   }
 
   @Get('hours/:hour')
@@ -75,7 +79,7 @@ export class HistoryController {
   @Operation({ summary: 'Read one hour of the history as it is stored', response: EventHourDto })
   async getEventHour(@Param('hour') hour: string): Promise<EventHourDto> {
     if (!hourPattern.test(hour)) throw invalidArgument('invalid hour: use the form 2026-03-01T12');
-    return { records: await this.deps.history.files.read(hour) };
+    return { records: await this.history.files.read(hour) };
   }
 }
 

@@ -1,9 +1,13 @@
 /** Records in the history when each problem began and ended. A new leader reads the open problems from the history. */
+import type { Log } from '#libs/log';
+import type { ClusterStore, NodeConfig } from '#libs/model';
 import type { Problem } from '#libs/status';
 import { Inject, Injectable } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { clockToken, configToken, historyToken, logToken, storeToken } from '../api/edge/providers.js';
+import type { Clock } from '../clock.js';
 import { ProblemWatch } from '../health/problem-watch.js';
 import { LeaderLoop } from '../leader-loop.js';
+import type { EventHistory } from './event-history.js';
 import { shortened, type EventRecord } from './event-record.js';
 import { HistoryExchange } from './history-exchange.js';
 import { openProblems } from './open-problems.js';
@@ -22,15 +26,26 @@ export class ProblemRecorder extends LeaderLoop {
   #changedAtMs = new Map<string, number>();
 
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) store: ClusterStore,
+    @Inject(configToken) private readonly config: NodeConfig,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(historyToken) private readonly history: EventHistory,
+    @Inject(logToken) log: Log,
     @Inject(ProblemWatch) private readonly watch: ProblemWatch,
     @Inject(HistoryExchange) private readonly exchange: HistoryExchange,
   ) {
-    super({ ...deps, name: 'problem history', failure: 'cannot record problems', mayOutlastTerm: true });
+    super({
+      store,
+      clock,
+      log,
+      name: 'problem history',
+      failure: 'cannot record problems',
+      mayOutlastTerm: true,
+    });
   }
 
   protected override begin(): (() => void)[] {
-    this.#termBeganAtMs = this.deps.clock.nowMs();
+    this.#termBeganAtMs = this.clock.nowMs();
     this.#open = undefined;
     this.#changedAtMs.clear();
     return [this.watch.subscribe(() => this.reconciler.kick('problems were checked'))];
@@ -50,7 +65,7 @@ export class ProblemRecorder extends LeaderLoop {
       ...[...present.keys()].filter((key) => !open.has(key)),
       ...[...open.keys()].filter((key) => !present.has(key) && !this.watch.mayBeHidden(key)),
     ];
-    const nowMs = this.deps.clock.nowMs();
+    const nowMs = this.clock.nowMs();
     this.#changedAtMs = new Map(changed.map((key) => [key, this.#changedAtMs.get(key) ?? nowMs]));
     for (const [key, atMs] of this.#changedAtMs) {
       if (nowMs - atMs < steadyMs) continue;
@@ -59,16 +74,16 @@ export class ProblemRecorder extends LeaderLoop {
       if (began) open.delete(key);
       else open.set(key, record);
       this.#changedAtMs.delete(key);
-      this.deps.history.add(record);
+      this.history.add(record);
       this.exchange.announce();
     }
   }
 
   /** Records the change of leader, which may be the only trace of a restart of the managers. */
   #recordTerm(): void {
-    const [name, atMs] = [this.deps.config.nodeName, this.#termBeganAtMs];
+    const [name, atMs] = [this.config.nodeName, this.#termBeganAtMs];
     const message = `Node ${name} became the leader.`;
-    this.deps.history.add({
+    this.history.add({
       id: `${atMs}-leader`,
       atMs,
       kind: 'node',
@@ -83,7 +98,7 @@ export class ProblemRecorder extends LeaderLoop {
   async #readOpen(): Promise<Map<string, EventRecord>> {
     // Ignore errors, because the old leader may be gone permanently.
     await this.exchange.fetch().catch(() => undefined);
-    return openProblems(this.deps.history);
+    return openProblems(this.history);
   }
 }
 

@@ -11,11 +11,22 @@ import {
   type ClusterSelfTest,
   type ClusterView,
   type SwarmCounts,
+  type ClusterStore,
 } from '#libs/model';
 import { Controller, Get, HttpCode, Inject, Post, Query } from '@nestjs/common';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import {
+  clockToken,
+  latenciesToken,
+  leadershipToken,
+  loopsToken,
+  storeToken,
+  type Latencies,
+  type Leadership,
+  type LoopReports,
+} from '../api/edge/providers.js';
 import { EngineClient } from '../api/engine/engine-client.js';
 import { Permission } from '../api/routing/index.js';
+import type { Clock } from '../clock.js';
 import { presentClusterInfo } from '../swarm/swarm.presenter.js';
 import { gatherHealth } from './cluster-health.js';
 import { testCluster } from './cluster-self-test.js';
@@ -26,7 +37,11 @@ const infoWaitMsMax = 1_000;
 @Controller()
 export class HealthController {
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(leadershipToken) private readonly leadership: Leadership,
+    @Inject(latenciesToken) private readonly latencies: Latencies,
+    @Inject(loopsToken) private readonly loopReports: LoopReports,
     @Inject(EngineClient) private readonly client: EngineClient,
     @Inject(ProblemWatch) private readonly watch: ProblemWatch,
   ) {}
@@ -34,35 +49,39 @@ export class HealthController {
   @Get(clusterHealth)
   @Permission('local')
   health(@Query() query: Record<string, string>): Promise<ClusterHealth> {
-    return gatherHealth(this.deps, this.client, queryFlag(new URLSearchParams(query), 'check'));
+    return gatherHealth(
+      { store: this.store, clock: this.clock },
+      this.client,
+      queryFlag(new URLSearchParams(query), 'check'),
+    );
   }
 
   @Post(clusterSelfTest)
   @HttpCode(200)
   @Permission('local')
   selfTest(): Promise<ClusterSelfTest> {
-    return testCluster([...this.deps.store.view().nodes.all()], this.client);
+    return testCluster([...this.store.view().nodes.all()], this.client);
   }
 
   @Get('_enxame/counts')
   @Permission('local')
   counts(@Query() query: Record<string, string>): SwarmCounts {
     const gauges = queryFlag(new URLSearchParams(query), 'gauges') ? this.watch.gauges() : undefined;
-    return { ...presentCounts(this.deps.store.view(), this.deps), gauges };
+    return { ...presentCounts(this.store.view(), this.leadership, this.latencies), gauges };
   }
 
   @Get(managerLoops)
   @Permission('local')
   loops(): ReconcilerReport[] {
-    return this.deps.loops();
+    return this.loopReports();
   }
 
   /** Without a leader `docker info` still shows what is known, with the reason why it may be out of date. */
   @Get('_enxame/info')
   @Permission('local')
   async info(): Promise<Record<string, unknown>> {
-    const error = await this.deps.leadership.current(infoWaitMsMax).then(() => undefined, describeError);
-    return { ...presentInfo(this.deps.store.view()), error };
+    const error = await this.leadership.current(infoWaitMsMax).then(() => undefined, describeError);
+    return { ...presentInfo(this.store.view()), error };
   }
 }
 
@@ -78,10 +97,7 @@ function presentInfo(view: ClusterView): Record<string, unknown> {
 }
 
 /** For the metrics of the agent beside this manager. */
-function presentCounts(
-  view: ClusterView,
-  { leadership, latencies = {} }: Pick<ApiDependencies, 'leadership' | 'latencies'>,
-): SwarmCounts {
+function presentCounts(view: ClusterView, leadership: Leadership, latencies: Latencies): SwarmCounts {
   // Report 0 for empty states, as Swarm does. Dashboards show "no data" for a missing series.
   const nodes: Record<string, number> = Object.fromEntries(nodeStates.map((state) => [state, 0]));
   for (const { status } of view.nodes.all()) nodes[status.state] = (nodes[status.state] ?? 0) + 1;

@@ -2,6 +2,7 @@
  * Runs the checks of `enxame status` on the leader every 10 s, for alerts and metrics. Also keeps the observations:
  * findings that depend on recent history, which `enxame status` and `enxame why` fetch from here.
  */
+import type { Log } from '#libs/log';
 import {
   describeError,
   isEnxameError,
@@ -9,6 +10,7 @@ import {
   type ClusterView,
   type Gauge,
   type Usage,
+  type ClusterStore,
 } from '#libs/model';
 import {
   about,
@@ -21,16 +23,29 @@ import {
   type Identified,
   type Problem,
 } from '#libs/status';
+import type { Telemetry } from '#libs/telemetry';
 import { Inject, Injectable } from '@nestjs/common';
 import { isDeepStrictEqual } from 'node:util';
 import { openAlerts } from '../alerts/alert-tables.js';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import {
+  clockToken,
+  historyToken,
+  leadershipToken,
+  logToken,
+  storeToken,
+  telemetryToken,
+  trafficToken,
+  type Leadership,
+} from '../api/edge/providers.js';
 import { EngineClient } from '../api/engine/engine-client.js';
 import { LeaderClient } from '../api/engine/leader-client.js';
 import { rootAccess } from '../api/routing/index.js';
 import { ScalingLoop } from '../autoscaling/scaling-loop.js';
+import type { Clock } from '../clock.js';
+import type { EventHistory } from '../events/event-history.js';
 import { openProblems } from '../events/open-problems.js';
 import { LeaderLoop } from '../leader-loop.js';
+import type { TrafficFeed } from '../stats/traffic-feed.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { VolumeHomesService } from '../volumes/volume-homes.service.js';
 import { clusterSettings, gatherNodes } from './cluster-health.js';
@@ -77,13 +92,18 @@ export class ProblemWatch extends LeaderLoop {
   #term: Term | undefined;
 
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(leadershipToken) private readonly leadership: Leadership,
+    @Inject(telemetryToken) private readonly telemetry: Telemetry,
+    @Inject(historyToken) private readonly history: EventHistory,
+    @Inject(trafficToken) private readonly traffic: TrafficFeed,
+    @Inject(logToken) private readonly log: Log,
     @Inject(EngineClient) private readonly client: EngineClient,
     @Inject(LeaderClient) private readonly leader: LeaderClient,
     @Inject(ScalingLoop) private readonly scaling: ScalingLoop,
     @Inject(VolumeHomesService) private readonly homes: VolumeHomesService,
   ) {
-    const { store, clock, log } = deps;
     super({
       store,
       clock,
@@ -112,7 +132,7 @@ export class ProblemWatch extends LeaderLoop {
 
   /** Returns the gauges for Prometheus. Empty if `current()` is undefined. */
   gauges(): Gauge[] {
-    const [term, view, nowMs] = [this.#term, this.deps.store.view(), this.deps.clock.nowMs()];
+    const [term, view, nowMs] = [this.#term, this.store.view(), this.clock.nowMs()];
     if (term?.problems === undefined) return [];
     return [
       ...problemGauges(term.problems),
@@ -126,7 +146,7 @@ export class ProblemWatch extends LeaderLoop {
   mayBeHidden(key: string): boolean {
     const term = this.#term;
     if (term?.problems === undefined) return true;
-    const [view, nowMs] = [this.deps.store.view(), this.deps.clock.nowMs()];
+    const [view, nowMs] = [this.store.view(), this.clock.nowMs()];
     const [check = '', type, name = ''] = key.split('/');
     const service = type === 'service' ? view.serviceByName(name) : undefined;
     if (type === 'service' && service === undefined) return false;
@@ -147,9 +167,9 @@ export class ProblemWatch extends LeaderLoop {
 
   /** Describes the missing leader, after asking which managers still respond. Call it only while there is no leader. */
   async withoutLeader(): Promise<Problem[]> {
-    const { store, clock } = this.deps;
+    const { store, clock } = this;
     const cluster = requireCluster(store.view());
-    const nodes = await gatherNodes(this.deps, this.client, false);
+    const nodes = await gatherNodes({ store, clock }, this.client, false);
     const facts = machineFacts(undefined, { ...clusterSettings(cluster), nodes }, cluster.spec);
     const leaderFault = 'the managers cannot elect one.';
     return problemsOf({ ...facts, nowMs: clock.nowMs(), services: [], leaderFault }).filter(
@@ -163,7 +183,7 @@ export class ProblemWatch extends LeaderLoop {
   async observations(): Promise<ObservationsDto> {
     try {
       return await this.leader.get(observationsPath, {}, async () => {
-        const [term, view, nowMs] = [this.#term, this.deps.store.view(), this.deps.clock.nowMs()];
+        const [term, view, nowMs] = [this.#term, this.store.view(), this.clock.nowMs()];
         // Include unconfirmed findings only here. Errors from before a change must not start an alert, and
         // `mayBeHidden` keeps a sent alert open.
         const findings =
@@ -182,10 +202,10 @@ export class ProblemWatch extends LeaderLoop {
   }
 
   protected override begin(): (() => void)[] {
-    const { store, clock, traffic, log } = this.deps;
+    const { store, clock, traffic, log } = this;
     const term: Term = {
       startedAtMs: clock.nowMs(),
-      nodes: new NodePoll(this.deps, this.client),
+      nodes: new NodePoll({ store, clock, log }, this.client),
       services: new ServiceSurvey(store.view(), this.client),
       crashes: new Crashes(store.view()),
       requests: new FailingRequests(this.client, clock.nowMs()),
@@ -206,7 +226,7 @@ export class ProblemWatch extends LeaderLoop {
   }
 
   async #inherit(term: Term): Promise<void> {
-    const { store, history } = this.deps;
+    const { store, history } = this;
     // A restored cluster has its alerts, but no history.
     const alerts = Array.from(
       openAlerts.rows(store.view()).all(),
@@ -222,7 +242,7 @@ export class ProblemWatch extends LeaderLoop {
   }
 
   #note(term: Term, change: AppliedChange): void {
-    const { store, clock } = this.deps;
+    const { store, clock } = this;
     term.services.note(change);
     if (change.table === 'tasks') {
       const { before, after } = change;
@@ -244,7 +264,7 @@ export class ProblemWatch extends LeaderLoop {
 
   protected async run(): Promise<void> {
     const term = this.#term;
-    if (term === undefined || Math.abs(this.deps.clock.nowMs() - term.startedAtMs) < firstPassAfterMs) return;
+    if (term === undefined || Math.abs(this.clock.nowMs() - term.startedAtMs) < firstPassAfterMs) return;
     await term.nodes.refresh();
     const problems = await this.#pass(term).catch((error: unknown) => {
       delete term.problems;
@@ -255,12 +275,12 @@ export class ProblemWatch extends LeaderLoop {
     const present = new Set(problems.map(({ key }) => key));
     for (const key of term.beganAtMs.keys())
       if (!present.has(key) && !this.mayBeHidden(key)) term.beganAtMs.delete(key);
-    for (const key of present) if (!term.beganAtMs.has(key)) term.beganAtMs.set(key, this.deps.clock.nowMs());
+    for (const key of present) if (!term.beganAtMs.has(key)) term.beganAtMs.set(key, this.clock.nowMs());
     for (const listener of this.#listeners) listener(problems);
   }
 
   async #pass(term: Term): Promise<Problem[]> {
-    const { store, clock, leadership, telemetry } = this.deps;
+    const { store, clock, leadership, telemetry } = this;
     const [view, nowMs] = [store.view(), clock.nowMs()];
     await term.services.refresh(view, nowMs);
     if (term.stored?.index !== view.index) {

@@ -1,13 +1,22 @@
 /** Answers questions about usage on the leader, which is where the nodes report. */
 import { findNode, findService, findTask } from '#libs/docker-api';
-import { EnxameError, invalidArgument, noUsage, taskNameOf, type ServiceId, type Usage } from '#libs/model';
-import type { HistoryRange } from '#libs/telemetry';
+import {
+  EnxameError,
+  invalidArgument,
+  noUsage,
+  taskNameOf,
+  type ServiceId,
+  type Usage,
+  type ClusterStore,
+} from '#libs/model';
+import type { HistoryRange, Telemetry } from '#libs/telemetry';
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { dependenciesToken, type ApiDependencies } from '../api/edge/providers.js';
+import { clockToken, statsToken, storeToken, telemetryToken, type LiveStats } from '../api/edge/providers.js';
 import { SelfNode } from '../api/edge/self-node.js';
 import { inScope, rootAccess, serviceOfTask, type Named } from '../api/routing/index.js';
 import { pageOf } from '../api/routing/page.js';
+import type { Clock } from '../clock.js';
 import type { Subject } from './current-usage.js';
 import type {
   DiskPointDto,
@@ -30,12 +39,15 @@ type Row = Pick<StatsDto, 'id' | 'name'>;
 @Injectable()
 export class StatsService {
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(telemetryToken) private readonly telemetry: Telemetry,
+    @Inject(statsToken) private readonly stats: LiveStats,
     @Inject(SelfNode) private readonly self: SelfNode,
   ) {}
 
   async page(query: StatsQueryDto): Promise<StatsPageDto> {
-    const { stats, telemetry, clock } = this.deps;
+    const { stats, telemetry, clock } = this;
     if (query.of === 'cluster') return this.#clusterPage(query.history);
     if (query.history !== undefined && query.id === undefined)
       throw invalidArgument(
@@ -64,7 +76,7 @@ export class StatsService {
   }
 
   async #diskHistory(nodeId: string, range: HistoryRange): Promise<DiskPointDto[]> {
-    const { telemetry, clock } = this.deps;
+    const { telemetry, clock } = this;
     const points = await telemetry.usageHistory(`disk/${nodeId}`, range, clock.nowMs());
     return points.map(({ atMs, usage: [bytes, freeBytes] }) => ({
       time: new Date(atMs).toISOString(),
@@ -74,14 +86,14 @@ export class StatsService {
   }
 
   async #clusterPage(range: HistoryRange | undefined): Promise<StatsPageDto> {
-    const { stats, telemetry } = this.deps;
+    const { stats, telemetry } = this;
     const traffic: TrafficDto = { ...stats.clusterTraffic(), routes: [], revisions: [] };
     if (range !== undefined) traffic.history = await this.#ratesHistory(range, 'cluster');
     return { items: [{ id: 'cluster', name: 'cluster', traffic }], redisProblem: telemetry.health().problem };
   }
 
   #trafficOf(id: ServiceId): TrafficDto | undefined {
-    const rates = this.deps.stats.serviceTraffic(id);
+    const rates = this.stats.serviceTraffic(id);
     const named = (all: Map<string, Rates>) => Array.from(all, ([name, each]) => ({ name, ...each }));
     return rates && { ...rates.total, routes: named(rates.routes), revisions: named(rates.revisions) };
   }
@@ -98,13 +110,13 @@ export class StatsService {
   }
 
   async #ratesHistory(range: HistoryRange, ...path: string[]): Promise<RatesPointDto[]> {
-    const { telemetry, clock } = this.deps;
+    const { telemetry, clock } = this;
     const points = await telemetry.usageHistory(trafficSubject(...path), range, clock.nowMs());
     return points.map(({ atMs, usage }) => ({ time: new Date(atMs).toISOString(), ...ratesOfPoint(usage) }));
   }
 
   async #rows(subject: Subject, { id, service, stack }: StatsQueryDto): Promise<Row[]> {
-    const view = this.deps.store.view();
+    const view = this.store.view();
     const isVisible = (spec: Named): boolean => inScope({ ...rootAccess(), stacks: stack }, spec);
     const requireVisible = (spec: Named, noun: string, reference: string): void => {
       if (!isVisible(spec)) throw new EnxameError('not-found', `${noun} ${reference} not found`);
@@ -138,7 +150,7 @@ export class StatsService {
   }
 
   async #watched(serviceId: ServiceId, tasks: Row[]): Promise<Row[]> {
-    const { stats } = this.deps;
+    const { stats } = this;
     const isNew = stats.watch(serviceId);
     const isMissing = ({ id }: Row): boolean => stats.current('task', id) === undefined;
     for (let poll = 0; isNew && poll < firstReportWait.pollsMax && tasks.some(isMissing); poll++)

@@ -30,10 +30,28 @@ export const telemetryToken = Symbol('Telemetry');
 /** The `TrafficFeed`, which has reports only on the leader. */
 export const trafficToken = Symbol('TrafficFeed');
 export const logToken = Symbol('Log');
-/** All of `ApiDependencies`, for the few parts that have no token of their own. */
-export const dependenciesToken = Symbol('ApiDependencies');
+export const historyToken = Symbol('EventHistory');
+export const statsToken = Symbol('LiveStats');
+export const reportsToken = Symbol('NodeReports');
+export const enginesToken = Symbol('EngineDirectory');
+export const faultsToken = Symbol('FaultDomains');
+export const latenciesToken = Symbol('Latencies');
+export const loopsToken = Symbol('LoopReports');
+export const snapshotToken = Symbol('TakeSnapshot');
 
 export type RandomBytes = (length: number) => Uint8Array;
+export type LiveStats = Pick<StatsCollector, 'current' | 'watch' | 'serviceTraffic' | 'clusterTraffic'>;
+/** How long the manager's work took. */
+export type Latencies = SwarmCounts['latencies'];
+/** Returns the last run of each of the leader's loops. */
+export type LoopReports = () => ReconcilerReport[];
+/** Returns the whole store at this moment, for a backup. */
+export type TakeSnapshot = () => {
+  nodeId: NodeId;
+  index: number;
+  term: number;
+  chunks: Iterable<Uint8Array>;
+};
 
 export interface Leadership {
   /** The Raft ID of the current leader, as far as this manager knows. */
@@ -55,7 +73,7 @@ export interface EngineDirectory {
   tls(): { keyPem: string; certificatePem: string; rootCertificatePem: string };
 }
 
-/** All that the API needs from the rest of the manager. */
+/** All that the API needs from the rest of the manager. `CoreModule` provides each part under its own token. */
 export interface ApiDependencies {
   store: ClusterStore;
   leaderStore: ClusterStore;
@@ -66,19 +84,16 @@ export interface ApiDependencies {
   leadership: Leadership;
   telemetry: Telemetry;
   history: EventHistory;
-  stats: Pick<StatsCollector, 'current' | 'watch' | 'serviceTraffic' | 'clusterTraffic'>;
+  stats: LiveStats;
   reports: NodeReports;
   traffic: TrafficFeed;
   engines: EngineDirectory;
   log: Log;
-  /** How long the manager's work took. */
-  latencies: SwarmCounts['latencies'];
-  /** Last run of each of the leader's loops. */
-  loops(): ReconcilerReport[];
+  latencies: Latencies;
+  loops: LoopReports;
   /** Runs the modules' leader loops whenever this manager leads. */
   addDuties(duties: readonly Duty[]): void;
-  /** The whole store at this moment, for a backup. */
-  snapshot(): { nodeId: NodeId; index: number; term: number; chunks: Iterable<Uint8Array> };
+  snapshot: TakeSnapshot;
   /** Runs each request in its own fault domain. By default, a fault exits the process. */
   faults?: FaultDomains;
 }

@@ -1,14 +1,25 @@
 /** The HTTPS port of this manager: open while the cluster has at least one token. */
 import { Turns } from '#libs/concurrency';
 import { createApiServer, keepAliveDelayMs, type ApiServer } from '#libs/docker-api';
-import { describeError, EnxameError, joinHostPort, publicApiPort, sharedBy, undivided } from '#libs/model';
+import type { Log } from '#libs/log';
+import {
+  describeError,
+  EnxameError,
+  joinHostPort,
+  publicApiPort,
+  sharedBy,
+  type ClusterStore,
+  type NodeConfig,
+  type FaultDomains,
+} from '#libs/model';
 import { signingCa } from '#libs/pki';
 import { Inject, Injectable, type OnModuleDestroy, type OnModuleInit } from '@nestjs/common';
 import { once } from 'node:events';
 import { createServer as createPlainServer } from 'node:http';
 import { createServer, type Server, type ServerOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { dependenciesToken, type ApiDependencies } from '../../api/edge/providers.js';
+import { clockToken, configToken, faultsToken, logToken, storeToken } from '../../api/edge/providers.js';
+import type { Clock } from '../../clock.js';
 import { tokenTable } from '../token-table.js';
 import { tlsSettings } from './server-certificate.js';
 import { TokenGate } from './token-gate.js';
@@ -41,15 +52,19 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
   #lastProblem: string | undefined;
 
   constructor(
-    @Inject(dependenciesToken) private readonly deps: ApiDependencies,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(configToken) private readonly config: NodeConfig,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(logToken) private readonly log: Log,
+    @Inject(faultsToken) private readonly faults: FaultDomains,
     @Inject(TokenGate) private readonly gate: TokenGate,
   ) {
-    this.#shared = sharedBy(deps.faults ?? undivided, { open: () => this.#turns.take(() => this.#open()) });
+    this.#shared = sharedBy(faults, { open: () => this.#turns.take(() => this.#open()) });
   }
 
   onModuleInit(): void {
     const open = (): void => void this.update().catch((error: unknown) => this.#report(error));
-    this.#unwatch = this.deps.store.watch(({ changes }) => {
+    this.#unwatch = this.store.watch(({ changes }) => {
       if (changes.some(({ table }) => table === tokenTable.name)) open();
     });
     // Closing waits for the timer, so that the response to removing the last token can still be sent.
@@ -70,7 +85,7 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
   /** Opens the port if there is a token, and refreshes its certificate when due. Resolves with its URL while it is open. */
   async update(): Promise<string | undefined> {
     await this.#shared.open();
-    const { address, publicApi } = this.deps.config;
+    const { address, publicApi } = this.config;
     const bound = this.#port?.server.address() as AddressInfo | undefined;
     return (
       bound && `https://${joinHostPort(publicApi?.names?.[0] ?? publicApi?.address ?? address, bound.port)}`
@@ -83,11 +98,11 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
   }
 
   #isWanted(): boolean {
-    return !this.#isStopped && tokenTable.rows(this.deps.store.view()).size > 0;
+    return !this.#isStopped && tokenTable.rows(this.store.view()).size > 0;
   }
 
   async #open(): Promise<void> {
-    const { store, config, clock } = this.deps;
+    const { store, config, clock } = this;
     const { cluster } = store.view();
     if (cluster === undefined || !this.#isWanted()) return;
     const issuedAtMs = clock.nowMs();
@@ -102,7 +117,7 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
   }
 
   async #listen(tls: ServerOptions): Promise<Pick<OpenPort, 'api' | 'server' | 'loopbackUrl'>> {
-    const { config, log, faults } = this.deps;
+    const { config, log, faults } = this;
     const { address: host, port = publicApiPort } = config.publicApi ?? {};
     const server = createServer({
       ...tls,
@@ -132,7 +147,7 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
   }
 
   async #listenOnLoopback(api: ApiServer): Promise<string | undefined> {
-    const port = this.deps.config.publicApi?.loopbackPort;
+    const port = this.config.publicApi?.loopbackPort;
     if (port === undefined) return undefined;
     const server = createPlainServer();
     api.attach(server);
@@ -151,14 +166,14 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
       if (port === undefined || this.#isWanted()) return;
       this.#port = undefined;
       await port.api.close();
-      this.deps.log('info', 'HTTPS API closed');
+      this.log('info', 'HTTPS API closed');
     });
   }
 
   /** Logs a lasting problem once. */
   #report(error: unknown): void {
     const problem = describeError(error);
-    if (problem !== this.#lastProblem) this.deps.log('error', 'the HTTPS API has a problem', { error });
+    if (problem !== this.#lastProblem) this.log('error', 'the HTTPS API has a problem', { error });
     this.#lastProblem = problem;
   }
 }
