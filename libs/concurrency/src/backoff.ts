@@ -1,27 +1,20 @@
-/**
- * Delays that double up to a limit. Each delay is randomly cut by up to half, so that nodes do not all retry at the
- * same time.
- */
+import { backoffMs, withJitter } from '#libs/model';
+
+/** Counts failures, and returns the delay before each retry, with jitter. */
 export class Backoff {
-  readonly #firstMs: number;
-  readonly #maxMs: number;
-  readonly #fraction: () => number;
-  #nextMs: number;
+  readonly #options: { firstMs: number; maxMs: number; fraction: () => number };
+  #failures = 0;
 
   constructor(options: { firstMs: number; maxMs: number; fraction: () => number }) {
-    this.#firstMs = options.firstMs;
-    this.#maxMs = options.maxMs;
-    this.#fraction = options.fraction;
-    this.#nextMs = options.firstMs;
+    this.#options = options;
   }
 
   reset(): void {
-    this.#nextMs = this.#firstMs;
+    this.#failures = 0;
   }
 
   next(): number {
-    const delayMs = this.#nextMs;
-    this.#nextMs = Math.min(this.#nextMs * 2, this.#maxMs);
-    return Math.round(delayMs * (0.5 + 0.5 * this.#fraction()));
+    const { firstMs: first, maxMs: max, fraction } = this.#options;
+    return Math.round(withJitter(backoffMs({ first, max }, ++this.#failures), fraction()));
   }
 }

@@ -1,5 +1,6 @@
 export * from './assignment.js';
 export * from './autoscaling.js';
+export * from './backoff.js';
 export * from './backup-lines.js';
 export * from './backup.js';
 export * from './health.js';

@@ -3,7 +3,7 @@
  * only that while Redis is down, full or refusing it: a failure of Redis costs older history and nothing else.
  */
 import { Redis } from 'ioredis';
-import { describeError, type ClusterEvent } from '#libs/model';
+import { backoffMs, describeError, type ClusterEvent } from '#libs/model';
 import { historyRanges, type HistoryRange, type TelemetryHealth, type UsagePoint } from './contract.js';
 import type { TelemetryLimits } from './limits.js';
 import { MemoryTelemetry } from './memory-telemetry.js';
@@ -11,7 +11,7 @@ import { type EventRange, isInRange, type PublishedEvent } from './published.js'
 import { tlsConnector } from './tls-connector.js';
 
 const pageEntries = 1000;
-const reconnectDelayMaxMs = 2000;
+const reconnectDelayMs = { first: 100, max: 2_000 };
 /** A stream's ids are the times of arrival; an event's own time may be earlier, and clocks differ. */
 const arrivalSlackMs = 60_000;
 
@@ -32,7 +32,7 @@ export class RedisTelemetry extends MemoryTelemetry {
       maxRetriesPerRequest: 0,
       connectTimeout: limits.redisTimeoutMs,
       commandTimeout: limits.redisTimeoutMs,
-      retryStrategy: (attempt) => Math.min(50 * 2 ** Math.min(attempt, 8), reconnectDelayMaxMs),
+      retryStrategy: (attempt) => backoffMs(reconnectDelayMs, attempt),
       // After a failover, the host name points to the new primary, while this connection still goes to the old one.
       reconnectOnError: ({ message }) => message.startsWith('READONLY'),
     });

@@ -1,4 +1,5 @@
 /** Keeps one node's daemon running, as systemd would on a machine of its own. */
+import { backoffMs } from '#libs/model';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -8,8 +9,7 @@ import { callEngine } from './engine-client.js';
 import type { DevNode } from './layout.js';
 
 const agentMain = fileURLToPath(new URL('./agent.js', import.meta.url));
-const restartDelayMinMs = 100;
-const restartDelayMaxMs = 5_000;
+const restartDelayMs = { first: 100, max: 5_000 };
 /** After a daemon has run this long, its restart delay is reset to the minimum. */
 const steadyAfterMs = 10_000;
 const shutdownTimeoutMs = 40_000;
@@ -18,7 +18,7 @@ export class NodeProcess {
   readonly #say: (line: string) => void;
   #child: ChildProcess | undefined;
   #stopping = false;
-  #restartDelayMs = restartDelayMinMs;
+  #crashes = 0;
   #restartTimer: NodeJS.Timeout | undefined;
   readonly #logLimiter: LogLimiter;
 
@@ -58,12 +58,14 @@ export class NodeProcess {
       this.#child = undefined;
       if (this.#stopping) return;
       const wasSteady = performance.now() - startedAt > steadyAfterMs;
-      if (wasSteady) this.#restartDelayMs = restartDelayMinMs;
+      this.#crashes = wasSteady ? 1 : this.#crashes + 1;
       this.#say(
         `${this.node.name}: daemon exited (${signal ?? `code ${code}`}), restarting it; log: ${this.node.logFile}`,
       );
-      this.#restartTimer = setTimeout(() => this.start(), wasSteady ? 0 : this.#restartDelayMs);
-      this.#restartDelayMs = Math.min(this.#restartDelayMs * 2, restartDelayMaxMs);
+      this.#restartTimer = setTimeout(
+        () => this.start(),
+        wasSteady ? 0 : backoffMs(restartDelayMs, this.#crashes),
+      );
     });
   }
 

@@ -3,7 +3,7 @@
  * delay the others.
  */
 import type { Log } from '#libs/log';
-import type { ClusterStore } from '#libs/model';
+import { backoffMs, type ClusterStore } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import {
   clockToken,
@@ -112,10 +112,7 @@ export class DeliveryLoop extends LeaderLoop {
     // Bypass `leaderStore`: the outcome must be stored even if this manager's term has ended meanwhile.
     if (changes.length > 0) await store.propose(changes);
     if (!failure) return message ? 0 : heartbeatIntervalMs;
-    return Math.max(
-      failure.retryAfterMs ?? 0,
-      Math.min(retryMs.first * 2 ** (lane.failures - 1), retryMs.max),
-    );
+    return Math.max(failure.retryAfterMs ?? 0, backoffMs(retryMs, lane.failures));
   }
 
   #recordDrop({ name }: Readonly<Destination>, notice: Notice): void {

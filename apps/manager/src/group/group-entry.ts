@@ -2,7 +2,7 @@
  * Announces this manager's identity and address to the other managers at every start, until one of them has stored it.
  * This adds a new manager to the Raft group, and reconnects a manager whose address has changed.
  */
-import { describeError, EnxameError, isEnxameError, supportedFeatures } from '#libs/model';
+import { backoffMs, describeError, EnxameError, isEnxameError, supportedFeatures } from '#libs/model';
 import { throttled, type Log } from '#libs/log';
 import { managerServerName } from '#libs/pki';
 import { callUnary, createRpcClient, group, type ServerTls } from '#libs/rpc';
@@ -25,8 +25,7 @@ export interface GroupEntryOptions {
 }
 
 const callWaitMs = 5_000;
-const retryMsMin = 100;
-const retryMsMax = 2_000;
+const retryMs = { first: 100, max: 2_000 };
 
 /**
  * Resolves when the other managers know this one. Rejects only if the signal aborts, or if this node is not allowed to
@@ -54,7 +53,7 @@ export async function enterGroup(options: GroupEntryOptions, signal: AbortSignal
         log('info', 'cannot notify another manager', { target, reason: describeError(error) });
       }
     }
-    await sleep(Math.min(retryMsMin * 2 ** Math.min(attempt, 5), retryMsMax), undefined, { signal });
+    await sleep(backoffMs(retryMs, attempt + 1), undefined, { signal });
   }
 }
 

@@ -1,4 +1,6 @@
 /** Waiting between attempts. */
+import { backoffMs, withJitter } from '#libs/model';
+
 const delayFactorMax = 16;
 
 /**
@@ -6,8 +8,7 @@ const delayFactorMax = 16;
  * recovering registry at once.
  */
 export function retryPauseMs(attempt: number, firstMs: number, fraction: number = Math.random()): number {
-  const wholeMs = firstMs * Math.min(2 ** (attempt - 1), delayFactorMax);
-  return wholeMs * (0.5 + fraction / 2);
+  return withJitter(backoffMs({ first: firstMs, max: firstMs * delayFactorMax }, attempt), fraction);
 }
 
 /** Waits; rejects at once with the signal's reason when it aborts. */

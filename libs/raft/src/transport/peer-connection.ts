@@ -2,7 +2,7 @@
  * The connection to another member: its address, and at most one established stream. Both ends may dial, because only
  * one of them may know the other's address. If there are two streams, `#replaces` makes both ends keep the same one.
  */
-import { EnxameError } from '#libs/model';
+import { backoffMs, EnxameError, withJitter } from '#libs/model';
 import type { raft } from '#libs/rpc';
 import type { MemberId } from '../core/types.js';
 import type { PeerMessage } from '../contract.js';
@@ -159,8 +159,7 @@ export class PeerConnection {
   }
 
   #backoffMs(): number {
-    const { redialMsMin, redialMsMax } = this.#dependencies.limits;
-    const fullMs = Math.min(redialMsMax, redialMsMin * 2 ** Math.min(this.#failures, 16));
-    return fullMs * (0.5 + this.#dependencies.random() / 2);
+    const { redialMsMin: first, redialMsMax: max } = this.#dependencies.limits;
+    return withJitter(backoffMs({ first, max }, this.#failures + 1), this.#dependencies.random());
   }
 }

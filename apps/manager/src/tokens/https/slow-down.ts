@@ -1,4 +1,6 @@
 /** Computes how long to delay the response to an invalid token, by client address. Pure. */
+import { backoffMs } from '#libs/model';
+
 const freeAttempts = 5;
 const delayMs = { first: 250, max: 8_000 };
 const forgetAfterMs = 10 * 60_000;
@@ -16,6 +18,6 @@ export class SlowDown {
     this.#failures.set(address, { count, lastAtMs: nowMs });
     const [oldest = address] = this.#failures.keys();
     if (this.#failures.size > addressesMax) this.#failures.delete(oldest);
-    return count <= freeAttempts ? 0 : Math.min(delayMs.first * 2 ** (count - freeAttempts - 1), delayMs.max);
+    return count <= freeAttempts ? 0 : backoffMs(delayMs, count - freeAttempts);
   }
 }
