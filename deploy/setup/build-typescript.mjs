@@ -5,6 +5,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -26,8 +27,12 @@ function removeOrphans(folder) {
 
 function compile() {
   const compiler = join(root, 'node_modules/@typescript/native/bin/tsc');
-  const result = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.json'], {
+  // The compiler's threads repeat each other's work. With two processors, one thread is as fast at half the cost.
+  const threads = availableParallelism() <= 2 ? ['--singleThreaded'] : [];
+  const result = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.json', ...threads], {
     cwd: root,
+    // The compiler is a Go program, whose default of collecting garbage at each doubling takes much of its time.
+    env: { GOGC: '800', GOMEMLIMIT: '2GiB', ...process.env },
     stdio: 'inherit',
   });
   if (result.status !== 0) process.exit(result.status ?? 1);
