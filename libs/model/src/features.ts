@@ -37,6 +37,8 @@ export const features = {
   'volume-protection': '0.7.0',
   // Locks on volumes, and the fields of a move that copies while its tasks run.
   'volume-transfers': '0.6.0',
+  // The snapshots of deployments. On a node it means that it can take and restore them.
+  'stack-snapshots': '0.7.0',
   stats: '0.3.0',
   cron: '0.4.0',
   'cron-control': '0.5.0',

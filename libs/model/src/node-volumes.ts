@@ -87,3 +87,10 @@ export interface VolumeOwnerItem {
   /** The service's ID. */
   id: string;
 }
+
+/** A node's answer when it has staged copies of volumes. */
+export interface Clones {
+  /** How long ago the copies' instant was. A time would depend on the node's clock. */
+  ageMs: number;
+  clones: { volume: string; digest: string; diskBytes: number }[];
+}

@@ -51,6 +51,7 @@ import { singleBackupRoutes } from './volume-backups/single-backup-routes.js';
 import { undoRoutes } from './volumes/undo-routes.js';
 import { backupRoutes } from './volume-backups/backup-routes.js';
 import { archiveRoutes } from './volumes/archive-routes.js';
+import { cloneRoutes } from './volumes/clone-routes.js';
 import { liveMoveRoutes } from './volumes/live-move-routes.js';
 import { transferRoutes } from './volumes/transfer-routes.js';
 import { VolumeStaging } from './volumes/volume-staging.js';
@@ -258,6 +259,7 @@ export function createEngine(options: EngineOptions): Engine {
       ...liveMoveRoutes({ ...options, staging }),
       ...archiveRoutes({ ...options, staging, snapshots }),
       ...transferRoutes({ volumes, staging, runtime, log }),
+      ...cloneRoutes({ volumes, staging, snapshots, nowMs }),
       ...singleBackupRoutes(),
       ...undoRoutes({ volumes, staging, runtime, log }),
       ...backupRoutes({

@@ -3,6 +3,7 @@ import { isCommandRun, type Change, type ClusterView, type FeatureRow } from '#l
 import {
   cronRuns,
   cronStarts,
+  heldServices,
   isActiveMove,
   volumeLocks,
   volumeMoves,
@@ -21,6 +22,7 @@ const deploymentTable = 'deployments/deployment';
 const tablesOfWork = [
   volumeLocks.name,
   volumeTurns.name,
+  heldServices.name,
   'volume-backups/operation',
   'alerts/message',
 ] as const;

@@ -70,6 +70,11 @@ export function addDeployCommand(program: CliCommand): void {
         .choices(['stop', 'rollback'])
         .default('stop'),
     )
+    .option(
+      '--snapshot',
+      'First take a snapshot of the pinned volumes, for "enxame stack undo --with-data". If that fails, nothing is deployed',
+    )
+    .option('--no-snapshot', 'Take no snapshot, even if a service has the label enxame.snapshot')
     .option('-m, --message <text>', 'Description for "enxame stack history"')
     .option(
       '--timeout <duration>',

@@ -34,12 +34,21 @@ export function addStackCommands(program: CliCommand): void {
     .option('--stop-jobs', 'Also stop running jobs, such as migrations', false)
     .action(stacks.cancel);
 
-  command('undo', 'Return the whole stack to a deployment that succeeded. Data stays as it is')
+  command(
+    'undo',
+    'Return the whole stack to a deployment that succeeded. Named volumes stay as they are, unless you add --with-data',
+  )
     .option('--to <number>', 'Deployment to return to, as listed by "enxame stack history"', wholeNumber)
+    .option(
+      '--with-data',
+      'Also restore the snapshot that "enxame deploy --snapshot" took. The replaced data is kept',
+      false,
+    )
     .option('--dry-run', 'Show what would change', false)
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .option('-d, --detach', 'Start the undo and exit without waiting for it', false)
     .option('-m, --message <text>', 'Description for the history')
     .example('enxame stack undo shop --to 7 --yes')
+    .example('enxame stack undo shop --with-data')
     .action(stacks.undo);
 }

@@ -90,6 +90,7 @@ async function planAndDeploy(options: DeployOptions, terminal: Terminal): Promis
     plan: { ...plan, data: withFirstData(data, chosen) },
     buildCount: images.pending(plan).length,
     prunes: options.prune,
+    snapshot: options.snapshot,
     warnings: [...stack.warnings, ...images.warnings, ...plan.warnings, ...warnings],
     unchecked: images.unchecked.toSorted(),
     fit,
@@ -159,9 +160,9 @@ async function requireNotOvertaken({ client, stack, basedOn }: Attempt): Promise
 
 async function submit(attempt: Attempt, plan: Plan, commit: string | undefined): Promise<Deployment> {
   const { stack, options, client, logins, basedOn } = attempt;
-  const { message, onFailure } = options;
+  const { message, onFailure, snapshot } = options;
   const parts = await requestOf(client.api, plan, logins, options.prune);
-  const body = { ...parts, ...origin(), message, commit, onFailure, basedOn };
+  const body = { ...parts, ...origin(), message, commit, onFailure, snapshot, basedOn };
   try {
     return await throughOutage(() =>
       client.api.call('createDeployment', { params: { stack: stack.name }, body }),

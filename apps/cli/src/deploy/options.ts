@@ -17,6 +17,8 @@ export interface DeployOptions {
   withRegistryAuth: boolean;
   detach: boolean;
   onFailure: 'stop' | 'rollback';
+  /** If undefined, the label `enxame.snapshot` decides. */
+  snapshot?: boolean;
   message?: string;
   /** Seconds. */
   timeout?: number;

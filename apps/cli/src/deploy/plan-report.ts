@@ -5,12 +5,15 @@ import { isJob } from '#libs/model';
 import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
 import { dataLines } from './data-report.js';
+import { snapshotAdvice } from './snapshot-advice.js';
 
 export interface Report {
   stack: Stack;
   plan: Plan;
   buildCount: number;
   prunes: boolean;
+  /** As the command line says. If undefined, the labels decide. */
+  snapshot?: boolean;
   warnings: Warning[];
   /** Images that are already running, and whose tag could not be resolved to its current digest. */
   unchecked?: string[];
@@ -78,6 +81,7 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
       (image) => `  image ${image} could not be checked for a newer version, and stays as it is`,
     ),
     ...(isDetailed || changesAnything(report) ? dataLines(plan.data) : []),
+    ...snapshotAdvice(plan, report.snapshot, changesAnything(report)),
     ...(isDetailed && fit?.fits ? ['All tasks fit.'] : misfits),
   ];
 }

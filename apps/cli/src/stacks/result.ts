@@ -11,7 +11,7 @@ type NameOf = (name: string) => string;
 
 export async function printSuccess(
   api: ApiClient,
-  { stack: name, state, steps, restores }: Deployment,
+  { stack: name, state, steps, restores, kind, notes }: Deployment,
   nameOf: NameOf,
   terminal: Terminal,
 ): Promise<void> {
@@ -22,6 +22,8 @@ export async function printSuccess(
   const urls = new Set(
     routes.flatMap(({ urls, state }) => (state === 'closed' || state === 'refused' ? [] : urls)),
   );
+  // The plan of an undo has shown its other notes.
+  terminal.print(...notes.filter((note) => kind !== 'undo' || note.startsWith('The replaced data')));
   const waiting = steps.filter((step) => step.state === 'waiting').map((step) => nameOf(step.name));
   const result =
     state === 'waiting'
@@ -41,7 +43,10 @@ export async function printFailure(
   nameOf: NameOf,
   terminal: Terminal,
 ): Promise<void> {
-  const { stack, steps, notes } = deployment;
+  const { stack, notes, snapshot } = deployment;
+  const steps = deployment.steps.filter(({ kind }) => kind !== 'volume');
+  const failedData = deployment.steps.find(({ kind, state }) => kind === 'volume' && state === 'failed');
+  if (failedData !== undefined) terminal.print('', failedData.text);
   for (const { name, state, text } of steps) {
     if (state === 'refused') terminal.print('', inComposeTerms(text));
     if (!['failing', 'failed', 'rolled-back', 'running'].includes(state)) continue;
@@ -67,6 +72,7 @@ export async function printFailure(
     deployment.kind === 'deploy' &&
     deployment.state !== 'running' &&
     deployment.undoneBy === undefined &&
+    failedData === undefined &&
     items.some(({ state }) => state === 'succeeded');
   terminal.print(
     '',
@@ -81,6 +87,9 @@ export async function printFailure(
     ...group('Deployed', ['done'], ['create', 'update', 'recreate']),
     ...notes,
     ...(canUndo ? [`To return to the last version that succeeded, run: enxame stack undo ${stack}`] : []),
+    ...(canUndo && snapshot?.dataOf !== undefined
+      ? [`To bring its data back too, run: enxame stack undo ${stack} --with-data`]
+      : []),
   );
 }
 

@@ -1,5 +1,6 @@
 /** Formats stacks and deployments as text. Pure. */
 import type { Operations } from '#libs/api-client';
+import { formatBytes } from '#libs/model';
 import { aligned, columns, printable } from '../output.js';
 import { shownTime } from '../tokens/tokens.js';
 import type { Deployment, Step } from './deployments.js';
@@ -43,6 +44,7 @@ export function statusLines(deployment: Deployment): string[] {
     Started: `${shownTime(startedAt)} UTC`,
     Message: message,
     Commit: commit,
+    Snapshot: deployment.snapshot && snapshotText(deployment.snapshot),
   };
   const rows = steps.map((step) => [
     titleOf(stack, step),
@@ -55,6 +57,11 @@ export function statusLines(deployment: Deployment): string[] {
     ...(rows.length === 0 ? [] : ['', ...aligned([['NAME', 'ACTION', 'STATE', 'DETAILS'], ...rows])]),
     ...(notes.length === 0 ? [] : ['', ...notes.map(printable)]),
   ];
+}
+
+function snapshotText({ takenAt, dataOf, copies }: NonNullable<Deployment['snapshot']>): string {
+  const sizes = copies.map(({ name, node, sizeBytes }) => `${name} on ${node} (${formatBytes(sizeBytes)})`);
+  return `${shownTime(takenAt)} UTC${dataOf === undefined ? '' : `, the data of deployment ${dataOf}`}: ${sizes.join(', ')}`;
 }
 
 export function historyLines(history: readonly Deployment[]): string[] {
@@ -70,9 +77,11 @@ export function historyLines(history: readonly Deployment[]): string[] {
   const reasons = history.flatMap(({ number, reason }) =>
     reason ? printable(`Deployment ${number}: ${reason}`) : [],
   );
+  const snapshots = history.flatMap(({ snapshot }) => (snapshot ? `  ${snapshotText(snapshot)}` : []));
   return [
     ...aligned([['DEPLOYMENT', 'TIME (UTC)', 'AUTHOR', 'COMMIT', 'STATE', 'CHANGES'], ...rows]),
     ...(reasons.length === 0 ? [] : ['', ...reasons]),
+    ...(snapshots.length === 0 ? [] : ['', 'Snapshots:', ...snapshots]),
   ];
 }
 
@@ -90,7 +99,7 @@ function summaryOf({ stack, kind, restores, message, steps }: Deployment): strin
   ];
 }
 
-export function undoPlanLines({ target, steps, notes }: UndoPlan): string[] {
+export function undoPlanLines({ target, steps, notes, stops }: UndoPlan): string[] {
   const { stack, number, startedAt, author, message } = target;
   const changing = steps.filter(({ action }) => action !== 'keep');
   const lines = columns(changing.map((step) => [titleOf(stack, step), step.action]));
@@ -98,6 +107,14 @@ export function undoPlanLines({ target, steps, notes }: UndoPlan): string[] {
     `${stack}: back to deployment ${number} of ${shownTime(startedAt)} UTC by ${author}${message ? ` (${message})` : ''}`,
     ...changing.flatMap(({ changes }, index) => [lines[index]!, ...changes.map(changeLine)]),
     ...notes,
+    ...(stops.length === 0
+      ? []
+      : [
+          `These services stop while the data is replaced: ${stops.map((name) => shortName(stack, name)).join(', ')}.`,
+        ]),
+    ...(steps.some(({ kind }) => kind === 'volume')
+      ? ['The replaced data is kept in new volumes on the same nodes.']
+      : []),
   ];
 }
 

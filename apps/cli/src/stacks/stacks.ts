@@ -84,6 +84,7 @@ export async function cancel(stack: string, { stopJobs }: { stopJobs: boolean })
 
 interface UndoOptions {
   to?: number;
+  withData: boolean;
   yes: boolean;
   dryRun: boolean;
   detach: boolean;
@@ -95,7 +96,8 @@ export async function undo(stack: string, options: UndoOptions): Promise<void> {
   const terminal = new Terminal(process.stdout);
   const params = { stack };
   if (!options.dryRun) await awaitTurn(api, stack, terminal);
-  const plan = await api.call('planStackUndo', { params, query: { to: options.to } });
+  const withData = options.withData || undefined;
+  const plan = await api.call('planStackUndo', { params, query: { to: options.to, withData } });
   if (plan.hasChanges) terminal.print(...undoPlanLines(plan));
   else
     terminal.print(
@@ -103,8 +105,18 @@ export async function undo(stack: string, options: UndoOptions): Promise<void> {
       ...plan.notes,
     );
   if (options.dryRun) return;
-  if (plan.hasChanges) await askWhetherToGoOn(options, 'Undo?');
-  const body = { ...origin(), to: plan.target.number, basedOn: plan.basedOn, message: options.message };
+  if (plan.hasChanges)
+    await askWhetherToGoOn(
+      options,
+      plan.steps.some(({ kind }) => kind === 'volume') ? 'Undo, and set these writes aside?' : 'Undo?',
+    );
+  const body = {
+    ...origin(),
+    to: plan.target.number,
+    withData,
+    basedOn: plan.basedOn,
+    message: options.message,
+  };
   const deployment = await throughOutage(() => api.call('undoStack', { params, body }));
   if (options.detach) reportDetached(deployment, terminal);
   else await watchToEnd(api, deployment, terminal);

@@ -98,15 +98,17 @@ class Progress {
   show({ stack, steps }: Deployment, isOver: boolean): void {
     for (const step of steps) this.#warn(step);
     const services = steps.filter(({ action }) => action !== 'remove');
-    const lines = columns(services.map((step) => [this.#nameOf(step.name), progressText(stack, step)]));
+    const titleOf = ({ kind, name }: Step): string =>
+      kind === 'volume' ? `volume ${name}` : this.#nameOf(name);
+    const lines = columns(services.map((step) => [titleOf(step), progressText(stack, step)]));
     const rows = services
       .map((step, index) => ({ step, line: lines[index]! }))
-      .filter(({ step }) => !isQuiet(step) || this.#printed.has(step.name));
+      .filter(({ step }) => !isQuiet(step) || this.#printed.has(titleOf(step)));
     const isLive = this.#terminal.canRedraw(services.length);
     if (isLive) this.#terminal.showLive(isOver ? [] : rows.map(({ line }) => line));
     for (const { step, line } of rows) {
-      if (isLive ? isOver : this.#printed.get(step.name) !== line) this.#terminal.print(line);
-      this.#printed.set(step.name, line);
+      if (isLive ? isOver : this.#printed.get(titleOf(step)) !== line) this.#terminal.print(line);
+      this.#printed.set(titleOf(step), line);
     }
     for (const { kind, name, text } of steps) {
       const line = `Removed ${kind} ${name}`;

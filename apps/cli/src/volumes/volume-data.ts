@@ -22,6 +22,7 @@ const roles = {
   'stand-in': 'what a task wrote while it was away from its data',
   moved: 'the copy from before a move or restore',
   replaced: 'the data from before the last restore',
+  snapshot: 'a snapshot from before a deployment',
 };
 
 export function describeCopy({

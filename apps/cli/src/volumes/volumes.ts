@@ -107,6 +107,8 @@ export async function forgetVolume(name: string, { yes }: { yes: boolean }): Pro
   if (data !== undefined && (copies.length > 0 || data.backup !== undefined)) {
     console.log(`Tasks may then start with an empty volume ${name}${copies.length > 0 ? ', without:' : '.'}`);
     for (const copy of copies) console.log(`  ${describeCopy(copy)}`);
+    for (const copy of data.copies)
+      if (copy.role === 'snapshot') console.log(`There is also ${describeCopy(copy)}.`);
     console.log(backupLines(data, Date.now()).join('\n'));
     await askOnTerminal(yes);
   }

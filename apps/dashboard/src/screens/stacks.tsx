@@ -6,7 +6,7 @@ import { Action } from '../components/action.js';
 import { ask, notifyFailure } from '../components/dialog.js';
 import { Badge, Empty, Missing, Page, Time, type State } from '../components/parts.js';
 import { Table, TwoLines, type Column } from '../components/table.js';
-import { counted, sentence } from '../format.js';
+import { bytes, counted, sentence } from '../format.js';
 import { href } from '../shell/router.js';
 
 type Stack = Operations['listStacks']['response']['items'][number];
@@ -103,8 +103,20 @@ export function StackScreen({ name }: { name: string }) {
 
 function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: string | false }) {
   const { deployment, isLatest, refusal } = props;
-  const { stack, number, kind, state, startedAt, author, restores, commit, message, reason, notes } =
-    deployment;
+  const {
+    stack,
+    number,
+    kind,
+    state,
+    startedAt,
+    author,
+    restores,
+    commit,
+    message,
+    reason,
+    notes,
+    snapshot,
+  } = deployment;
   return (
     <li class={`card padded ${states[state].tone}`}>
       <div class="section-head">
@@ -119,6 +131,15 @@ function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: stri
         <div class="actions">
           {(state === 'running' || state === 'waiting') && (
             <Action label="Cancel" icon="stop" needs="deployer" run={() => askToCancel(deployment)} />
+          )}
+          {snapshot?.dataOf !== undefined && (
+            <Action
+              label="Undo with data"
+              icon="undo"
+              needs="deployer"
+              refusal={refusal}
+              run={() => askToUndo(stack, snapshot.dataOf, true)}
+            />
           )}
           {state === 'succeeded' && !isLatest && (
             <Action
@@ -138,6 +159,11 @@ function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: stri
       ) : (
         <Changes steps={deployment.steps} notes={notes} />
       )}
+      {snapshot?.copies.map(({ name, node, sizeBytes }) => (
+        <p key={name} class="muted">
+          Kept: {name} on {node}, {bytes(sizeBytes)}
+        </p>
+      ))}
     </li>
   );
 }
@@ -182,19 +208,22 @@ function Changes({ steps, notes }: { steps: readonly Step[]; notes: readonly str
   );
 }
 
-function askToUndo(stack: string, to?: number): void {
+function askToUndo(stack: string, to?: number, withData?: true): void {
   const params = { stack };
-  api.call('planStackUndo', { params, query: { to } }).then(
-    ({ target, basedOn, steps, notes }) =>
+  api.call('planStackUndo', { params, query: { to, withData } }).then(
+    ({ target, basedOn, steps, notes, stops }) =>
       ask({
         title: `Return ${stack} to deployment ${target.number}?`,
-        text: 'No job runs again, and the data stays as it is.',
+        text:
+          stops.length === 0
+            ? 'No job runs again, and named volumes stay as they are.'
+            : `The data goes back too, and the replaced data is kept. These services stop meanwhile: ${stops.join(', ')}.`,
         field: <Changes steps={steps} notes={notes} />,
         confirm: 'Undo',
         isDestructive: true,
         run: () =>
           api
-            .call('undoStack', { params, body: { to: target.number, basedOn } })
+            .call('undoStack', { params, body: { to: target.number, basedOn, withData } })
             .then(() => `Returning ${stack} to deployment ${target.number}`),
       }),
     notifyFailure,

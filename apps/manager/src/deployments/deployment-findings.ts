@@ -1,6 +1,8 @@
 /** Reports failed deployments for `enxame status` and the alerts. Pure. */
 import type { ClusterView } from '#libs/model';
+import { lostVolumes } from '#libs/orchestrator';
 import { about, problem, type Identified } from '#libs/status';
+import { finishCommand } from './data-undo.js';
 import { historyOf, latestDeployments } from './deployment-table.js';
 import { failureOf } from './describe-deployment.js';
 import { servicesOf } from './stack-content.js';
@@ -15,6 +17,11 @@ export function deploymentFindings(view: ClusterView): Identified[] {
       ({ revisionId }) => (view.revisions.get(revisionId)?.version ?? 0) > row.version,
     );
     if (services.length === 0 || isTakenOver) return [];
+    if (row.data?.volumes.some(({ name }) => lostVolumes.rows(view).get(name)?.command)) {
+      const found = problem(failureOf(row), `${finishCommand(row)}   # to finish it`);
+      const details = ['The data may be partly restored, so the tasks that mount it stay stopped.'];
+      return about('deployment', { type: 'stack', name: stack }, { ...found, details, stack });
+    }
     const canUndo = historyOf(view, stack).some(({ state }) => state === 'succeeded');
     const found = problem(
       failureOf(row),

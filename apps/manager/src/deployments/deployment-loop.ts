@@ -6,7 +6,7 @@ import { clockToken, idSourceToken, leaderStoreToken, logToken } from '../api/ed
 import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { deployments, historyOf, isOpen, latestDeployments } from './deployment-table.js';
-import { isAbandoned } from './history.js';
+import { detachSnapshots, isAbandoned } from './history.js';
 import { planDeployment, type Watches } from './plan-deployment.js';
 
 const restMs = 20;
@@ -83,9 +83,10 @@ export class DeploymentLoop extends LeaderLoop {
       .filter(
         (row) => !isOpen(row) && nowMs - row.updatedAtMs > sweepMs && isAbandoned(view, row.stack, nowMs),
       )
-      .flatMap(({ stack }) =>
-        historyOf(view, stack).map(({ id, version }) => deployments.delete(id, version)),
-      );
+      .flatMap(({ stack }) => [
+        ...historyOf(view, stack).map(({ id, version }) => deployments.delete(id, version)),
+        ...detachSnapshots(view, stack),
+      ]);
     if (changes.length > 0) await this.store.propose(changes);
   }
 }

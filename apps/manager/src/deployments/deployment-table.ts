@@ -9,6 +9,7 @@ import {
   type RegistryAuth,
   type ServiceSpec,
 } from '#libs/model';
+import type { NodeReference } from '#libs/orchestrator';
 import type { Access } from '../api/routing/index.js';
 
 /** `waiting` means that only a promotion is missing. The last four states are final. */
@@ -87,6 +88,32 @@ export interface Step {
   warnings?: string[];
 }
 
+export const dataActions = ['snapshot', 'restore'] as const;
+
+export interface DataVolume {
+  name: string;
+  /** The result for this volume. */
+  text?: string;
+  /** Stored before the swap, and as a label of the new volume. Without `isRestored`, the swap's outcome is unknown. */
+  swapId?: string;
+  isRestored?: true;
+  replaced?: { name: string; node: NodeReference };
+}
+
+/** The step that takes or restores a snapshot. No other step starts until it is done. */
+export interface DataStep {
+  action: (typeof dataActions)[number];
+  state: Extract<StepState, 'running' | 'done' | 'failed' | 'cancelled'>;
+  text: string;
+  volumes: DataVolume[];
+  snapshotId?: string;
+  /** The services that stop for a restore, from when `isStopping` is set. */
+  stops: string[];
+  isStopping?: true;
+  /** The deployment's notes that announce this step. They are dropped if it does not succeed. */
+  announcements?: string[];
+}
+
 export interface DeployedService {
   spec: ServiceSpec;
   after: Dependency[];
@@ -136,6 +163,7 @@ export interface Deployment extends ObjectMeta {
   notes: string[];
   content: StackContent;
   changes: ServiceChanges[];
+  data?: DataStep;
   steps: Step[];
 }
 

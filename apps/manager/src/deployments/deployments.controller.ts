@@ -1,10 +1,12 @@
 import { EnxameError, invalidArgument, type ClusterStore, type IdSource } from '#libs/model';
+import { keptSnapshots } from '#libs/orchestrator';
 import { Body, Controller, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { clockToken, idSourceToken, storeToken } from '../api/edge/providers.js';
 import { authorOf, Caller, Operation, Permission, stacksWithin, type Access } from '../api/routing/index.js';
 import type { Clock } from '../clock.js';
 import type { WriteContext } from '../services/service-changes.js';
+import { mustFinish } from './data-undo.js';
 import { deployments, historyOf, isOpen, type Deployment } from './deployment-table.js';
 import {
   CancelRequestDto,
@@ -18,10 +20,17 @@ import {
   StackUndoRequestDto,
   type OriginDto,
 } from './deployments.dto.js';
-import { presentDeployment, presentStacks, presentSteps, presentSummary } from './deployments.presenter.js';
+import {
+  presentDeployment,
+  presentSnapshot,
+  presentStacks,
+  presentSteps,
+  presentSummary,
+} from './deployments.presenter.js';
 import { noDeployment, requireTurn } from './history.js';
 import { planSubmission, type Submission } from './plan-submission.js';
 import { planUndo } from './plan-undo.js';
+import { snapshotFor } from './snapshot-rules.js';
 
 const servicesMax = 500;
 const textLengthMax = { message: 1_000, client: 100, requestId: 100, commit: 100 };
@@ -46,7 +55,11 @@ export class DeploymentsController {
   @Operation({ summary: "List a stack's last deployments", response: DeploymentListDto })
   listDeployments(@Caller() access: Access, @Param('stack') stack: string): DeploymentListDto {
     requireStack(access, stack);
-    return { items: historyOf(this.store.view(), stack).map((row) => presentDeployment(access, row)) };
+    return {
+      items: historyOf(this.store.view(), stack).map((row) =>
+        presentDeployment(access, this.store.view(), row),
+      ),
+    };
   }
 
   @Post(':stack/deployments')
@@ -86,7 +99,7 @@ export class DeploymentsController {
       if (row === undefined || !isOpen(row)) return true;
       return version === undefined ? row.state !== 'running' : row.version > version;
     });
-    return presentDeployment(access, this.#find(access, stack, String(number)));
+    return presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));
   }
 
   @Post(':stack/deployments/:number/cancel')
@@ -110,10 +123,15 @@ export class DeploymentsController {
           'failed-precondition',
           `deployment ${number} of ${stack} has already ended (${row.state})`,
         );
+      if (mustFinish(row))
+        throw new EnxameError(
+          'failed-precondition',
+          `deployment ${number} of ${stack} has begun to replace data, and cannot be cancelled until the services are back at the matching version`,
+        );
       const cancel = { by: authorOf(access), stopsJobs: stopJobs || row.cancel?.stopsJobs === true };
       return [deployments.patch(row, { state: 'running', cancel })];
     });
-    return presentDeployment(access, this.#find(access, stack, number));
+    return presentDeployment(access, this.store.view(), this.#find(access, stack, number));
   }
 
   @Get(':stack/undo')
@@ -122,14 +140,20 @@ export class DeploymentsController {
   planStackUndo(
     @Caller() access: Access,
     @Param('stack') stack: string,
-    @Query() { to }: StackUndoQueryDto,
+    @Query() { to, withData }: StackUndoQueryDto,
   ): StackUndoPlanDto {
     requireStack(access, stack);
-    const { record, target, hasChanges } = planUndo(this.#context(access), stack, { to });
+    const context = this.#context(access);
+    const { view } = context;
+    const { record, target, hasChanges } = planUndo(context, stack, { to, withData });
     return {
       target: presentSummary(target),
       basedOn: record.number - 1,
       hasChanges,
+      snapshot: presentSnapshot(
+        snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), target.number),
+      ),
+      stops: record.data?.stops ?? [],
       notes: record.notes,
       steps: presentSteps(access, record),
     };
@@ -174,7 +198,7 @@ export class DeploymentsController {
         if (number !== undefined) requireTurn(this.store.view(), stack, request);
         throw error;
       });
-    return presentDeployment(access, this.#find(access, stack, String(number)));
+    return presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));
   }
 
   #find(access: Access, stack: string, reference: string): Readonly<Deployment> {

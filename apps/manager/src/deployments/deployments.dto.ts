@@ -1,11 +1,13 @@
 import { Field } from '../api/routing/index.js';
 import {
+  dataActions,
   deploymentKinds,
   deploymentStates,
   failureActions,
   objectKinds,
   stepActions,
   stepStates,
+  type DataStep,
   type Deployment,
   type Step,
 } from './deployment-table.js';
@@ -86,17 +88,27 @@ export class DeploymentRequestDto extends OriginDto {
   })
   onFailure?: Deployment['onFailure'];
   @Field('string', { optional, description: 'The commit that is deployed' }) commit?: string;
+  @Field('boolean', {
+    optional,
+    description:
+      "First take a snapshot of the stack's pinned volumes, and deploy nothing if that fails. Default: as the label enxame.snapshot says",
+  })
+  snapshot?: boolean;
 }
 
+const undoWithData =
+  'Also restore the snapshot that has the data of that deployment. The replaced data is kept';
 const undoTo =
   'The deployment to return to. Default: the last different one that succeeded or, after an undo, the same one again';
 
 export class StackUndoRequestDto extends OriginDto {
   @Field('integer', { optional, min: 1, description: undoTo }) to?: number;
+  @Field('boolean', { optional, description: undoWithData }) withData?: boolean;
 }
 
 export class StackUndoQueryDto {
   @Field('integer', { optional, min: 1, description: undoTo }) to?: number;
+  @Field('boolean', { optional, description: undoWithData }) withData?: boolean;
 }
 
 export class CancelRequestDto {
@@ -136,9 +148,9 @@ export class StepChangeDto {
 }
 
 export class DeploymentStepDto {
-  @Field('string', { values: objectKinds }) kind!: Step['kind'];
+  @Field('string', { values: [...objectKinds, 'volume'] }) kind!: Step['kind'] | 'volume';
   @Field('string') name!: string;
-  @Field('string', { values: stepActions }) action!: Step['action'];
+  @Field('string', { values: [...stepActions, ...dataActions] }) action!: Step['action'] | DataStep['action'];
   @Field('string', {
     values: stepStates,
     description:
@@ -180,6 +192,24 @@ export class DeploymentSummaryDto {
   undoneBy?: number;
 }
 
+export class SnapshotCopyDto {
+  @Field('string') volume!: string;
+  @Field('string', { description: 'The name of the volume that holds the copy' }) name!: string;
+  @Field('string') node!: string;
+  @Field('integer', { description: 'A reflink shares most of this space with the original' })
+  sizeBytes!: number;
+}
+
+export class StackSnapshotDto {
+  @Field('string', { description: 'In RFC 3339 format' }) takenAt!: string;
+  @Field('integer', {
+    optional,
+    description: 'The deployment whose data it has, which an undo can return to',
+  })
+  dataOf?: number;
+  @Field([SnapshotCopyDto]) copies!: SnapshotCopyDto[];
+}
+
 export class DeploymentDto extends DeploymentSummaryDto {
   @Field('integer', { description: 'Increases with every change' }) version!: number;
   @Field('string', { values: failureActions }) onFailure!: Deployment['onFailure'];
@@ -187,6 +217,8 @@ export class DeploymentDto extends DeploymentSummaryDto {
   @Field(['string'], { description: 'What the user should know, such as that data stays migrated' })
   notes!: string[];
   @Field([DeploymentStepDto]) steps!: DeploymentStepDto[];
+  @Field(StackSnapshotDto, { optional, description: 'The snapshot that it took first, while that is kept' })
+  snapshot?: StackSnapshotDto;
 }
 
 export class DeploymentListDto {
@@ -199,6 +231,12 @@ export class StackUndoPlanDto {
   @Field('integer', { description: 'Pass it to the undo, so that it fails if the plan is out of date' })
   basedOn!: number;
   @Field('boolean', { description: 'False if the stack is already there' }) hasChanges!: boolean;
+  @Field(StackSnapshotDto, {
+    optional,
+    description: 'The snapshot that `withData` restores, if there is one',
+  })
+  snapshot?: StackSnapshotDto;
+  @Field(['string'], { description: 'The services that stop while the data is replaced' }) stops!: string[];
   @Field(['string']) notes!: string[];
   @Field([DeploymentStepDto]) steps!: DeploymentStepDto[];
 }

@@ -2,11 +2,18 @@
 import { Inject, Module } from '@nestjs/common';
 import { HealthModule } from '../health/health.module.js';
 import { ProblemWatch } from '../health/problem-watch.js';
+import { VolumesModule } from '../volumes/volumes.module.js';
+import { DataRunner } from './data-runner.js';
 import { DeploymentLoop } from './deployment-loop.js';
 import { deploymentFindings } from './deployment-findings.js';
 import { DeploymentsController } from './deployments.controller.js';
+import { SnapshotRemover } from './snapshot-remover.js';
 
-@Module({ imports: [HealthModule], controllers: [DeploymentsController], providers: [DeploymentLoop] })
+@Module({
+  imports: [HealthModule, VolumesModule],
+  controllers: [DeploymentsController],
+  providers: [DataRunner, DeploymentLoop, SnapshotRemover],
+})
 export class DeploymentsModule {
   constructor(@Inject(ProblemWatch) watch: ProblemWatch) {
     watch.addSource(deploymentFindings);

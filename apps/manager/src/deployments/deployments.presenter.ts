@@ -1,8 +1,21 @@
 /** Deployments as the API shows them: without specs and registry logins. */
 import { isCommandRun, stackLabel, type ClusterView } from '#libs/model';
+import { keptSnapshots, type StackSnapshot } from '#libs/orchestrator';
 import { seesValues, type Access } from '../api/routing/index.js';
-import { isOpen, latestDeployments, type Deployment, type NewDeployment } from './deployment-table.js';
-import type { DeploymentDto, DeploymentStepDto, DeploymentSummaryDto, StackDto } from './deployments.dto.js';
+import {
+  isOpen,
+  latestDeployments,
+  type DataStep,
+  type Deployment,
+  type NewDeployment,
+} from './deployment-table.js';
+import type {
+  DeploymentDto,
+  DeploymentStepDto,
+  DeploymentSummaryDto,
+  StackDto,
+  StackSnapshotDto,
+} from './deployments.dto.js';
 
 export function presentSummary(row: Readonly<Deployment>): DeploymentSummaryDto {
   const { stack, number, kind, state, reason, author, message, commit, restores, causedBy, undoneBy } = row;
@@ -23,17 +36,50 @@ export function presentSummary(row: Readonly<Deployment>): DeploymentSummaryDto 
   };
 }
 
-export function presentDeployment(access: Access, row: Readonly<Deployment>): DeploymentDto {
+export function presentDeployment(
+  access: Access,
+  view: ClusterView,
+  row: Readonly<Deployment>,
+): DeploymentDto {
   const { version, onFailure, cancel, notes } = row;
   const steps = presentSteps(access, row);
-  return { ...presentSummary(row), version, onFailure, cancelledBy: cancel?.by, notes, steps };
+  const snapshot = presentSnapshot(
+    keptSnapshots(view, row.stack).find(({ takenBy }) => takenBy === row.number),
+  );
+  return { ...presentSummary(row), version, onFailure, cancelledBy: cancel?.by, notes, steps, snapshot };
+}
+
+export function presentSnapshot(row: Readonly<StackSnapshot> | undefined): StackSnapshotDto | undefined {
+  return (
+    row && {
+      takenAt: new Date(row.takenAtMs).toISOString(),
+      dataOf: row.dataOf,
+      copies: row.copies
+        .filter(({ isRemoved }) => !isRemoved)
+        .map(({ volume, name, node, sizeBytes }) => ({ volume, name, node: node.hostname, sizeBytes })),
+    }
+  );
+}
+
+/** The data step appears as one step for each volume. */
+function presentData({ action, state, text, volumes }: DataStep): DeploymentStepDto[] {
+  return volumes.map(({ name, text: result }) => ({
+    kind: 'volume',
+    name,
+    action,
+    state: result === undefined ? state : 'done',
+    text: result ?? text,
+    isJob: false,
+    warnings: [],
+    changes: [],
+  }));
 }
 
 export function presentSteps(
   access: Access,
-  { steps, changes }: Pick<NewDeployment, 'steps' | 'changes'>,
+  { steps, changes, data }: Pick<NewDeployment, 'steps' | 'changes' | 'data'>,
 ): DeploymentStepDto[] {
-  return steps.map(({ kind, name, action, state, text, isJob = false, rolloutId, warnings = [] }) => {
+  const shown = steps.map(({ kind, name, action, state, text, isJob = false, rolloutId, warnings = [] }) => {
     const { differences = [], overwrites = [] } =
       changes.find((each) => kind === 'service' && each.name === name) ?? {};
     return {
@@ -54,6 +100,7 @@ export function presentSteps(
       })),
     };
   });
+  return [...(data ? presentData(data) : []), ...shown];
 }
 
 export function presentStacks(access: Access, view: ClusterView): StackDto[] {

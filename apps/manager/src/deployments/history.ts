@@ -1,5 +1,6 @@
 /** Adds a deployment to a stack's history, and chooses the target of an undo. Pure. */
-import { EnxameError, features, managersWithout, type ClusterView } from '#libs/model';
+import { EnxameError, features, managersWithout, type Change, type ClusterView } from '#libs/model';
+import { keptSnapshots, stackSnapshots } from '#libs/orchestrator';
 import { authorOf } from '../api/routing/index.js';
 import {
   deployments,
@@ -80,9 +81,20 @@ export function addRecord(
         ? deployments.patch(row, { state: 'replaced', reason, steps: row.steps.map(closed) })
         : [];
     }),
+    ...(isAfresh ? detachSnapshots(view, stack) : []),
     deployments.put(record),
   ]);
   return record;
+}
+
+/**
+ * Unlinks a stack's snapshots from its history, whose numbers may be used again. They stay, like the stack's volumes,
+ * until newer ones push them out.
+ */
+export function detachSnapshots(view: ClusterView, stack: string): Change[] {
+  return keptSnapshots(view, stack).map((row) =>
+    stackSnapshots.patch(row, { takenBy: undefined, dataOf: undefined }),
+  );
 }
 
 /** True if the stack was removed on purpose. A deployment that removes a service and then fails can empty it too, and needs its undo. */
@@ -112,11 +124,14 @@ function worthKeeping(view: ClusterView, history: History, next: NewDeployment):
     history.findLast(({ state }) => state === 'succeeded'),
     lastOtherSuccess(view, history, next),
     history.find(({ number }) => number === next.restores),
+    ...keptSnapshots(view, next.stack).flatMap(({ dataOf, takenBy }) =>
+      history.filter(({ number }) => number === dataOf || number === takenBy),
+    ),
   ];
   return history.filter((row, index) => index > history.length - recordsMax || needed.includes(row));
 }
 
-function lastOtherSuccess(
+export function lastOtherSuccess(
   view: ClusterView,
   history: History,
   { content }: Pick<Deployment, 'content'>,

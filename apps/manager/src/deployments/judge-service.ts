@@ -15,6 +15,7 @@ import {
 } from '#libs/model';
 import {
   findRollout,
+  holdOn,
   isScheduled,
   latestRollout,
   noNodeReason,
@@ -156,7 +157,7 @@ function leftBehind(view: ClusterView, service: Readonly<Service>): string {
 
 function blockageOf(view: ClusterView, service: Readonly<Service>): string | undefined {
   return liveTasks(view, service)
-    .filter(({ status }) => status.state !== 'running')
+    .filter((task) => task.status.state !== 'running' && holdOn(view, task) === undefined)
     .map(({ status, waitsFor }) => status.error || waitsFor)
     .find(Boolean);
 }

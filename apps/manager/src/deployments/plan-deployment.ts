@@ -7,6 +7,7 @@ import { isScheduled } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { rootAccess } from '../api/routing/index.js';
 import { accessOfToken } from '../tokens/policy/token-policy.js';
+import { planHolds } from './data-undo.js';
 import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService } from './judge-service.js';
@@ -29,13 +30,15 @@ const blockedMsMax = 60_000;
 const progressMs = 200;
 const jobWait = 'its running task to end';
 
-type Fields = Partial<Pick<Deployment, 'steps' | 'state' | 'reason' | 'notes' | 'undoneBy'>>;
+type Fields = Partial<Pick<Deployment, 'steps' | 'state' | 'reason' | 'notes' | 'undoneBy' | 'data'>>;
 
 export function planDeployment(
   input: DeploymentInput,
   deployment: Readonly<Deployment>,
   earlier: Watches,
 ): { changes: Change[]; watches: Watches } {
+  if (deployment.data !== undefined && deployment.data.state !== 'done')
+    return { changes: awaitData(input.view, deployment), watches: earlier };
   const { token, role, stacks } = deployment.caller;
   const access = token
     ? accessOfToken({ ...token, role, stacks: stacks?.slice() }, () => input.view)
@@ -63,12 +66,32 @@ export function planDeployment(
   const isSame = (shown: (step: Step) => unknown): boolean =>
     isDeepStrictEqual(deployment.steps.map(shown), steps.map(shown));
   const isRecent = Math.abs(input.nowMs - deployment.updatedAtMs) < progressMs;
-  if (fields.state === deployment.state && transaction.changes.length === 0)
+  const holds = planHolds(transaction.view, { ...deployment, ...fields });
+  if (fields.state === deployment.state && transaction.changes.length + holds.length === 0)
     if (isSame(({ state, text, warnings }) => [state, isRecent || text, warnings]))
       return { changes: [], watches };
   if (fields.state === 'failed' && deployment.onFailure === 'rollback')
     return { changes: withUndo(transaction, deployment, fields), watches };
-  return { changes: [...transaction.changes, deployments.patch(deployment, fields)], watches };
+  return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
+}
+
+/** The `DataRunner` carries out the data step. This only ends the deployment if that step fails or is cancelled. */
+function awaitData(view: ClusterView, deployment: Readonly<Deployment>): Change[] {
+  const { cancel: request, data, steps } = deployment;
+  if (data!.state === 'running' && request === undefined) return [];
+  const fields: Fields =
+    data!.state === 'failed'
+      ? { state: 'failed', reason: data!.text }
+      : {
+          state: 'cancelled',
+          reason: `cancelled by ${request!.by}`,
+          data: { ...data!, state: 'cancelled', text: 'cancelled' },
+        };
+  const notes = deployment.notes.filter((note) => !data!.announcements?.includes(note));
+  return [
+    ...planHolds(view, { ...deployment, ...fields }),
+    deployments.patch(deployment, { ...fields, notes, steps: steps.map(closed) }),
+  ];
 }
 
 const isWatched = ({ state }: Step): boolean => ['running', 'ready', 'waiting', 'failing'].includes(state);

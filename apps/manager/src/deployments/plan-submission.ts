@@ -38,6 +38,7 @@ import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './depl
 import { addRecord, requireTurn } from './history.js';
 import { isUp } from './judge-service.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
+import { planSnapshot } from './snapshot-rules.js';
 import {
   contentOf,
   differencesOf,
@@ -98,6 +99,8 @@ export function planSubmission(
   const stays = (kind: Step['kind'], name: string): boolean =>
     !steps.some((step) => step.kind === kind && step.name === name);
   const present = contentOf(view, stack);
+  const others = present.services.filter(({ spec }) => stays('service', spec.Name));
+  const specs = [...services, ...others].map(({ spec }) => spec);
   const record = addRecord(
     transaction,
     before,
@@ -108,15 +111,10 @@ export function planSubmission(
       message: request.message,
       commit: request.commit,
       onFailure: request.onFailure ?? 'stop',
-      notes: [],
+      ...planSnapshot(transaction.context, { stack, snapshot: request.snapshot, specs, steps }),
       steps,
       content: {
-        services: [
-          ...services,
-          ...present.services
-            .filter(({ spec }) => stays('service', spec.Name))
-            .map((service) => lastProven(view, service)),
-        ],
+        services: [...services, ...others.map((service) => lastProven(view, service))],
         networks: present.networks.filter(({ spec }) => stays('network', spec.Name)),
         payloads: present.payloads.filter(({ kind, name }) => stays(kind, name)),
       },

@@ -11,6 +11,7 @@ import {
 import {
   dependenciesOf,
   findDependency,
+  keptSnapshots,
   latestRollout,
   stableVersion,
   withKeptLabelsOf,
@@ -19,7 +20,8 @@ import type { NetworkCreateDto } from '../networks/network-create.dto.js';
 import { admitNetwork } from '../networks/network-rules.js';
 import { newVersionChanges } from '../secrets-and-configs/payload-versions.js';
 import { withPayloadIds } from '../services/admission/dry-run.js';
-import type { WriteContext } from '../services/service-changes.js';
+import { planRemoval, type WriteContext } from '../services/service-changes.js';
+import { finishCommand, planDataUndo, restoreStep } from './data-undo.js';
 import {
   historyOf,
   type DeployedService,
@@ -30,8 +32,10 @@ import {
 } from './deployment-table.js';
 import { addRecord, requireTurn, undoTarget, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
+import { mountNotes } from './mount-notes.js';
 import type { Submission } from './plan-submission.js';
 import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
+import { snapshotFor } from './snapshot-rules.js';
 import { contentOf, differencesOf, isPartOf, loginOf, runsOnce } from './stack-content.js';
 import { Transaction } from './transaction.js';
 import { withUndoOrder } from './undo-order.js';
@@ -39,6 +43,7 @@ import { withUndoOrder } from './undo-order.js';
 export interface UndoRequest extends Origin {
   to?: number;
   message?: string;
+  withData?: boolean;
   /** The failed deployment, if this undo is automatic. */
   cause?: Readonly<Deployment>;
 }
@@ -57,7 +62,9 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   // specs.
   const { content } = since.at(-1)?.restores === target.number ? since.at(-1)! : target;
   const transaction = new Transaction(context);
-  const notes = migrationNotes(since);
+  const dataUndo = request.withData ? planDataUndo(context, target) : undefined;
+  const staleJobs = dataUndo?.jobs ?? [];
+  const notes = dataUndo ? [...dataUndo.notes] : migrationNotes(before, target, since);
   const networkIds = restoreNetworks(transaction, stack, content, notes);
   restorePayloads(transaction, stack, content, notes);
   const hasPrepared = transaction.changes.length > 0;
@@ -73,15 +80,20 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
       ),
     );
   const jobs = content.services.filter(({ spec }) => runsOnce(view, spec));
+  const withoutJobs = new Transaction(transaction.context);
+  for (const job of staleJobs) withoutJobs.add(planRemoval(withoutJobs.context, job));
   const wanted = content.services
     .filter(
       (service) => !jobs.includes(service) && !service.isUnproven && isCovered('service', service.spec.Name),
     )
-    .map((service) => ({ ...service, spec: restoredSpec(view, service.spec, networkIds, jobs) }));
+    .map((service) => ({ ...service, spec: restoredSpec(withoutJobs.view, service.spec, networkIds, jobs) }));
   if (request.cause !== undefined) wanted.push(...releasedFromJobs(view, content, wanted, jobs));
-  const removals = surplus(view, stack, content, networkIds, wanted).filter(({ kind, name }) =>
-    isCovered(kind, name),
-  );
+  const removals = [
+    ...staleJobs.map(({ id, spec }) => removalStep('service', spec.Name, id, true)),
+    ...surplus(withoutJobs.view, stack, content, networkIds, wanted).filter(({ kind, name }) =>
+      isCovered(kind, name),
+    ),
+  ];
   const stepsFor = (services: readonly DeployedService[]): Step[] => [
     ...removals.filter(({ stage }) => stage === 'make-way'),
     ...inOrder(
@@ -90,12 +102,15 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
         services.map((service) => serviceStep(view, stack, service)),
         services,
         [target, ...since].flatMap((row) => row.content.services),
+        Boolean(dataUndo?.volumes.length),
       ),
     ),
     ...removals.filter(({ stage }) => stage === 'prune'),
   ];
   const services = tryOut(transaction, 'undo', stepsFor(wanted), wanted);
   const steps = stepsFor(services);
+  notes.push(...mountNotes(view, steps, services));
+  const data = dataUndo && restoreStep(view, dataUndo, steps);
   const record = addRecord(
     transaction,
     before,
@@ -109,6 +124,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
       commit: target.commit,
       onFailure: 'stop',
       notes,
+      data,
       steps,
       content: {
         ...content,
@@ -120,18 +136,27 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
     },
     request,
   );
-  const hasChanges = hasPrepared || steps.some(({ action }) => action !== 'keep');
+  const hasChanges = hasPrepared || data !== undefined || steps.some(({ action }) => action !== 'keep');
   return { record, changes: transaction.changes, target, hasChanges };
 }
 
-function migrationNotes(since: readonly Readonly<Deployment>[]): string[] {
+function migrationNotes(
+  view: ClusterView,
+  { stack, number }: Readonly<Deployment>,
+  since: readonly Readonly<Deployment>[],
+): string[] {
+  const restored = since.findLastIndex(({ restores, data }) => restores === number && data?.state === 'done');
   const jobs = since
+    .slice(restored + 1)
     .flatMap(({ steps }) => steps)
     .filter(({ isJob, hasWritten }) => isJob && hasWritten)
     .map(({ name }) => name);
-  return [...new Set(jobs)].map(
+  const notes = [...new Set(jobs)].map(
     (name) => `Job ${name} has run since then. The data stays migrated: an undo does not change it.`,
   );
+  if (notes.length > 0 && snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), number))
+    notes.push(`To bring the data back too, run: ${finishCommand({ stack, restores: number })}`);
+  return notes;
 }
 
 /** Recreates missing networks. Returns a map from each network's recorded ID to its current ID. */

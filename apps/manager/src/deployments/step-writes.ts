@@ -55,16 +55,22 @@ function attempt(
   }
 }
 
-function startService(transaction: Transaction, { kind, content }: Readonly<Deployment>, step: Step): Step {
+function startService(
+  transaction: Transaction,
+  { kind, content, data }: Readonly<Deployment>,
+  step: Step,
+): Step {
   const live = transaction.view.serviceByName(step.name);
-  if (live?.id !== step.objectId || (live && fingerprintOf(live.spec)) !== step.fingerprint)
+  const isChanged = live?.id !== step.objectId || (live && fingerprintOf(live.spec)) !== step.fingerprint;
+  // Once the data is back, only the old spec fits it, whatever has happened to the service meanwhile.
+  if (isChanged && data?.action !== 'restore')
     return {
       ...step,
       state: 'refused',
       text: `service ${step.name} was changed by somebody else`,
       isOverridden: true,
     };
-  if (live && step.action === 'keep' && !needsAnotherTry(transaction.view, live))
+  if (live && step.action === 'keep' && !isChanged && !needsAnotherTry(transaction.view, live))
     return { ...step, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
   const service = content.services.find(({ spec }) => spec.Name === step.name)!;
   const { spec, warnings, rolloutId } = writeService(transaction, kind, service);

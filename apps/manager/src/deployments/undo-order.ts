@@ -10,14 +10,16 @@ import { isUp } from './judge-service.js';
 
 /**
  * `versions` lists the stack's services in the undone deployments and in the target. Only their dependencies are used.
+ * `restarts`: the stack stops for a restore, so every service starts after its dependencies.
  */
 export function withUndoOrder(
   view: ClusterView,
   steps: readonly Step[],
   wanted: readonly DeployedService[],
   versions: readonly DeployedService[],
+  restarts: boolean,
 ): Step[] {
-  const changing = steps.filter(({ action }) => action !== 'keep');
+  const changing = steps.filter(({ action }) => restarts || action !== 'keep');
   const after = new Map<string, Dependency[]>(steps.map(({ name }) => [name, []]));
   /** An earlier rule wins over a later one that contradicts it. */
   const order = (isBefore: (first: Step, second: Step) => boolean, isRequired: boolean): void => {
@@ -37,7 +39,7 @@ export function withUndoOrder(
   const down = new Set(
     changing.filter(({ name }) => {
       const live = view.serviceByName(name);
-      return live === undefined || !isUp(view, live);
+      return restarts || live === undefined || !isUp(view, live);
     }),
   );
 

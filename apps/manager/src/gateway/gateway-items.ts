@@ -4,7 +4,7 @@
  */
 import { RouteTable, type EndpointsItem, type GatewayItem, type RoutesItem } from '#libs/gateway';
 import { settingsOf, type AppliedChange, type ClusterView, type ServiceId } from '#libs/model';
-import { volumeLocks, volumeMoves } from '#libs/orchestrator';
+import { heldServices, volumeLocks, volumeMoves } from '#libs/orchestrator';
 import { mayBalanceTo } from '../sessions/assignment-items.js';
 import type { ItemKind } from '../sessions/index.js';
 import { newRouteTable, readingOf, settle } from './cluster-routes.js';
@@ -122,7 +122,8 @@ export function gatewayItemKinds(): ItemKind[] {
         (isServing(before) || isServing(after) || unserved.has((after ?? before)!.serviceId))
       )
         ofService((after ?? before)!.serviceId);
-      if (name === volumeLocks.name || name === volumeMoves.name) unserved.forEach(ofService);
+      if (name === volumeLocks.name || name === volumeMoves.name || name === heldServices.name)
+        unserved.forEach(ofService);
       if (
         name === 'nodes' &&
         (mayBalanceTo(before) !== mayBalanceTo(after) || before?.status.address !== after?.status.address)

@@ -3,7 +3,7 @@
  * planned gap. Pure.
  */
 import { isTerminal, isWanted, type ClusterView, type ServiceId, type Task } from '#libs/model';
-import { isHeldBy, lockHolding, moveHolding, volumeMoves } from '#libs/orchestrator';
+import { holdOn, isHeldBy, lockHolding, moveHolding, volumeMoves } from '#libs/orchestrator';
 import { mayBalanceTo } from '../sessions/assignment-items.js';
 
 /**
@@ -27,7 +27,7 @@ function isSuccessor(task: Readonly<Task>): boolean {
 
 function canStart(view: ClusterView, task: Readonly<Task>): boolean {
   // A restore or an import can take hours.
-  if (lockHolding(view, task) !== undefined) return false;
+  if ((lockHolding(view, task) ?? holdOn(view, task)) !== undefined) return false;
   const { state, error } = task.status;
   if (state !== 'pending') return task.nodeId === undefined || mayBalanceTo(view.nodes.get(task.nodeId));
   // An update stops a task before its successor has a node only if that makes room for the successor.

@@ -26,6 +26,7 @@ import {
   volumeHomes,
   volumeLocations,
   stopsTasks,
+  heldServices,
   lostVolumes,
   volumeLocks,
   volumeMoves,
@@ -221,6 +222,8 @@ export class Agenda {
       for (const id of servicesAffectedBy(view, (after ?? before)!.id)) this.#changed.add(id);
     for (const { before, after } of volumeMoves.changesIn({ changes }))
       if (stopsTasks(before) !== stopsTasks(after)) this.#noteAll(view);
+    for (const { before, after } of heldServices.changesIn({ changes }))
+      this.#changed.add((after ?? before)!.id as ServiceId);
     if (lostVolumes.changesIn({ changes }).length > 0) this.#noteAll(view);
     for (const { before, after } of volumeLocks.changesIn({ changes }))
       if (before?.stopsTasksOn?.join() !== after?.stopsTasksOn?.join()) this.#noteAll(view);

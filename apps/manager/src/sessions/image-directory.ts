@@ -8,7 +8,7 @@ import { deployments } from '../deployments/deployment-table.js';
 import { builtImagesOf, builtImagesOfDeployment } from './built-images.js';
 import { comparableReference, ImageLocations } from './image-locations.js';
 import { ImageTags } from './image-tags.js';
-import { neededVolumes } from './needed-volumes.js';
+import { neededVolumes, snapshotVolumes } from './needed-volumes.js';
 import { removableImages } from './removable-images.js';
 
 export interface ImageDirectoryOptions {
@@ -81,7 +81,7 @@ export class ImageDirectory {
     return {
       queryId,
       removableIds: removableImages(view, this.#locations, asker, images),
-      neededVolumes: neededVolumes(view, volumes),
+      neededVolumes: [...neededVolumes(view, volumes), ...snapshotVolumes(view, volumes)],
     };
   }
 

@@ -1,5 +1,6 @@
 /** Decides which of a node's unused volumes a prune must keep. Pure. */
 import type { ClusterView } from '#libs/model';
+import { stackSnapshots } from '#libs/orchestrator';
 
 /** A volume that is named after one task is never mounted by a later task. */
 const perTask = /\{\{[^}]*\.Task\.(ID|Name)\b/;
@@ -18,6 +19,12 @@ export function neededVolumes(
   }
   const templates = [...sources].filter((source) => source.includes('{{'));
   return names.filter((name) => sources.has(name) || templates.some((each) => mayExpandTo(each, name)));
+}
+
+/** The copies that belong to the snapshots of deployments. */
+export function snapshotVolumes(view: ClusterView, names: readonly string[]): string[] {
+  const copies = [...stackSnapshots.rows(view).all()].flatMap((row) => row.copies);
+  return names.filter((name) => copies.some((copy) => copy.name === name));
 }
 
 /**

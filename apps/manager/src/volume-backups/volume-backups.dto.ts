@@ -85,10 +85,13 @@ export class DataCopyDto {
   @Field('string', {
     values: copyRoles,
     description:
-      '`stand-in`: a task ran there away from its data. `moved`: left behind by a move. `replaced`: set aside by a restore',
+      '`stand-in`: a task ran there away from its data. `moved`: left behind by a move. `replaced`: set aside by a restore. `snapshot`: taken before a deployment',
   })
   role!: (typeof copyRoles)[number];
   @Field('boolean') isReachable!: boolean;
+  @Field('string', { optional: true, description: 'The time of a snapshot, in RFC 3339 format' })
+  takenAt?: string;
+  @Field('string', { optional: true, description: "The image that wrote a snapshot's data" }) image?: string;
   @Field('integer', {
     optional: true,
     description: 'The disk space used. Omitted if the node did not answer',

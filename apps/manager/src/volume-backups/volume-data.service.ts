@@ -31,12 +31,13 @@ export class VolumeDataService {
     const record = { ...stored, ...(listed && afterListing(stored, listed, nowMs)) };
     const data = volumeDataOf(view, volume, record);
     const signal = AbortSignal.timeout(sizeWaitMs);
-    const copies = data.copies.map(async ({ node, ...copy }): Promise<DataCopyDto[]> => {
+    const copies = data.copies.map(async ({ node, takenAtMs, ...copy }): Promise<DataCopyDto[]> => {
       const facts = copy.isReachable
         ? await this.nodes.facts(node, copy.name, signal).catch(() => undefined)
         : undefined;
       const isGone = facts !== undefined && facts.volume === undefined;
-      return isGone ? [] : [{ ...copy, node: node.hostname, sizeBytes: facts?.volume?.diskBytes }];
+      const takenAt = takenAtMs === undefined ? undefined : new Date(takenAtMs).toISOString();
+      return isGone ? [] : [{ ...copy, takenAt, node: node.hostname, sizeBytes: facts?.volume?.diskBytes }];
     });
     return {
       copies: (await Promise.all(copies)).flat(),

@@ -69,7 +69,7 @@ function forgetMove(view: ClusterView, volume: string): Change[] {
   const operation = operationOn(view, volume);
   // A backup or an export does not block this: it only reads, and may be waiting for the node that the user is giving
   // up.
-  if (operation === 'restore' || operation === 'import')
+  if (operation === 'restore' || operation === 'import' || operation === 'undo')
     throw new EnxameError(
       'conflict',
       `volume ${volume} is being ${volumeOperations[operation]}. Try again when the ${operation} has ended`,

@@ -6,6 +6,7 @@ import {
   EnxameError,
   errorCatalogue,
   errorCodeHeader,
+  type Clones,
   type ErrorCode,
   nodeVolumes,
   type NodeVolume,
@@ -37,6 +38,8 @@ interface Call {
 
 export interface CopyRequest {
   volume: string;
+  /** The name under which the target stages the copy, if that is another one. */
+  into?: string;
   from: NodeReference;
   to: NodeReference;
   /** Called with the number of bytes sent so far, and whether the copy is complete. */
@@ -67,7 +70,7 @@ export class NodeVolumes {
   }
 
   /** Streams a volume into the target's staging directory, through this manager. Returns the copy's checksum. */
-  async copy({ volume, from, to, progress, signal }: CopyRequest): Promise<string> {
+  async copy({ volume, into = volume, from, to, progress, signal }: CopyRequest): Promise<string> {
     const archive = await this.open({ node: from, method: 'GET', path: `/${volume}/archive`, signal });
     let sourceError: unknown;
     const send = (call: ClientRequest): void => {
@@ -88,7 +91,7 @@ export class NodeVolumes {
       archive.pipe(call, { end: false });
     };
     try {
-      return await this.ask<string>({ node: to, method: 'PUT', path: `/${volume}/copy`, signal, send });
+      return await this.ask<string>({ node: to, method: 'PUT', path: `/${into}/copy`, signal, send });
     } catch (error) {
       throw sourceError ?? error;
     } finally {
@@ -114,6 +117,19 @@ export class NodeVolumes {
     signal: AbortSignal,
   ): Promise<{ digest: string }> {
     return this.ask({ node, method: 'POST', path: `/${volume}/undo`, signal, body: { from } });
+  }
+
+  /** Copies volumes of one node at one instant. `targets` maps each one to the name under which its copy is staged. */
+  clone(
+    node: NodeReference,
+    body: { targets: Record<string, string>; maxPauseMs: number },
+    signal: AbortSignal,
+  ): Promise<Clones> {
+    return this.ask({ node, method: 'POST', path: `/${Object.keys(body.targets)[0]}/clone`, signal, body });
+  }
+
+  removeSnapshot(node: NodeReference, name: string, signal: AbortSignal): Promise<null> {
+    return this.ask({ node, method: 'DELETE', path: `/${name}/snapshot`, signal });
   }
 
   removeReplaced(node: NodeReference, volume: string, signal: AbortSignal): Promise<null> {

@@ -7,6 +7,7 @@ import type { Change, ClusterStore, ClusterView, NodeId } from '#libs/model';
 import {
   isNode,
   locationsOfVolume,
+  planCopyRemoved,
   servicesMounting,
   volumeHomes,
   volumeLocations,
@@ -73,7 +74,10 @@ export class RemovedVolumes extends LeaderLoop {
     for (const removal of this.#pending) {
       // A failed write is not retried, because by then a task may have created the volume again.
       this.#pending.delete(removal);
-      const plan = (): Change[] => planRemoval(this.store.view(), removal.volume, removal.nodeId);
+      const plan = (): Change[] =>
+        [planRemoval, planCopyRemoved].flatMap((each) =>
+          each(this.store.view(), removal.volume, removal.nodeId),
+        );
       if (plan().length > 0) await proposeInSequence(this.store, plan);
     }
   }

@@ -339,9 +339,13 @@ export interface DataCopy {
   /** The volume's name on that node */
   name: string;
   node: string;
-  /** `stand-in`: a task ran there away from its data. `moved`: left behind by a move. `replaced`: set aside by a restore */
-  role: 'current' | 'stand-in' | 'moved' | 'replaced';
+  /** `stand-in`: a task ran there away from its data. `moved`: left behind by a move. `replaced`: set aside by a restore. `snapshot`: taken before a deployment */
+  role: 'current' | 'stand-in' | 'moved' | 'replaced' | 'snapshot';
   isReachable: boolean;
+  /** The time of a snapshot, in RFC 3339 format */
+  takenAt?: string;
+  /** The image that wrote a snapshot's data */
+  image?: string;
   /** The disk space used. Omitted if the node did not answer */
   sizeBytes?: number;
 }
@@ -381,6 +385,8 @@ export interface Deployment {
   /** What the user should know, such as that data stays migrated */
   notes: Array<string>;
   steps: Array<DeploymentStep>;
+  /** The snapshot that it took first, while that is kept */
+  snapshot?: StackSnapshot;
 }
 
 export interface DeploymentList {
@@ -411,12 +417,14 @@ export interface DeploymentRequest {
   onFailure?: 'stop' | 'rollback';
   /** The commit that is deployed */
   commit?: string;
+  /** First take a snapshot of the stack's pinned volumes, and deploy nothing if that fails. Default: as the label enxame.snapshot says */
+  snapshot?: boolean;
 }
 
 export interface DeploymentStep {
-  kind: 'service' | 'secret' | 'config' | 'network';
+  kind: 'service' | 'secret' | 'config' | 'network' | 'volume';
   name: string;
-  action: 'create' | 'update' | 'recreate' | 'keep' | 'remove';
+  action: 'create' | 'update' | 'recreate' | 'keep' | 'remove' | 'snapshot' | 'restore';
   /** ready: up, but still monitored. waiting: for a promotion. failing: it may still recover. skipped: never started */
   state: 'queued' | 'running' | 'ready' | 'waiting' | 'failing' | 'done' | 'failed' | 'rolled-back' | 'refused' | 'cancelled' | 'skipped';
   /** Whether the service runs once to completion, as a migration does */
@@ -1310,6 +1318,15 @@ export interface SkippedService {
   reason: string;
 }
 
+export interface SnapshotCopy {
+  volume: string;
+  /** The name of the volume that holds the copy */
+  name: string;
+  node: string;
+  /** A reflink shares most of this space with the original */
+  sizeBytes: number;
+}
+
 export interface SpecDifference {
   /** The field that changed, such as `Image`, `Env.LOG_LEVEL` or `UpdateConfig.Order` */
   field: string;
@@ -1331,6 +1348,14 @@ export interface StackList {
   items: Array<Stack>;
 }
 
+export interface StackSnapshot {
+  /** In RFC 3339 format */
+  takenAt: string;
+  /** The deployment whose data it has, which an undo can return to */
+  dataOf?: number;
+  copies: Array<SnapshotCopy>;
+}
+
 export interface StackUndoPlan {
   /** The deployment that the stack would return to */
   target: DeploymentSummary;
@@ -1338,6 +1363,10 @@ export interface StackUndoPlan {
   basedOn: number;
   /** False if the stack is already there */
   hasChanges: boolean;
+  /** The snapshot that `withData` restores, if there is one */
+  snapshot?: StackSnapshot;
+  /** The services that stop while the data is replaced */
+  stops: Array<string>;
   notes: Array<string>;
   steps: Array<DeploymentStep>;
 }
@@ -1353,6 +1382,8 @@ export interface StackUndoRequest {
   basedOn?: number;
   /** The deployment to return to. Default: the last different one that succeeded or, after an undo, the same one again */
   to?: number;
+  /** Also restore the snapshot that has the data of that deployment. The replaced data is kept */
+  withData?: boolean;
 }
 
 export interface Stats {
@@ -2392,6 +2423,8 @@ export interface Operations {
       query?: {
         /** The deployment to return to. Default: the last different one that succeeded or, after an undo, the same one again */
         to?: number;
+        /** Also restore the snapshot that has the data of that deployment. The replaced data is kept */
+        withData?: boolean;
       };
     };
     response: StackUndoPlan;

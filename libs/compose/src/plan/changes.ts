@@ -6,6 +6,7 @@ import type { ServiceSpec } from '#libs/model';
 import { mountedDataOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 
+export { mountedDataOf };
 export { differences, type Difference } from './differences.js';
 
 /** A spec is undefined if the service does not exist at that time. */

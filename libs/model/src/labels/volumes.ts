@@ -34,5 +34,15 @@ export const volumes = {
       scope: 'service',
       role: 'deployer',
     }),
+    takesSnapshot: label({
+      name: 'enxame.snapshot',
+      summary:
+        'On any service of a stack: each `enxame deploy` that changes the stack first takes a snapshot of its pinned volumes, as with `--snapshot`.',
+      parse: flag,
+      default: 'false',
+      samples: ['true'],
+      scope: 'service',
+      role: 'deployer',
+    }),
   },
 } satisfies LabelGroup;

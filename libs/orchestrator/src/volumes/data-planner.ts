@@ -19,6 +19,7 @@ import { hostPathClaimsOf } from './host-paths.js';
 import { lockHolding, volumeOperations } from './locks.js';
 import { isLostVolume, lostVolumes } from './lost-volumes.js';
 import { hasPinLabel, isPerNode } from './pins.js';
+import { holdOn } from './stack-snapshots.js';
 import {
   hasHomes,
   homeOf,
@@ -75,6 +76,15 @@ export class DataPlanner {
   /** Undefined for a task that may run anywhere. */
   readonly dataOf = (task: Readonly<Task>): DataPlacement | undefined => {
     const view = this.#view;
+    const hold = holdOn(view, task);
+    if (hold !== undefined) {
+      return {
+        nodeIds: [],
+        waitsFor: `the data of stack ${hold.stack} is being restored`,
+        wayOut: 'The service starts when the undo has brought its version back',
+        endsByItself: true,
+      };
+    }
     if (dataMountsOf(view, task).length === 0) return preferenceOf(view, task, []);
     const move = moveHolding(view, task);
     if (move !== undefined) {
@@ -251,7 +261,8 @@ function howToDoWithoutNode(view: ClusterView, { kind, name }: Tie): string {
 }
 
 function howToRecover(view: ClusterView, volume: string): string {
-  const { backupAt, backupId, isUndo } = lostVolumes.rows(view).get(volume)!;
+  const { backupAt, backupId, isUndo, command: undo } = lostVolumes.rows(view).get(volume)!;
+  if (undo !== undefined) return `An undo has failed half way. Finish it: ${undo}`;
   const choice = backupId ? `--id ${backupId.slice(0, 8)}` : `--at ${backupAt}`;
   if (isUndo || backupAt)
     return `If the restore has failed, finish it: enxame volume restore ${volume} ${isUndo ? '--undo' : choice}`;

@@ -13,3 +13,4 @@ export { dataMountsOf, fixedVolumesOf, hasTemplatedMounts } from '../task-data.j
 export * from './locks.js';
 export * from './backup-records.js';
 export * from './volume-data.js';
+export * from './stack-snapshots.js';

@@ -20,6 +20,8 @@ export const volumeOperations = {
   import: 'imported',
   export: 'exported',
   move: 'moved',
+  snapshot: 'copied for a deployment',
+  undo: 'restored',
 } as const;
 
 export type VolumeOperation = keyof typeof volumeOperations;

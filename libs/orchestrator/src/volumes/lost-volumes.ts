@@ -13,6 +13,8 @@ export interface LostVolume extends ObjectMeta {
   backupId?: string;
   /** Set instead by an undo of several volumes. */
   isUndo?: true;
+  /** Set instead by the undo of a stack: the command that finishes it. */
+  command?: string;
 }
 
 export const lostVolumes = new FeatureTable<LostVolume>({ name: 'backup-target/lost-volume' });

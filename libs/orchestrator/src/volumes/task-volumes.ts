@@ -10,6 +10,7 @@ import {
 import { dataMountsOf, mayHaveData } from '../task-data.js';
 import { hasEnded, isAssigned, isLive, wasPrepared } from '../task-predicates.js';
 import { lockHolding } from './locks.js';
+import { holdOn } from './stack-snapshots.js';
 import { isPerNode } from './pins.js';
 import {
   homeOf,
@@ -164,7 +165,7 @@ export function guardedVolumesOf(view: ClusterView, task: Readonly<Task>): Guard
  */
 export function mustFollowVolume(view: ClusterView, task: Readonly<Task>): boolean {
   if (!isAssigned(task)) return false;
-  if ((moveHolding(view, task) ?? lockHolding(view, task)) !== undefined) return true;
+  if ((moveHolding(view, task) ?? lockHolding(view, task) ?? holdOn(view, task)) !== undefined) return true;
   const { volumeFault: fault } = task.status;
   if (fault !== undefined) {
     const guard = guardedVolumesOf(view, task).find(({ name }) => name === fault.volume);

@@ -3,6 +3,7 @@ import { formatBytes, type ClusterView } from '#libs/model';
 import { backupRecords, latestOf, type BackupRecord, type KnownBackup } from './backup-records.js';
 import { isLostVolume } from './lost-volumes.js';
 import { isPerNode } from './pins.js';
+import { keptSnapshots } from './stack-snapshots.js';
 import {
   homeOf,
   locationsOfVolume,
@@ -13,8 +14,8 @@ import {
 } from './tables.js';
 import { servicesMounting } from './volume-users.js';
 
-/** `stand-in`: a task ran there away from its data. `moved`: left behind by a move or a restore. `replaced`: set aside by a restore. */
-export const copyRoles = ['current', 'stand-in', 'moved', 'replaced'] as const;
+/** `stand-in`: a task ran there away from its data. `moved`: left behind by a move or a restore. `replaced`: set aside by a restore. `snapshot`: taken before a deployment. */
+export const copyRoles = ['current', 'stand-in', 'moved', 'replaced', 'snapshot'] as const;
 
 export interface VolumeCopy {
   /** The volume's name on that node. */
@@ -22,6 +23,9 @@ export interface VolumeCopy {
   node: NodeReference;
   role: (typeof copyRoles)[number];
   isReachable: boolean;
+  /** For a snapshot: its time, and the image that wrote the data. */
+  takenAtMs?: number;
+  image?: string;
 }
 
 export interface VolumeData {
@@ -61,6 +65,16 @@ export function volumeDataOf(
       ...(lastRestore?.replacedVolume
         ? [copy('replaced', lastRestore.node, lastRestore.replacedVolume)]
         : []),
+      ...keptSnapshots(view)
+        .toReversed()
+        .flatMap(({ copies, takenAtMs }) =>
+          copies
+            .filter((each) => each.volume === volume)
+            .flatMap(({ node, name, image, isRemoved, replaced }) => [
+              ...(replaced ? [copy('replaced', replaced.node, replaced.name)] : []),
+              ...(isRemoved ? [] : [{ ...copy('snapshot', node, name), takenAtMs, image }]),
+            ]),
+        ),
     ],
     // While there is doubt, the command names the backup, because newer backups may be made before the user runs it.
     ...(backup && { backup: { ...backup, command: restoreCommand(volume, backup, backup === doubt?.good) } }),

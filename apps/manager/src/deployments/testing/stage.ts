@@ -10,12 +10,14 @@ import {
   type NodeId,
   type ServiceSpec,
 } from '#libs/model';
+import { keptSnapshots, stackSnapshots } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { parseCommand } from '../../../../../libs/scheduler/src/testing/story-file.js';
 import { rootAccess } from '../../api/routing/index.js';
 import { World } from '../../leader/testing/world.js';
 import { promotion } from '../../rollouts/rollout-commands.js';
 import { planRemoval, planUpdate } from '../../services/service-changes.js';
+import { planHolds } from '../data-undo.js';
 import { deploymentFindings } from '../deployment-findings.js';
 import { deployments, historyOf, isOpen, type Deployment } from '../deployment-table.js';
 import type { DeploymentRequestDto, ServiceRequestDto } from '../deployments.dto.js';
@@ -24,6 +26,7 @@ import { judgeService } from '../judge-service.js';
 import { planDeployment, type Watches } from '../plan-deployment.js';
 import { planSubmission } from '../plan-submission.js';
 import { planUndo } from '../plan-undo.js';
+import { newSnapshot, planDiscards } from '../snapshot-rules.js';
 
 const stack = 'shop';
 const tickMs = 500;
@@ -43,11 +46,14 @@ function serviceOf(text: string): ServiceRequestDto {
         'enxame.rollout.promote': 'manual',
         'enxame.rollout.step-time': '1s',
       }),
+      ...(has('volume') && { 'enxame.volumes': 'pinned' }),
+      ...(has('snapshot') && { 'enxame.snapshot': 'true' }),
       ...(has('needs') && { 'enxame.depends-on': values('needs').join() }),
     },
     TaskTemplate: {
       ContainerSpec: {
         Image: `demo:${tag}`,
+        ...(has('volume') && { Mounts: [{ Type: 'volume', Source: `${stack}_data`, Target: '/data' }] }),
         Secrets: values('secret').map((name) => ({ SecretName: `${stack}_${name}`, File: { Name: name } })),
       },
       RestartPolicy: has('job') ? { Condition: 'none' } : { Condition: 'any', Delay: 1e9 },
@@ -60,7 +66,7 @@ function serviceOf(text: string): ServiceRequestDto {
       ? { ReplicatedJob: {} }
       : has('global')
         ? { Global: {} }
-        : { Replicated: { Replicas: 1 } },
+        : { Replicated: { Replicas: Number(values('replicas')[0] ?? 1) } },
     ...(has('start-first') && { UpdateConfig: { Order: 'start-first' } }),
     ...(has('rollback') && { UpdateConfig: { FailureAction: 'rollback' } }),
   };
@@ -121,11 +127,15 @@ export class Stage {
             first: Boolean(when),
           })),
           onFailure: options.get('on-failure')?.[0],
+          snapshot: options.get('snapshot')?.map((value) => value === 'yes')[0],
         } as DeploymentRequestDto;
         return this.#commit(planSubmission(context, stack, request).changes);
       }
       case 'undo': {
-        const { changes, record } = planUndo(context, stack, { to: first ? Number(first) : undefined });
+        const { changes, record } = planUndo(context, stack, {
+          to: first ? Number(first) : undefined,
+          withData: options.has('data'),
+        });
         for (const { name, overwrites = [] } of record.changes)
           if (overwrites.length > 0) this.#lines.push(`overwrites ${overwrites.join()} of ${name}`);
         return this.#commit(changes);
@@ -172,11 +182,33 @@ export class Stage {
         if (name === 'quietly')
           this.#lines.splice(0, Infinity, ...this.#lines.filter((each) => each.includes('Deployment')));
         return;
+      case 'data':
+        return this.#commit(this.#advanceData(first));
       case 'show':
         return this.#show();
       default:
         throw new Error(`unknown command ${name}`);
     }
+  }
+
+  /** Does the part of the `DataRunner`: `stop` stops the services for a restore, and `done` and `failed` end the step. */
+  #advanceData(word: string): Change[] {
+    const { view, nowMs } = this.world;
+    const row = historyOf(view, stack).at(-1)!;
+    if (word === 'stop') {
+      const data = { ...row.data!, isStopping: true as const };
+      return [...planHolds(view, { ...row, data }), deployments.patch(row, { data })];
+    }
+    const data = { ...row.data!, state: word as 'done' | 'failed', text: 'the disk is full' };
+    if (data.action === 'restore' && word === 'done')
+      data.volumes = data.volumes.map(({ name }) => ({ name, swapId: 'swap', isRestored: true }));
+    if (data.action === 'restore' || word === 'failed') return [deployments.patch(row, { data })];
+    const snapshot = { ...newSnapshot(view, row, nowMs), state: 'kept' as const };
+    return [
+      ...planDiscards(view, row, snapshot),
+      stackSnapshots.put(snapshot),
+      deployments.patch(row, { data }),
+    ];
   }
 
   #commit(changes: Change[]): void {
@@ -227,6 +259,8 @@ export class Stage {
     for (const { spec } of view.secrets.all())
       if (!spec.Name.includes('@')) this.#lines.push(`secret ${spec.Name}: ${atob(spec.Data!)}`);
     for (const { spec } of view.networks.all()) if (!spec.Ingress) this.#lines.push(`network ${spec.Name}`);
+    for (const { takenBy, dataOf } of keptSnapshots(view))
+      this.#lines.push(`snapshot by deployment ${takenBy}, with the data of ${dataOf}`);
     for (const { what } of deploymentFindings(view)) this.#lines.push(`problem: ${what}`);
   }
 

@@ -68,10 +68,14 @@ export class Ownership {
       );
     }
     this.requireOwnName('volume', pattern);
+    // A snapshot and the data that a restore has set aside are as protected as their volume.
+    const names = [pattern, pattern.replace(/(-(snapshot|replaced)-[\d*]+)+$/, '')];
     this.#requireUnshared(`use the volume ${source}`, (spec) =>
       (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(
         ({ Type, Source }) =>
-          Type === 'volume' && Source && mayBeSame(pattern, volumePattern(Source, spec.Name)),
+          Type === 'volume' &&
+          Source &&
+          names.some((name) => mayBeSame(name, volumePattern(Source, spec.Name))),
       ),
     );
   }

@@ -1,0 +1,47 @@
+import type { Plan } from '#libs/compose';
+import { expect } from 'chai';
+import { snapshotAdvice } from './snapshot-advice.js';
+
+describe('the advice about a snapshot', () => {
+  const service = (key: string, field: string | undefined, spec: object = {}, Mounts: object[] = []) => ({
+    service: { key },
+    action: field === undefined ? 'unchanged' : 'update',
+    differences: field === undefined ? [] : [{ field }],
+    spec: { TaskTemplate: { ContainerSpec: { Mounts } }, ...spec },
+  });
+  const db = (field?: string, spec?: object) => service('db', field, spec, [{ Source: 'shop_db' }]);
+  const job = (field?: string, Labels = {}) =>
+    service('migrate', field, { Mode: { ReplicatedJob: {} }, Labels });
+  const labelled = db(undefined, { Labels: { 'enxame.snapshot': 'true' } });
+  const advice = (services: { action: string }[], asked?: boolean, state = 'kept'): string | undefined => {
+    const plan = { services, data: [{ kind: 'volume', name: 'shop_db', state }] } as unknown as Plan;
+    return snapshotAdvice(
+      plan,
+      asked,
+      services.some(({ action }) => action !== 'unchanged'),
+    )[0]?.split(',')[0];
+  };
+
+  it('suggests one for a migration, or for a new image of a service with data', () => {
+    expect([advice([db(), job('image')]), advice([db('image'), job()])]).to.deep.equal([
+      'Job migrate will run',
+      'Service db gets another image',
+    ]);
+  });
+
+  it('is silent if no data is at risk, or the user has declined', () => {
+    expect([
+      advice([db('env A'), job(), service('web', 'image')]),
+      advice([db(), job('image', { 'enxame.cron': '@daily' })]),
+      advice([db('image')], undefined, 'new'),
+      advice([db('image')], false),
+      advice([labelled]),
+    ]).to.deep.equal(Array(5).fill(undefined));
+  });
+
+  it('announces the one that the flag or the label asks for', () => {
+    expect([advice([db()], true), advice([labelled, job('image')])]).to.deep.equal(
+      Array(2).fill('A snapshot of the pinned volumes is taken first.'),
+    );
+  });
+});

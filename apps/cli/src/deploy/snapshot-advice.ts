@@ -1,0 +1,33 @@
+/** The plan's line about a snapshot: that one is taken, or why one would be wise. */
+import type { Plan, ServicePlan } from '#libs/compose';
+import { isJob, settingsOf } from '#libs/model';
+
+/** `asked` is the command line's choice. If it is undefined, the labels decide. */
+export function snapshotAdvice(
+  { services, data }: Pick<Plan, 'services' | 'data'>,
+  asked: boolean | undefined,
+  hasChanges: boolean,
+): string[] {
+  const volumes = data.filter(
+    ({ kind, state, isPerNode }) => kind === 'volume' && state === 'kept' && !isPerNode,
+  );
+  if (volumes.length === 0 || asked === false) return [];
+  if (asked ?? (hasChanges && services.some(({ spec }) => settingsOf(spec).volumes.takesSnapshot)))
+    return ['A snapshot of the pinned volumes is taken first.'];
+  const writes = ({ spec }: ServicePlan): boolean =>
+    (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(
+      ({ Source, ReadOnly }) => !ReadOnly && volumes.some(({ name }) => name === Source),
+    );
+  const [reason] = services.flatMap((each) => {
+    const { action, needsBuild, spec, differences, service } = each;
+    if (isJob(spec))
+      return (action !== 'unchanged' || needsBuild) && settingsOf(spec).cron.schedule === undefined
+        ? `Job ${service.key} will run`
+        : [];
+    const hasNewImage = needsBuild || differences.some(({ field }) => field === 'image');
+    return hasNewImage && writes(each) ? `Service ${service.key} gets another image` : [];
+  });
+  return reason === undefined
+    ? []
+    : [`${reason}, and may change the data. With --snapshot, an undo can bring the data back too.`];
+}

@@ -1,0 +1,41 @@
+/** Tells the user what an undo's changes of services mean for their data. Pure. */
+import { mountedDataOf } from '#libs/compose/changes';
+import type { ClusterView, ServiceSpec } from '#libs/model';
+import { usesAnonymousVolumes } from '#libs/orchestrator';
+import type { DeployedService, Step } from './deployment-table.js';
+
+export function mountNotes(
+  view: ClusterView,
+  steps: readonly Step[],
+  services: readonly DeployedService[],
+): string[] {
+  return steps.flatMap(({ kind, name, action }) => {
+    if (kind !== 'service' || action === 'keep') return [];
+    const live = view.serviceByName(name);
+    const wanted = services.find(({ spec }) => spec.Name === name)?.spec;
+    const [dropped, added] = [onlyIn(live?.spec, wanted), onlyIn(wanted, live?.spec)];
+    const isAnonymous = (data: { kind: string }): boolean => data.kind === 'anonymous';
+    // Only the nodes know of an image's `VOLUME`.
+    const losesData =
+      live && usesAnonymousVolumes(view, live.id) && (action !== 'update' || dropped.some(isAnonymous));
+    const named = (all: typeof added): string[] =>
+      all.filter((data) => !isAnonymous(data)).map((data) => data.name);
+    return [
+      ...(losesData ? [`Data is lost: the anonymous volumes that service ${name} has now are deleted.`] : []),
+      ...(added.some(isAnonymous) ? [`Service ${name} starts with empty anonymous volumes.`] : []),
+      ...named(dropped).map(
+        (data) => `Service ${name} no longer mounts ${data}. Its data stays where it is.`,
+      ),
+      ...named(added).map((data) => `Service ${name} mounts ${data} again, with whatever it holds now.`),
+    ];
+  });
+}
+
+/** The writable data that `spec` mounts and `other` does not. */
+function onlyIn(
+  spec: ServiceSpec | undefined,
+  other: ServiceSpec | undefined,
+): ReturnType<typeof mountedDataOf> {
+  const [own = [], others = []] = [spec, other].map((each) => each && mountedDataOf(each));
+  return own.filter(({ name, isWritable }) => isWritable && !others.some((data) => data.name === name));
+}
