@@ -1,7 +1,7 @@
 /** Finds a cluster's problems and suggests fixes, for `enxame status` and the dashboard. */
 export * from './blocked-ways.js';
 export { aftermathMs } from './causes.js';
-export { composeAdvice } from './compose-advice.js';
+export { addLabel, composeAdvice } from './compose-advice.js';
 export type * from './facts.js';
 export * from './findings.js';
 export * from './findings/finding.js';
@@ -14,4 +14,3 @@ export * from './observations.js';
 export { gateway, ignoredTraefikLabels } from './findings/gateway.js';
 export { displacedVolumes, splitVolumes } from './findings/volumes.js';
 export { republish } from './findings/ports.js';
-export { addLabel } from './findings/add-label.js';

@@ -350,7 +350,7 @@ describe('volume backups on the leader', () => {
     expect(backupFindings(world.view, world.nowMs)[0]).to.deep.include({
       commands: [],
       details: [
-        'Add this under services.db.deploy.labels in the Compose file, and deploy again: enxame.backup: "@daily"',
+        'Under services.db in the Compose file: set enxame.backup: "@daily" in deploy.labels, and deploy again',
       ],
     });
   });
@@ -511,6 +511,7 @@ describe('volume backups with API tokens', () => {
     const cases: [number, string, object?][] = [
       [202, 'POST volumes/shop_data/backup'],
       [403, 'POST volumes/blog_data/backup'],
+      [403, 'GET volumes/blog_data/backup/plan'],
       [403, 'POST volumes/blog_data/drill'],
       [403, 'GET volumes/blog_data/backups'],
       [403, 'GET volumes/blog_data/data'],

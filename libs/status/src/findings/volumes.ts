@@ -1,7 +1,7 @@
 /** Volumes that are missing or split, and tasks that run, or have run, away from their data. */
 import { formatBytes, serviceLabels } from '#libs/model';
 import type { ClusterFacts } from '../facts.js';
-import { addLabel } from './add-label.js';
+import { addLabel } from '../compose-advice.js';
 import { about, advice, listed, onNode, problem, type Identified } from './finding.js';
 
 export function displacedVolumes({
