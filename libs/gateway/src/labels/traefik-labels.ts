@@ -66,10 +66,10 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
   const all = Options.of(labels).below('traefik');
   const declaration: Declaration = { routes: [], middlewares: new Map(), services: new Map(), warnings: [] };
   const { warnings } = declaration;
-  const isImplied =
-    setup.isExposedByDefault && ['http', 'tcp', 'udp'].some((each) => !all.below(each).isEmpty);
+  const hasRouting = ['http', 'tcp', 'udp'].some((each) => !all.below(each).isEmpty);
+  const isImplied = setup.isExposedByDefault && hasRouting;
   if (attempt(() => all.get('enable', flag) ?? isImplied).value !== true) {
-    if (!/^false$/i.test(all.get('enable', String) ?? '') && !all.below('http').isEmpty)
+    if (!/^false$/i.test(all.get('enable', String) ?? '') && hasRouting)
       warnings.push(
         'the Traefik labels are ignored because the service does not have the label traefik.enable=true',
       );
@@ -98,6 +98,8 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
       name,
       read(options, () => parseMiddleware(options, setup.usersFiles)),
     );
+  // Since Traefik 3.7, a Traefik service can have middlewares of its own, and one of them may be its password.
+  const onServices = attempt(() => requireNoUnreadGuard(all.below('http.services'), /^[^.]+\.middlewares$/i));
   for (const [name, options] of all.below('http.services').groups())
     declaration.services.set(
       name,
@@ -113,7 +115,7 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
     defaultRule: () => defaultRuleOf(setup, serviceName, labels),
     services: [...declaration.services.keys()],
     warnings,
-    guardError: selection.error ?? nameless.error,
+    guardError: selection.error ?? nameless.error ?? onServices.error,
   };
   if (routers.length === 0 && isForHttp && declaration.services.size <= 1) {
     routers.push([normalizedName(serviceName), Options.of({})]);
@@ -237,6 +239,7 @@ function parseRouter(name: string, options: Options, context: RouterContext): De
 }
 
 function parseService(name: string, service: Options, serviceName: string): TargetOptions {
+  requireNoUnreadGuard(service, /^middlewares$/i);
   const options = service.below('loadBalancer');
   if (options.isEmpty)
     throw invalidArgument('only Traefik services of the type "loadbalancer" are supported');
@@ -246,8 +249,8 @@ function parseService(name: string, service: Options, serviceName: string): Targ
     );
   const port = options.get('server.port', portNumber);
   const protocol = options.get('server.scheme', oneOf('http', 'h2c', 'https')) ?? 'http';
-  // Responses are never buffered, and tasks' certificates are never verified.
-  options.ignore('responseForwarding', 'serversTransport');
+  // Responses are never buffered.
+  options.ignore('responseForwarding');
   const sticky = options.below('sticky');
   const check = options.below('healthCheck');
   return {

@@ -21,6 +21,19 @@ const defaultTlsOptions = /^tls\.options\.default(?:\.|$)/i;
 const catchAll =
   /^(?:HostRegexp\([`"](?:\{\w+:(?:\.|\[a-z[\w.-]*\])[+*]\}|\^?\.[+*]\$?)[`"]\)|PathPrefix\([`"]\/[`"]\))$/i;
 
+/** Options that change what visitors or operators see, and that the gateway has no use for. */
+const droppedOptions: [RegExp, string][] = [
+  [/^entryPoints\.[^.]+\.transport\./i, "the entry points' timeouts"],
+  [/^entryPoints\.[^.]+\.http3/i, 'HTTP/3'],
+  [
+    /^(?:http\.)?serversTransports?\./i,
+    'the certificates and timeouts for connections to tasks (serversTransport)',
+  ],
+  [/^accessLog/i, 'the access log'],
+  [/^metrics/i, 'metrics'],
+  [/^tracing/i, 'tracing'],
+];
+
 /** Each source that was found replaces the options that `before` has from that source. */
 export function importedConfig(
   before: TraefikConfig,
@@ -203,12 +216,13 @@ export function catchAllRedirects(
 }
 
 /** Returns warnings about Traefik features that the gateway does not take over automatically. */
-export function leftBehind(config: TraefikConfig, { startup, dynamic }: Sources): string[] {
+export function leftBehind(config: TraefikConfig, { startup, dynamic, others }: Sources): string[] {
   const routers = fileRouters(config, dynamic);
   const kept = catchAllRedirects(config, routers).map(({ router }) => router);
   const proxies = valueIn(startup, /\.proxyProtocol\.trustedIPs$/i);
   const peers = proxies || valueIn(startup, /\.forwardedHeaders\.trustedIPs$/i);
-  const has = (name: RegExp) => valueIn([...startup, ...dynamic], name) !== undefined;
+  const has = (name: RegExp) => valueIn([...startup, ...dynamic, ...others], name) !== undefined;
+  const dropped = droppedOptions.flatMap(([name, what]) => (has(name) ? what : []));
   return [
     ...routers
       .filter(({ name }) => !kept.includes(name))
@@ -228,6 +242,7 @@ export function leftBehind(config: TraefikConfig, { startup, dynamic }: Sources)
       "the TCP and UDP routers in Traefik's files will not be served: publish those ports instead",
     (peers || valueIn(startup, /\.(?:forwardedHeaders|proxyProtocol)\.insecure$/i) === 'true') &&
       `Traefik trusts a proxy in front of it. To do the same: enxame gateway enable --trusted-peers ${peers || 'RANGES'}${proxies ? ' --proxy-protocol' : ''}`,
+    dropped.length > 0 && `Traefik's settings for these are not copied: ${dropped.join('; ')}`,
     has(/^certificatesResolvers\./i) &&
       'Traefik\'s certificates and ACME settings are not copied: see "enxame gateway import-certificates" and "enxame gateway acme"',
     has(/^tls\.(?:certificates|stores)/i) &&

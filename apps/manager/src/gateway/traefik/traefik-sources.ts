@@ -22,6 +22,8 @@ export interface Sources {
   /** Traefik's static configuration, and its dynamic configuration from files. Each is empty if it was not found. */
   startup: Option[];
   dynamic: Option[];
+  /** The rest of the static configuration, such as logs and metrics. No route depends on it. */
+  others: Option[];
   /** The path and the users of each htpasswd file. */
   usersFiles: Option[];
   unread: Risk[];
@@ -120,10 +122,12 @@ export function readSources(
   const paths = named ? [posix.resolve('/', named)] : defaultPaths;
   const [file] = paths.flatMap((path) => mounted.filter(({ name }) => name === path));
   const hidden = named ?? paths.find((path) => Mounts?.some(({ Target }) => Target === path));
+  let startupSource = fromGiven;
   let startup = fromGiven.filter(isStartup);
   if (startup.length === 0 && spec) {
-    if (file) startup = read(file).filter(isStartup);
-    else if (!hidden) startup = (flags.length > 0 ? flags : optionsOfVariables(variables)).filter(isStartup);
+    if (file) startupSource = read(file);
+    else if (!hidden) startupSource = flags.length > 0 ? flags : optionsOfVariables(variables);
+    startup = startupSource.filter(isStartup);
     const mayHaveFile = Mounts?.some(({ Target }) => Target && isIn('/etc/traefik', Target));
     if (!file && (startup.length === 0 || mayHaveFile))
       missing(
@@ -156,7 +160,8 @@ export function readSources(
   const dynamic = [...files.filter((each) => !isReplaced(each)).flatMap(read), ...fromGiven].filter(
     isDynamic,
   );
-  return { startup, dynamic, usersFiles: [...mounted, ...given].flatMap(usersIn), unread };
+  const others = startupSource.filter((each) => !isStartup(each) && !isDynamic(each));
+  return { startup, dynamic, others, usersFiles: [...mounted, ...given].flatMap(usersIn), unread };
 }
 
 function readGiven(file: ConfigFile, variables: ReadonlyMap<string, string>): Option[] {

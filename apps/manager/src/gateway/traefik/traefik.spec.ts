@@ -333,6 +333,34 @@ describe('moving from Traefik', () => {
     expect(warningsWith('--providers.docker.swarmMode')).to.equal('');
   });
 
+  it("names a lost serversTransport, and Traefik's other settings that are not copied", () => {
+    const warningsOf = (Labels: Texts) =>
+      moveReport([serviceOf({ Name: 'web', Labels, TaskTemplate: {} })], unknown).warnings.join();
+    expect(warningsOf(site({ 'services.s.loadbalancer.serversTransport': 'mtls@file' }))).to.include(
+      'serversTransport is ignored',
+    );
+    expect(warningsOf({ 'traefik.tcp.routers.db.rule': 'HostSNI(`*`)' })).to.include('traefik.enable=true');
+    const Args = [
+      ...ports,
+      '--entrypoints.tls.transport.respondingTimeouts.readTimeout=0',
+      '--metrics.prometheus',
+    ];
+    expect(read(traefik({ Args })).warnings).to.equal(
+      "Traefik's settings for these are not copied: the entry points' timeouts; metrics",
+    );
+  });
+
+  it('closes a route whose Traefik service has middlewares of its own', () => {
+    const Labels = site({
+      'services.s.loadbalancer.server.port': '80',
+      'services.s.middlewares': 'auth',
+      'middlewares.auth.basicauth.users': user,
+    });
+    expect(served(unknown, Labels)).to.match(
+      /^closed: .*services.s.middlewares is not supported, and may restrict access/,
+    );
+  });
+
   it('finds Traefik in custom images', () => {
     const EndpointSpec = { Ports: [{ TargetPort: 443, PublishedPort: 443 }] };
     const specs = [
