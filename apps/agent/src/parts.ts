@@ -7,7 +7,7 @@ import { proxySettings, useProxies } from '#libs/http';
 import { productName, productVersion } from '#libs/configuration';
 import { createImageStore, Outbound } from '#libs/images';
 import type { ProcessFaults } from '#libs/faults';
-import { sharedBy, type NodeConfig } from '#libs/model';
+import { outsideHostIn, sharedBy, type NodeConfig } from '#libs/model';
 import { createNodeNetwork } from '#libs/network';
 import { createVolumeStore, type ContainerRuntime, type NodePlugins } from '#libs/runtime';
 import { createMemoryTelemetry } from '#libs/telemetry';
@@ -43,6 +43,25 @@ export function createAgent(parts: AgentParts): NodeAgent {
   const shared = <Part extends object>(part: Part): Part => sharedBy(faults, part);
   const fraction = (): number => Math.random();
   const gatewayFolder = new GatewayFolder(config.runDir);
+  const proxies = proxySettings(config.proxies, process.env);
+  const network = shared(
+    createNodeNetwork({
+      faults,
+      ...config.network,
+      stateDir: join(config.stateDir, 'network'),
+      address: config.address,
+      resolverSocket: parts.resolverSocket,
+      ports: { binaryPath: parts.portsPath, socketPath: join(config.runDir, 'ports.sock') },
+      outsideHosts: [
+        ...[proxies.httpProxy, proxies.httpsProxy].flatMap((proxy) =>
+          outsideHostIn(proxy.includes('://') ? proxy : `http://${proxy}`, 'the proxy'),
+        ),
+        ...outsideHostIn(config.telemetryUrl, 'the Redis server'),
+      ],
+      gatewayPorts: () => gatewayFolder.listeners,
+      warn: (reason) => log('warn', "this node's network is only partly configured", { reason }),
+    }),
+  );
   return new NodeAgent({
     config,
     gatewayFolder,
@@ -75,22 +94,16 @@ export function createAgent(parts: AgentParts): NodeAgent {
       },
       outbound: new Outbound({
         product: `${productName.toLowerCase()}/${productVersion}`,
-        proxies: proxySettings(config.proxies, process.env),
+        proxies,
         environment: process.env,
+        beforeConnect: (host) =>
+          network.keepReachable({
+            host,
+            what: 'a registry or another server that this node has downloaded from',
+          }),
       }),
     }),
-    network: shared(
-      createNodeNetwork({
-        faults,
-        ...config.network,
-        stateDir: join(config.stateDir, 'network'),
-        address: config.address,
-        resolverSocket: parts.resolverSocket,
-        ports: { binaryPath: parts.portsPath, socketPath: join(config.runDir, 'ports.sock') },
-        gatewayPorts: () => gatewayFolder.listeners,
-        warn: (reason) => log('warn', "this node's network is only partly configured", { reason }),
-      }),
-    ),
+    network,
     volumes: createVolumeStore({
       stateDir: config.stateDir,
       nowMs: parts.nowMs,

@@ -33,6 +33,7 @@ import { agentRoutes } from './agent-routes.js';
 import type { ApiListener } from './api/api-listener.js';
 import type { EngineDirectory } from './api/edge/providers.js';
 import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js';
+import { outsideHostItemKinds } from './networks/outside-host-items.js';
 import { volumeItemKinds } from './volumes/volume-items.js';
 import { loadRequests } from './autoscaling/load-requests.js';
 import { certificateItemKinds } from './certificates/certificate-items.js';
@@ -220,6 +221,7 @@ export class Manager {
         ...gatewayItemKinds(),
         ...certificateItemKinds,
         ...volumeItemKinds,
+        ...outsideHostItemKinds,
       ],
       onStats: (nodeId, report) => this.#stats.receive(nodeId, report),
       reports: this.#reports,

@@ -31,6 +31,7 @@ export * from './node-address.js';
 export * from './node-config.js';
 export * from './log-search.js';
 export * from './objects.js';
+export * from './outside-hosts.js';
 export * from './built-images.js';
 export * from './private-ports.js';
 export * from './project-volumes.js';

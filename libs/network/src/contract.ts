@@ -7,6 +7,7 @@ import type {
   FaultDomains,
   NetworkItem,
   NodeId,
+  OutsideHost,
   OwnNetworkDefaults,
   ParentKind,
   PeerItem,
@@ -27,6 +28,8 @@ export interface NetworkProgram {
   balance: readonly BalanceItem[];
   /** Standalone containers on cluster networks. Absent in programs saved by earlier versions. */
   attachments?: readonly AttachmentItem[];
+  /** The servers that the cluster's settings name, such as the backup target. */
+  outsideHosts?: readonly OutsideHost[];
 }
 
 /** Which addresses a network has, in one address family. */
@@ -154,6 +157,8 @@ export interface GatewayPort {
 }
 
 export interface NodeNetworkOptions {
+  /** The servers that the node's settings name, such as its proxy. */
+  outsideHosts?: readonly OutsideHost[];
   /**
    * Part of the names of kernel objects, so that several clusters can share one machine. At most 8 characters of
    * `[a-z0-9]`.
@@ -368,8 +373,10 @@ export interface NodeNetwork {
    * other nodes connect to this one.
    */
   firewallWarnings(tcpPorts: readonly number[]): string[];
-  /** Returns warnings about overlay networks whose subnets contain a name server or another node. */
+  /** Returns warnings about overlay networks whose subnets contain an address that the node uses. */
   subnetWarnings(): string[];
+  /** Call this before connecting to a server that no setting names. Resolves when no overlay hides it. Never rejects. */
+  keepReachable(server: OutsideHost): Promise<void>;
   /** Calls the listener while containers use or wait for services that may sleep. Returns a function that stops watching. */
   watchCalls(listener: (report: CallReport) => void): () => void;
   /** Returns the paths to all other nodes, according to the latest program. */

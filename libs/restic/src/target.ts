@@ -28,6 +28,11 @@ export function sftpServerOf(address: string): { user?: string; host?: string; p
   return sftpForms.map((form) => form.exec(address)?.groups).find(Boolean);
 }
 
+/** Returns the name or IP address of the target's server. Undefined for a directory. */
+export function serverOf(address: string): string | undefined {
+  return (s3Form.exec(address)?.groups ?? sftpServerOf(address))?.host?.replace(/^\[|\]$/g, '');
+}
+
 export function parseTarget(typed: string, credentials?: string): Target {
   const address = typed
     .trim()

@@ -6,7 +6,7 @@ import { ProxyRules, Trust } from '#libs/http';
 import type { ProxySettings } from '#libs/model';
 import { release } from 'node:os';
 import type { SecureContext } from 'node:tls';
-import { Agent, ProxyAgent, type Dispatcher } from 'undici';
+import { Agent, buildConnector, ProxyAgent, type Dispatcher } from 'undici';
 import { hostPlatform } from '../content/platform.js';
 
 /** The limit of Go's transport, which Docker uses. Some registries send signed URLs that exceed Node's limit. */
@@ -24,6 +24,8 @@ export interface OutboundOptions {
   environment?: Readonly<Record<string, string | undefined>>;
   /** Limit for a connection to be established, TLS included. */
   connectTimeoutMs?: number;
+  /** Awaited before each connection that uses no proxy. */
+  beforeConnect?: (host: string) => Promise<void>;
 }
 
 /** How to reach an address. */
@@ -55,6 +57,7 @@ interface TlsOptions {
 export class Outbound {
   readonly proxies: Required<ProxySettings>;
   readonly userAgent: string;
+  readonly beforeConnect: (host: string) => Promise<void>;
   readonly #rules: ProxyRules;
   readonly #trust: Trust;
   readonly #connectTimeoutMs: number;
@@ -63,6 +66,7 @@ export class Outbound {
   constructor(options: OutboundOptions = {}) {
     this.proxies = options.proxies ?? { httpProxy: '', httpsProxy: '', noProxy: '' };
     this.userAgent = userAgentOf(options.product ?? 'enxame');
+    this.beforeConnect = options.beforeConnect ?? (() => Promise.resolve());
     this.#rules = new ProxyRules(this.proxies);
     this.#trust = new Trust({
       certsDir: options.certsDir,
@@ -107,8 +111,13 @@ class ProxiedRoute implements Route {
     this.#tls = tls;
     this.#connectTimeoutMs = connectTimeoutMs;
 
+    const connect = buildConnector({ ...tls, timeout: connectTimeoutMs });
     this.#direct = new Agent({
-      connect: { ...tls, timeout: connectTimeoutMs },
+      connect: (server, done) =>
+        void outbound
+          .beforeConnect(server.hostname)
+          .then(() => connect(server, done))
+          .catch((error: Error) => done(error, null)),
       maxHeaderSize: headerBytesMax,
     });
   }

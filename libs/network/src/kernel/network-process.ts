@@ -20,6 +20,7 @@ export type NetworkCommand =
   | { verb: 'announceStopping' }
   | { verb: 'portConflicts' }
   | { verb: 'subnetWarnings' }
+  | { verb: 'keepReachable'; host: string }
   | { verb: 'linkKey' }
   | { verb: 'takeCalls' }
   | { verb: 'destroy' };
@@ -55,6 +56,8 @@ async function main(options: NodeNetworkOptions): Promise<void> {
         return network.portConflicts();
       case 'subnetWarnings':
         return network.subnetWarnings();
+      case 'keepReachable':
+        return network.keepReachable({ host: command.host, what: 'a registry' });
       case 'linkKey':
         return network.links.publicKey;
       case 'takeCalls':

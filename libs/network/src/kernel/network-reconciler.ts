@@ -33,7 +33,7 @@ import type { RoutingGuard } from './routing-guard.js';
 import { SingleRouteTable } from './single-routes.js';
 import { acceptAnySource, applySysctls, repairDeviceSysctls } from './sysctls.js';
 import { UnderlayGuard } from './underlay-guard.js';
-import { usedAddresses, usedAddressIn } from './used-addresses.js';
+import { usedAddresses, usedAddressIn, type UsedAddress } from './used-addresses.js';
 import type { WantedNetwork } from './wanted-network.js';
 import type { Withdrawals } from './withdrawals.js';
 
@@ -51,7 +51,8 @@ export interface NetworkReconcilerOptions {
   connections: ConnectionTable;
   sharedPorts: SharedPorts;
   listings: RuleListings;
-  nameServers(): readonly string[];
+  /** The name servers, and the other outside servers that the node connects to. */
+  servers(): readonly UsedAddress[];
   logGroupFor(program: NetworkProgram): Promise<number | undefined>;
   /** Called when the kernel has `program`. `whole` also includes the parts that this node refused. */
   done(program: NetworkProgram, whole: NetworkProgram): void;
@@ -81,8 +82,8 @@ export class NetworkReconciler {
   readonly #refused: RefusedOverlays;
   /** True if an earlier version ran here, leaving routes in the main table and connections without marks. */
   #adoptsConnections = false;
-  /** A key for the machine's routes and name servers, as they were when the kernel state was last computed. */
-  #hostRoutes = '';
+  /** A key for the machine's routes and the overlapping subnets, as they were when the kernel was last programmed. */
+  #siteKey = '';
   readonly #work = new PacedWork(() => this.#reconcile());
   #auditTimer: NodeJS.Timeout | undefined;
   #auditing: Promise<void> | undefined;
@@ -222,7 +223,11 @@ export class NetworkReconciler {
   /** Creates the devices of node-local networks, for containers that start before the first cluster program arrives. */
   async makeLocalDevices(): Promise<void> {
     const { node, wanted } = this.#options;
-    const state = desiredLocalState(wanted.local.networks, node.markBase, this.#overlapping(undefined));
+    const state = desiredLocalState(
+      wanted.local.networks,
+      node.markBase,
+      this.#overlapping(undefined).subnets,
+    );
     if (state.parents.size > 0)
       await this.#makeParents(await readKernelState(node.tag, node.markBase), state);
   }
@@ -247,12 +252,10 @@ export class NetworkReconciler {
   }
 
   /** Returns the container subnets that overlap addresses at which the machine reaches other hosts. */
-  #overlapping(program: NetworkProgram | undefined): Set<string> {
+  #overlapping(program: NetworkProgram | undefined): { subnets: Set<string>; key: string } {
     const { node, wanted } = this.#options;
     const host = readHostRoutes(wanted.bridges);
-    const nameServers = this.#options.nameServers();
-    this.#hostRoutes = `${hostRoutesKey(host)}|${nameServers.join()}`;
-    const used = usedAddresses({ nameServers, peers: program?.peers ?? [] }, host);
+    const used = usedAddresses({ servers: this.#options.servers(), peers: program?.peers ?? [] }, host);
     const own = wanted.local.networks.filter(({ subnet }) => !isFreeOnHost(subnet, host));
     const overlays =
       program?.networks
@@ -260,7 +263,16 @@ export class NetworkReconciler {
         .filter(
           ({ subnet }) => !isFreeOnSite(subnet, host, node.siteNetworks) || usedAddressIn(subnet, used),
         ) ?? [];
-    return new Set([...own, ...overlays].map(({ subnet }) => subnet));
+    const subnets = [...own, ...overlays].map(({ subnet }) => subnet);
+    return { subnets: new Set(subnets), key: `${hostRoutesKey(host)}|${subnets.join()}` };
+  }
+
+  /** Whether the machine's routes or its servers' addresses have changed since the kernel was last programmed. */
+  get isSiteChanged(): boolean {
+    const { program } = this.#options.wanted;
+    return (
+      program !== undefined && this.#overlapping(this.#refused.withoutClashes(program)).key !== this.#siteKey
+    );
   }
 
   /**
@@ -274,9 +286,7 @@ export class NetworkReconciler {
     await applySysctls(node.stateDir);
     await this.#options.routing.audit();
     await repairDeviceSysctls(node.tag, wanted.bridges);
-    const known = this.#hostRoutes;
-    this.#overlapping(wanted.program);
-    if (this.#hostRoutes !== known || this.#singleRoutes.hasExpired(Date.now())) await this.reconcile();
+    if (this.isSiteChanged || this.#singleRoutes.hasExpired(Date.now())) await this.reconcile();
     if (!this.#balancer || this.#work.isWorking || this.#closed) return;
     const { generation, tag } = this.#balancer.program;
     const { stdout } = await this.#options.listings.list('nft', [
@@ -321,7 +331,7 @@ export class NetworkReconciler {
     const linked = links.device === undefined ? new Set<string>() : linkedNodes(program);
     const fresh = this.#kernel === undefined;
     const observed = this.#kernel ?? (await readKernelState(tag, markBase));
-    const overlapping = this.#overlapping(program);
+    const { subnets: overlapping, key: siteKey } = this.#overlapping(program);
     const next = desiredKernelState(this.#refused.without(program), {
       tag,
       markBase,
@@ -399,6 +409,7 @@ export class NetworkReconciler {
     // Fail only after updating the balancer, so that a route that cannot be added does not keep dead endpoints in it.
     if (failures.length > 0) throw new EnxameError('internal', failures.join('; '));
     this.#kernel = next;
+    this.#siteKey = siteKey;
     // After an empty script, the kernel still has the previous generation.
     if (script !== '' || !this.#balancer) this.#balancer = { program: balancer, ruleset };
     for (const go of this.#waiting) go();

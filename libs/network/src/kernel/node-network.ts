@@ -7,6 +7,7 @@ import type {
   CallReport,
   ContainerInterface,
   NetworkItem,
+  OutsideHost,
   PortConflict,
   ServiceId,
   TaskNetwork,
@@ -50,17 +51,21 @@ import { taskInterfaces } from './overlay-places.js';
 import { peerLinks } from './peer-links.js';
 import { probeTask, readUnanswered } from './peer-probes.js';
 import { noticeMsMax, PeerWatch } from './peer-watch.js';
+import { OutsideHosts } from './outside-hosts.js';
 import { plug, unplug } from './plug.js';
 import { portName, type PortHolder } from './port-holders.js';
 import { RoutingGuard } from './routing-guard.js';
 import { SavedProgram } from './saved-program.js';
 import { SharedPorts } from './shared-ports.js';
 import { applySysctls, forgetSavedSysctls, restoreSysctls } from './sysctls.js';
-import { hiddenAddressWarnings, usedAddresses } from './used-addresses.js';
+import { hiddenAddressWarnings, usedAddresses, type UsedAddress } from './used-addresses.js';
 import { WantedNetwork } from './wanted-network.js';
 import { Withdrawals } from './withdrawals.js';
 
 const tagPattern = /^[a-z0-9]{1,8}$/;
+const serversIntervalMs = 60_000;
+/** A connection waits no longer for a silent name server, because it asks that server again itself. */
+const contactWaitMsMax = 3_000;
 
 class KernelNodeNetwork implements NodeNetwork {
   readonly #options: NodeNetworkOptions;
@@ -79,6 +84,8 @@ class KernelNodeNetwork implements NodeNetwork {
   readonly #listings: RuleListings;
   readonly #firewall: Firewall;
   readonly #routing: RoutingGuard;
+  readonly #outside: OutsideHosts;
+  #outsideTimer: NodeJS.Timeout | undefined;
 
   constructor(options: NodeNetworkOptions) {
     this.#options = options;
@@ -107,6 +114,10 @@ class KernelNodeNetwork implements NodeNetwork {
     });
     this.#sharedPorts = new SharedPorts({ ...options, local: () => this.#wanted.local, changed: reprogram });
     this.#routing = new RoutingGuard(options);
+    this.#outside = new OutsideHosts({
+      named: () => [...(options.outsideHosts ?? []), ...(this.#wanted.program?.outsideHosts ?? [])],
+      nowMs: () => performance.now(),
+    });
     this.#listings = new RuleListings(options.ports?.binaryPath);
     this.#reconciler = new NetworkReconciler({
       listings: this.#listings,
@@ -118,7 +129,7 @@ class KernelNodeNetwork implements NodeNetwork {
       links: this.links,
       routing: this.#routing,
       connections: this.#connections,
-      nameServers: this.#names.upstreams,
+      servers: () => this.#servers(),
       logGroupFor: (program) => this.#waker.logGroupFor(program),
       done: (program, whole) => {
         const { local } = this.#wanted;
@@ -157,6 +168,27 @@ class KernelNodeNetwork implements NodeNetwork {
     this.#reconciler.watch();
     this.#peers.start();
     this.#sharedPorts.start();
+    this.#outsideTimer = setInterval(() => this.#refreshServers(), serversIntervalMs).unref();
+  }
+
+  #servers(): UsedAddress[] {
+    const nameServers = this.#names.upstreams().map((address) => ({ address, what: 'a name server' }));
+    return [...nameServers, ...this.#outside.addresses()];
+  }
+
+  #refreshServers(): void {
+    void this.#outside.refresh().then(() => this.#followServers());
+  }
+
+  /** If this fails, the next audit tries again. */
+  async #followServers(): Promise<void> {
+    if (this.#reconciler.isSiteChanged)
+      await this.#reconciler.reconcile({ isUrgent: true }).catch(() => undefined);
+  }
+
+  async keepReachable(server: OutsideHost): Promise<void> {
+    const isDone = this.#outside.contact(server).then(() => this.#followServers());
+    await Promise.race([isDone, sleep(contactWaitMsMax, undefined, { ref: false })]);
   }
 
   async #restoreSavedProgram(): Promise<void> {
@@ -177,6 +209,7 @@ class KernelNodeNetwork implements NodeNetwork {
   }
 
   async close(): Promise<void> {
+    clearInterval(this.#outsideTimer);
     this.#peers.stop();
     this.#sharedPorts.stop();
     await this.#reconciler.close();
@@ -207,8 +240,12 @@ class KernelNodeNetwork implements NodeNetwork {
 
   async apply(program: NetworkProgram): Promise<void> {
     const isUrgent = this.#withdrawals.follow(program);
+    const hasNewHosts =
+      this.#wanted.program === undefined ||
+      !isDeepStrictEqual(program.outsideHosts, this.#wanted.program.outsideHosts);
     this.#wanted.follow(program);
     await this.#reconciler.reconcile({ isUrgent });
+    if (hasNewHosts) this.#refreshServers();
     await this.#saved.removalsWritten();
   }
 
@@ -422,10 +459,7 @@ class KernelNodeNetwork implements NodeNetwork {
   subnetWarnings(): string[] {
     const { networks = [], peers = [] } = this.#wanted.program ?? {};
     const host = readHostRoutes(this.#wanted.bridges);
-    return hiddenAddressWarnings(
-      networks,
-      usedAddresses({ nameServers: this.#names.upstreams(), peers }, host),
-    );
+    return hiddenAddressWarnings(networks, usedAddresses({ servers: this.#servers(), peers }, host));
   }
 
   peerLinks(): PeerLink[] {

@@ -4,49 +4,64 @@
  */
 import type { NetworkItem, PeerItem } from '#libs/model';
 import { contains, parseIpv4, parsePrefix } from '../ipv4.js';
+import { ipv6Contains, isIpv6, parseIpv6, parseIpv6Prefix } from '../ipv6.js';
 import { partsOf } from '../subnet-parts.js';
 import type { HostRoutes } from './host-routes.js';
 
 export interface UsedAddress {
   address: string;
-  value: number;
   /** `a name server`, `node web-2` */
   what: string;
 }
 
-/** Omits addresses for which the machine has a specific route, which already protects them. */
+/** Omits IPv4 addresses for which the machine has a specific route, which already protects them. */
 export function usedAddresses(
-  { nameServers, peers }: { nameServers: readonly string[]; peers: readonly PeerItem[] },
+  { servers, peers }: { servers: readonly UsedAddress[]; peers: readonly PeerItem[] },
   { prefixes }: Pick<HostRoutes, 'prefixes'>,
-): UsedAddress[] {
-  const used = (what: string, address = ''): UsedAddress | [] => {
-    const value = parseIpv4(address);
-    return value === undefined || prefixes.some((prefix) => contains(prefix, value))
-      ? []
-      : { address, value, what };
-  };
-  return [
-    ...nameServers.flatMap((address) => used('a name server', address)),
-    ...peers.flatMap(({ hostname, address, advertisedAddress }) =>
-      [address, advertisedAddress].flatMap((each) => used(`node ${hostname}`, each)),
+): ParsedAddress[] {
+  const nodes = peers.flatMap(({ hostname, address, advertisedAddress }) =>
+    [address, advertisedAddress].flatMap((each) =>
+      each === undefined ? [] : { address: each, what: `node ${hostname}` },
     ),
-  ];
+  );
+  return [...servers, ...nodes]
+    .map((each) => ({
+      ...each,
+      value: isIpv6(each.address) ? parseIpv6(each.address) : parseIpv4(each.address),
+    }))
+    .filter(({ value }) => typeof value !== 'number' || !prefixes.some((prefix) => contains(prefix, value)));
 }
 
-export function usedAddressIn(subnet: string, used: readonly UsedAddress[]): UsedAddress | undefined {
+/** The value of an IPv4 address is a number, and that of an IPv6 address a bigint. */
+type ParsedAddress = UsedAddress & { value: number | bigint | undefined };
+
+export function usedAddressIn(subnet: string, used: readonly ParsedAddress[]): UsedAddress | undefined {
+  if (isIpv6(subnet)) {
+    const prefix = parseIpv6Prefix(subnet);
+    return prefix && used.find(({ value }) => typeof value === 'bigint' && ipv6Contains(prefix, value));
+  }
   const prefix = parsePrefix(subnet);
-  return prefix && used.find(({ value }) => contains(prefix, value));
+  return prefix && used.find(({ value }) => typeof value === 'number' && contains(prefix, value));
 }
 
-/** The node can still reach such an address, but the network's own containers cannot. */
+/**
+ * The node can still reach such an IPv4 address, but the network's own containers cannot. IPv6 routes are in the
+ * machine's main table, so there the node loses the address too.
+ */
 export function hiddenAddressWarnings(
   networks: readonly NetworkItem[],
-  used: readonly UsedAddress[],
+  used: readonly ParsedAddress[],
 ): string[] {
-  return networks.flatMap(partsOf).flatMap(({ name, subnet }) => {
-    const hidden = usedAddressIn(subnet, used);
-    return hidden === undefined
-      ? []
-      : `WARNING: The subnet ${subnet} of network ${name} contains ${hidden.address}, the address of ${hidden.what}. Containers on that network cannot connect to it. Create the network again with another --subnet.`;
-  });
+  return networks.flatMap(partsOf).flatMap(({ name, subnet: ipv4Subnet, ipv6Subnet }) =>
+    [ipv4Subnet, ...(ipv6Subnet === undefined ? [] : [ipv6Subnet])].flatMap((subnet) => {
+      const hidden = usedAddressIn(subnet, used);
+      const who =
+        subnet === ipv4Subnet
+          ? 'Containers on that network cannot'
+          : 'This node and its containers may be unable to';
+      return hidden === undefined
+        ? []
+        : `WARNING: The subnet ${subnet} of network ${name} contains ${hidden.address}, the address of ${hidden.what}. ${who} connect to it. Create the network again with another --subnet.`;
+    }),
+  );
 }
