@@ -5,7 +5,7 @@
  */
 import { expect } from 'chai';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
-import { eventually, run, TestCluster } from '../harness/cluster.js';
+import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
 
 interface Row {
   title: string;
@@ -119,10 +119,22 @@ const rows: Row[] = [
     title: 'keeps the networks of a service and of its rollback',
     given: `for name in before after unused; do docker network create -d overlay $name; done
       docker network create local && docker network create --config-only --subnet 192.0.2.0/24 settings
-      ${service} --name moved --replicas 0 --network before $image true && ${update} --network-rm before --network-add after moved`,
+      ${service} --name moved --replicas 0 --network before $image true && ${update} --network-rm before --network-add after moved
+      ${update} --label-add note=later moved`,
     command: 'network prune -f',
     kept: ['before', 'after', 'ingress', 'bridge', 'settings'].map((name) => `network inspect ${name}`),
     removed: ['network inspect unused', 'network inspect local'],
+  },
+  {
+    title: "keeps the volume and the image of a pruned service that the stack's undo brings back",
+    given: `${commit('old:1')} && ${commit('other:1')} && docker volume create shop_data && docker volume create spare
+      deploy() { echo "$1" > $ids/shop.yaml && $enxame deploy -y --resolve-image never --prune -p shop -f $ids/shop.yaml; }
+      web="web: {image: '$image', command: 'true', deploy: {replicas: 0}}"
+      deploy "{services: {$web, db: {image: 'old:1', command: 'true', deploy: {replicas: 0}, volumes: ['data:/d']}}, volumes: {data: {}}}"
+      deploy "{services: {$web}}"`,
+    command: 'volume prune -af && docker image prune -af --filter label=own',
+    kept: ['volume inspect shop_data', 'image inspect old:1'],
+    removed: ['volume inspect spare', 'image inspect other:1'],
   },
 ];
 
@@ -131,7 +143,12 @@ describe('commands that delete', function () {
   const cluster = new TestCluster('e2e-prune', 0);
   const sh = (script: string) => {
     const functions = 'save() { echo "$2" > "$ids/saved-$1"; }; saved() { cat "$ids/saved-$1"; }';
-    const env = { ...cluster.dockerEnvironment(), image: busyboxImage, ids: cluster.stateDir };
+    const env = {
+      ...cluster.dockerEnvironment(),
+      image: busyboxImage,
+      ids: cluster.stateDir,
+      enxame: `${process.execPath} ${enxameMain}`,
+    };
     return run('sh', ['-ec', `${functions}\n${script}`], { env });
   };
 

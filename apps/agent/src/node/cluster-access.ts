@@ -90,10 +90,11 @@ export class ClusterAccess
     return needed;
   }
 
-  /** The volumes that a service mounts in any of its revisions. Undefined when no leader answers. */
+  /** The volumes that a service mounts in any of its revisions. Undefined when no leader answers, or it is too old to say. */
   async neededVolumes(names: string[]): Promise<string[] | undefined> {
     if (this.session === undefined || names.length === 0) return [];
-    return (await this.session.askCleanup([], names))?.neededVolumes;
+    const answer = await this.session.askCleanup([], names);
+    return answer?.hasCheckedVolumes ? answer.neededVolumes : undefined;
   }
 
   claimsChanged(): void {

@@ -1,25 +1,27 @@
 /** Which images a prune must keep although no container uses them. */
-import type { Image, ImageStore } from '#libs/images';
+import type { Image } from '#libs/images';
+import { EnxameError } from '#libs/model';
 import type { ClusterAccess } from './cluster-access.js';
 
 export interface NeededImagesDependencies {
-  images: Pick<ImageStore, 'resolve'>;
   cluster: Pick<ClusterAccess, 'builtImages' | 'neededImages'>;
 }
 
 /**
- * Returns a test for whether an image is needed. A cron job, a sleeping service and a rollback need an image without
- * having a container. While no leader can say which images those are, only images that can be pulled again count as
- * unneeded.
+ * Returns a test for whether an image is needed, or undefined while no leader answers. A cron job, a sleeping service
+ * and a rollback need an image without having a container.
  */
 export async function neededAmong(
-  { images, cluster }: NeededImagesDependencies,
+  { cluster }: NeededImagesDependencies,
   candidates: readonly Image[],
-): Promise<(image: Image) => boolean> {
+): Promise<((image: Image) => boolean) | undefined> {
   const needed = await cluster.neededImages(candidates);
-  const isInRegistry = ({ repoDigests }: Image): boolean =>
-    repoDigests.some((name) => images.resolve(name)?.origin === 'registry');
-  return (image) =>
-    cluster.builtImages?.isNeeded(image) === true ||
-    (needed === undefined ? !isInRegistry(image) : needed.has(image.id));
+  return needed && ((image) => cluster.builtImages?.isNeeded(image) === true || needed.has(image.id));
 }
+
+/** Docker's answer to a prune has no place for a warning, so a prune that cannot do its work fails. */
+export const noLeaderError = (what: string): EnxameError =>
+  new EnxameError(
+    'unavailable',
+    `cannot prune ${what}: no leader answers which of them services need. Try again later, or use "docker image rm"`,
+  );

@@ -15,6 +15,7 @@ import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Query } f
 import { bodyOf } from '../api/edge/body.js';
 import { listAnswer } from '../api/edge/list-answer.js';
 import { idSourceToken, storeToken } from '../api/edge/providers.js';
+import { neededTemplates } from '../sessions/needed-templates.js';
 import { containersLeft } from './leaving-containers.js';
 import { NetworkCreateDto } from './network-create.dto.js';
 import { admitNetwork } from './network-rules.js';
@@ -38,6 +39,11 @@ export class NetworksController {
   list(@Caller() access: Access, @Query('filters') text: string | undefined): unknown {
     const filters = parseFilters(text, filterNames);
     const view = this.store.view();
+    // `docker network prune` removes the dangling networks, so one that a rollback needs does not count.
+    const templates = filters.has('dangling') ? neededTemplates(view, 'all') : [];
+    const needed = new Set(
+      templates.flatMap(({ template }) => template.Networks ?? []).map(({ Target }) => Target),
+    );
     const matches = ({ id, spec }: Readonly<Network>): boolean =>
       inScope(access, spec) &&
       anyValue(filters, 'id', (value) => id.startsWith(value)) &&
@@ -45,7 +51,11 @@ export class NetworksController {
       anyValue(filters, 'driver', (value) => value === (spec.Driver ?? 'overlay')) &&
       anyValue(filters, 'scope', (value) => value === 'swarm') &&
       anyValue(filters, 'type', (value) => value === 'custom') &&
-      anyValue(filters, 'dangling', (value) => isTrue(value) === (userOf(view, id) === undefined)) &&
+      anyValue(
+        filters,
+        'dangling',
+        (value) => isTrue(value) === (userOf(view, id) === undefined && !needed.has(id)),
+      ) &&
       labelsMatch(filters, 'label', spec.Labels);
     return listAnswer(view.networks.all(), {
       matches,

@@ -82,6 +82,7 @@ export class ImageDirectory {
       queryId,
       removableIds: removableImages(view, this.#locations, asker, images),
       neededVolumes: [...neededVolumes(view, volumes), ...snapshotVolumes(view, volumes)],
+      hasCheckedVolumes: true,
     };
   }
 

@@ -1,19 +1,16 @@
 /** Decides which of a node's unused volumes a prune must keep. Pure. */
 import type { ClusterView } from '#libs/model';
 import { stackSnapshots } from '#libs/orchestrator';
+import { neededTemplates } from './needed-templates.js';
 
 /** A volume that is named after one task is never mounted by a later task. */
 const perTask = /\{\{[^}]*\.Task\.(ID|Name)\b/;
 
-/** The volumes that any revision of a service mounts. Revisions include the one that a rollback would restore. */
-export function neededVolumes(
-  view: Pick<ClusterView, 'revisions' | 'services'>,
-  names: readonly string[],
-): string[] {
+/** The volumes that a service mounts, or would mount after any rollback or undo. */
+export function neededVolumes(view: ClusterView, names: readonly string[]): string[] {
   const sources = new Set<string>();
-  for (const { serviceId, taskTemplate } of names.length > 0 ? view.revisions.all() : []) {
-    const service = view.services.get(serviceId)?.spec.Name ?? '';
-    for (const { Type = 'volume', Source = '' } of taskTemplate.ContainerSpec?.Mounts ?? [])
+  for (const { service, template } of names.length > 0 ? neededTemplates(view, 'all') : []) {
+    for (const { Type = 'volume', Source = '' } of template.ContainerSpec?.Mounts ?? [])
       if (Type === 'volume' && !perTask.test(Source))
         sources.add(Source.replaceAll(/\{\{\s*\.Service\.Name\s*\}\}/g, () => service));
   }

@@ -2,6 +2,7 @@
 import type { ClusterView, NodeId } from '#libs/model';
 import type { session } from '#libs/rpc';
 import { comparableReference, type ImageLocations } from './image-locations.js';
+import { neededTemplates } from './needed-templates.js';
 
 export function removableImages(
   view: ClusterView,
@@ -10,8 +11,8 @@ export function removableImages(
   images: readonly session.UnusedImage[],
 ): string[] {
   const needed = new Set<string>();
-  for (const { taskTemplate } of view.revisions.all()) {
-    const { Image = '', Mounts = [] } = taskTemplate.ContainerSpec ?? {};
+  for (const { template } of images.length > 0 ? neededTemplates(view, 'next') : []) {
+    const { Image = '', Mounts = [] } = template.ContainerSpec ?? {};
     needed.add(comparableReference(Image));
     for (const { Type, Source = '' } of Mounts) if (Type === 'image') needed.add(comparableReference(Source));
   }

@@ -390,8 +390,10 @@ export interface UnusedImage {
 export interface ImageCleanup {
   queryId: number;
   removableIds: string[];
-  /** The queried volumes that a service mounts, or would mount after a rollback. Leaders before 0.7.0 leave this empty. */
+  /** The queried volumes that a service mounts, or would mount after a rollback. */
   neededVolumes: string[];
+  /** False for leaders before 0.7.0, whose empty needed_volumes means nothing. */
+  hasCheckedVolumes: boolean;
 }
 
 function createBaseAgentMessage(): AgentMessage {
@@ -3946,7 +3948,7 @@ export const UnusedImage: MessageFns<UnusedImage> = {
 };
 
 function createBaseImageCleanup(): ImageCleanup {
-  return { queryId: 0, removableIds: [], neededVolumes: [] };
+  return { queryId: 0, removableIds: [], neededVolumes: [], hasCheckedVolumes: false };
 }
 
 export const ImageCleanup: MessageFns<ImageCleanup> = {
@@ -3959,6 +3961,9 @@ export const ImageCleanup: MessageFns<ImageCleanup> = {
     }
     for (const v of message.neededVolumes) {
       writer.uint32(26).string(v!);
+    }
+    if (message.hasCheckedVolumes !== false) {
+      writer.uint32(32).bool(message.hasCheckedVolumes);
     }
     return writer;
   },
@@ -4000,6 +4005,14 @@ export const ImageCleanup: MessageFns<ImageCleanup> = {
             message.neededVolumes.push(reader.string());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.hasCheckedVolumes = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4020,6 +4033,7 @@ export const ImageCleanup: MessageFns<ImageCleanup> = {
     message.queryId = object.queryId ?? 0;
     message.removableIds = object.removableIds?.map((e) => e) || [];
     message.neededVolumes = object.neededVolumes?.map((e) => e) || [];
+    message.hasCheckedVolumes = object.hasCheckedVolumes ?? false;
     return message;
   },
 };

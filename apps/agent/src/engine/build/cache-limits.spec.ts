@@ -17,7 +17,7 @@ describe('limits of the build cache', () => {
   const left = new Set<string>();
   let looks = 0;
   let looked = (): void => undefined;
-  const keeperOf = (limits: readonly BuildCacheLimit[]): CacheLimits => {
+  const keeperOf = (limits: readonly BuildCacheLimit[], hasLeader = true): CacheLimits => {
     for (const { id } of steps) left.add(id);
     const images = {
       list: () => {
@@ -35,7 +35,7 @@ describe('limits of the build cache', () => {
       throw error;
     };
     return new CacheLimits({
-      cluster: { neededImages: async () => new Set() },
+      cluster: { neededImages: async () => (hasLeader ? new Set() : undefined) },
       images,
       caches,
       limits,
@@ -45,6 +45,13 @@ describe('limits of the build cache', () => {
       pauseMs: 1,
     });
   };
+
+  it('keep every step while no leader answers, and say so', async () => {
+    const outcome = await keeperOf([{ filters: {}, usedBytesMax: 20 }], false)
+      .keep()
+      .catch(String);
+    expect([outcome?.includes('no leader answers'), left.size]).to.deep.equal([true, steps.length]);
+  });
 
   it('are applied in order', async () => {
     const leftWith = async (...limits: BuildCacheLimit[]): Promise<string[]> => {

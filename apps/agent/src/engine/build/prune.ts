@@ -1,7 +1,7 @@
 /** Prunes the build cache: cache mounts, and steps that no tagged image is built on. */
 import type { Image } from '#libs/images';
 import { EnxameError } from '#libs/model';
-import { neededAmong, type NeededImagesDependencies } from '../../node/needed-images.js';
+import { neededAmong, noLeaderError, type NeededImagesDependencies } from '../../node/needed-images.js';
 import type { BuildDependencies } from './dependencies.js';
 import type { CacheRecord, PruneChoice } from './prune-choice.js';
 import { planPrune, type BuildCache } from './prune-plan.js';
@@ -9,31 +9,37 @@ import { planPrune, type BuildCache } from './prune-plan.js';
 export type PruneDependencies = Pick<BuildDependencies, 'images' | 'inUse' | 'caches'> &
   NeededImagesDependencies;
 
+/** While no leader answers, every step counts as in use. */
 export async function readBuildCache({
   images,
   inUse,
   caches,
   cluster,
-}: PruneDependencies): Promise<BuildCache> {
+}: PruneDependencies): Promise<BuildCache & { lacksLeader: boolean }> {
   const all = images.list();
   // A rebuild takes the tag from the image that a service's rollback needs, which then looks like a step.
   const untagged = all.filter(({ tags }) => tags.length === 0);
-  const isNeeded = await neededAmong({ images, cluster }, untagged);
+  const isNeeded = await neededAmong({ cluster }, untagged);
   return {
     images: all,
-    isInUse: (image: Image) => inUse(image.id) !== undefined || isNeeded(image),
+    isInUse: (image: Image) => inUse(image.id) !== undefined || (isNeeded?.(image) ?? true),
+    lacksLeader: isNeeded === undefined,
     mounts: await caches.list(),
     ...(await caches.disk()),
   };
 }
 
-/** Yields each removed record. Skips records that have come into use meanwhile. */
+/**
+ * Yields each removed record. Skips records that have come into use meanwhile. If only a leader could say whether
+ * further steps may go, it fails after removing the rest.
+ */
 export async function* pruneBuildCache(
   deps: PruneDependencies,
   choice: PruneChoice,
 ): AsyncGenerator<CacheRecord> {
   const { images, inUse, caches } = deps;
-  for (const record of planPrune(await readBuildCache(deps), choice)) {
+  const cache = await readBuildCache(deps);
+  for (const record of planPrune(cache, choice)) {
     if (record.type === 'exec.cachemount') {
       if (await caches.remove(record.id)) yield record;
       continue;
@@ -46,4 +52,8 @@ export async function* pruneBuildCache(
     }
     yield record;
   }
+  if (!cache.lacksLeader) return;
+  const withLeader = planPrune({ ...cache, isInUse: ({ id }) => inUse(id) !== undefined }, choice);
+  if (withLeader.some(({ type }) => type !== 'exec.cachemount'))
+    throw noLeaderError("the build cache's steps");
 }

@@ -33,7 +33,7 @@ import type { ClusterAccess } from '../../node/cluster-access.js';
 import { heldImagesRoute } from './backup-routes.js';
 import { download } from '../build/download.js';
 import { flagOf, listFilterNames, pruneFilterNames, selectImages } from './image-filters.js';
-import { neededAmong } from '../../node/needed-images.js';
+import { neededAmong, noLeaderError } from '../../node/needed-images.js';
 import { searchOf } from './image-search.js';
 import { bytesOfLayers, presentHistory, presentSearchResult, sharedSizes } from './image-views.js';
 import { imageFor, summaryFor } from './older-views.js';
@@ -341,22 +341,24 @@ async function prune(
   const onlyDangling = flagOf(filters, 'dangling', true);
   const isPrunable = prunableBy(filters, nowMs());
   const before = images.list();
-  const isNeeded = await neededAmong({ images, cluster }, before);
+  const isNeeded = await neededAmong({ cluster }, before);
   const hasNeededParent = ({ parent }: Image): boolean => {
     const image = parent === undefined ? undefined : images.find(parent);
-    return image !== undefined && (isNeeded(image) || hasNeededParent(image));
+    return image !== undefined && (isNeeded?.(image) || hasNeededParent(image));
   };
   const removed: object[] = [];
   for (const { id } of before) {
     const image = images.find(id);
     // Keep an image that other images were built on.
     if (image === undefined || images.childrenOf(id).length > 0) continue;
-    if (isNeeded(image)) continue;
+    if (isNeeded?.(image)) continue;
     // Docker does not count an image without a date as old.
     if (filters.has('until') && image.createdAtMs === 0) continue;
     if (onlyDangling && (image.tags.length > 0 || images.furtherPlatforms().has(id))) continue;
     if (!isPrunable({ labels: image.config.Labels ?? {}, createdAtMs: image.createdAtMs })) continue;
     const use = inUse(id);
+    if (isNeeded === undefined && (use === undefined || unusedTags(image, use).length > 0))
+      throw noLeaderError('images');
     if (use === undefined)
       removed.push(...(await images.remove(id, { force: true, keepParents: hasNeededParent(image), inUse })));
     else {

@@ -238,6 +238,7 @@ describe('image routes', () => {
   let api: ApiServer;
   let host: string;
   const inUse = new Set<string>();
+  let hasLeader = true;
 
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), 'enxame-image-routes-'));
@@ -250,7 +251,10 @@ describe('image routes', () => {
           ? { container: 'c'.repeat(64), running: false, references: ['docker.io/team/hello:1'] }
           : undefined,
       imagesOfContainers: () => [...inUse] as never[],
-      cluster: { locateImage: async () => undefined, neededImages: async () => new Set() },
+      cluster: {
+        locateImage: async () => undefined,
+        neededImages: async () => (hasLeader ? new Set() : undefined),
+      },
       nowMs: () => Date.now(),
     });
     api = createApiServer({ routes });
@@ -359,6 +363,14 @@ describe('image routes', () => {
       'names that no container was asked for by',
     ).to.deep.equal([['team/hello:1']]);
     inUse.delete(id);
+    hasLeader = false;
+    const refused = await call('POST', '/images/prune?filters={"dangling":["false"]}');
+    hasLeader = true;
+    expect([refused.status, refused.text.includes('no leader answers'), store.list().length]).to.deep.equal([
+      503,
+      true,
+      1,
+    ]);
     const pruned = (await call('POST', '/images/prune?filters={"dangling":["false"]}')).json();
     expect(pruned).to.have.property('SpaceReclaimed', 5);
     expect(store.list()).to.deep.equal([]);
