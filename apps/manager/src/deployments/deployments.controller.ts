@@ -7,6 +7,7 @@ import { authorOf, Caller, Operation, Permission, stacksWithin, type Access } fr
 import type { Clock } from '../clock.js';
 import type { WriteContext } from '../services/service-changes.js';
 import { mustFinish } from './data-undo.js';
+import { consequenceNotes } from './consequences.js';
 import { deployments, historyOf, isOpen, type Deployment } from './deployment-table.js';
 import {
   CancelRequestDto,
@@ -154,7 +155,7 @@ export class DeploymentsController {
         snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), target.number),
       ),
       stops: record.data?.stops ?? [],
-      notes: record.notes,
+      notes: [...consequenceNotes(view, record), ...record.notes],
       steps: presentSteps(access, record),
     };
   }

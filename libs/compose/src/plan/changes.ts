@@ -7,6 +7,7 @@ import { mountedDataOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 
 export { mountedDataOf };
+export { consequencesOfChange } from './consequences.js';
 export { differences, type Difference } from './differences.js';
 
 /** A spec is undefined if the service does not exist at that time. */

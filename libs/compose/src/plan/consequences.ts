@@ -2,45 +2,86 @@
  * Describes the effects of a change that users will notice, such as downtime, which the list of changed fields does not
  * show.
  */
-import { isJob, serviceLabels, settingsOf, type ServiceSpec } from '#libs/model';
-import type { LiveService } from './cluster.js';
+import { isJob, scaleRangeOf, serviceLabels, settingsOf, withinRange, type ServiceSpec } from '#libs/model';
+import { mountedDataOf } from '../convert/service-data.js';
+import type { Difference } from './differences.js';
 import type { ServicePlan } from './service-plan.js';
 
-export function consequencesOf(plan: ServicePlan): string[] {
-  const { live, spec } = plan;
+export interface ServiceChange {
+  before: ServiceSpec;
+  after: ServiceSpec;
+  differences: readonly Difference[];
+  /** How many tasks should run now. It is 0 for a scheduled service. */
+  tasks: number;
+  isRecreated: boolean;
+}
+
+export function consequencesOf({ live, spec, action, differences }: ServicePlan): string[] {
   if (live === undefined) return [];
-  const [from, to] = [live.Spec, spec].map(({ Mode }) => Mode?.Replicated?.Replicas);
+  const tasks = live.ServiceStatus?.DesiredTasks ?? live.Spec.Mode?.Replicated?.Replicas ?? 0;
+  return consequencesOfChange({
+    before: live.Spec,
+    after: spec,
+    // The plan keeps the live template unless it changes.
+    differences: spec.TaskTemplate === live.Spec.TaskTemplate ? [] : differences,
+    tasks: live.isScheduled ? 0 : tasks,
+    isRecreated: action === 'recreate',
+  });
+}
+
+export function consequencesOfChange(change: ServiceChange): string[] {
+  const { before, after, tasks } = change;
+  const from = scaleRangeOf(before) === undefined ? before.Mode?.Replicated?.Replicas : tasks;
+  const range = scaleRangeOf(after);
+  const to = range === undefined ? after.Mode?.Replicated?.Replicas : withinRange(range, from ?? 0);
   const isFewer = from !== undefined && to !== undefined && to < from;
-  const downtime = to === 0 ? undefined : downtimeOf(plan, live);
   return [
-    ...(isFewer
-      ? [to === 0 ? 'stops, because it has 0 replicas' : `goes from ${from} replicas to ${to}`]
-      : []),
-    ...(downtime === undefined ? [] : [downtime]),
-    ...(isBackedUp(live.Spec) && !isBackedUp(spec) ? ['its volumes are no longer backed up'] : []),
-  ];
+    isFewer && (to === 0 ? 'stops, because it has 0 replicas' : `goes from ${from} replicas to ${to}`),
+    tasks > 0 &&
+      after.Mode?.Global &&
+      hasNewConstraint(change) &&
+      'stops on the nodes that do not meet its new constraints',
+    to !== 0 && downtimeOf(change, to ?? tasks),
+    isBackedUp(before) && !isBackedUp(after) && 'its volumes are no longer backed up',
+  ].filter((each) => typeof each === 'string');
 }
 
 export function isBackedUp(spec: ServiceSpec): boolean {
   return settingsOf(spec).backup.schedule !== undefined;
 }
 
-function downtimeOf({ action, spec, differences }: ServicePlan, live: LiveService): string | undefined {
-  const tasks = live.ServiceStatus?.DesiredTasks ?? live.Spec.Mode?.Replicated?.Replicas ?? 0;
-  if (tasks === 0 || isJob(live.Spec) || live.isScheduled) return undefined;
-  if (action === 'recreate') return 'is down until its new tasks have started';
-  // The plan keeps the live template unless it changes, and a new placement replaces only the tasks that no longer fit.
-  const replacesTasks =
-    spec.TaskTemplate !== live.Spec.TaskTemplate &&
-    differences.some(
-      ({ field }) => !/^(placement\.|label |replicas$|(update|rollback)_config\.)/.test(field),
+function hasNewConstraint({ before, after }: ServiceChange): boolean {
+  const [old = [], next = []] = [before, after].map(
+    ({ TaskTemplate }) => TaskTemplate.Placement?.Constraints,
+  );
+  return next.some((constraint) => !old.includes(constraint));
+}
+
+/** `count` is the number of tasks after the change. */
+function downtimeOf(change: ServiceChange, count: number): string | undefined {
+  const { before, after, differences, tasks, isRecreated } = change;
+  if (tasks === 0 || isJob(before)) return undefined;
+  if (isRecreated) return 'is down until its new tasks have started';
+  // A new placement replaces only the tasks that no longer fit.
+  const replacesTasks = differences.some(
+    ({ field }) => !/^(placement\.|label |replicas$|(update|rollback)_config\.)/.test(field),
+  );
+  const { Order: order, Parallelism: atOnce = 0 } = after.UpdateConfig ?? { Parallelism: 1 };
+  if (serviceLabels.rollout.strategy.isSetOn(after) || (atOnce > 0 && atOnce < count)) return undefined;
+  const which = count === 1 ? 'its only task is replaced' : 'all its tasks are replaced at once';
+  const isSingleWriter =
+    settingsOf(after).volumes.isExclusive && mountedDataOf(after).some(({ isWritable }) => isWritable);
+  if (order === 'start-first' && !isSingleWriter) {
+    const hasHostPort = after.EndpointSpec?.Ports?.some(
+      ({ PublishMode, PublishedPort }) => PublishMode === 'host' && PublishedPort,
     );
-  const { Order: order, Parallelism: atOnce = 0 } = spec.UpdateConfig ?? { Parallelism: 1 };
-  if (!replacesTasks || order === 'start-first' || serviceLabels.rollout.strategy.isSetOn(spec))
-    return undefined;
-  const count = serviceLabels.scale.range.isSetOn(spec) ? tasks : (spec.Mode?.Replicated?.Replicas ?? tasks);
-  if (count === 1) return 'is down while its only task is replaced (stop-first)';
-  return atOnce === 0 || atOnce >= count
-    ? 'is down while all its tasks are replaced at once (stop-first)'
+    return replacesTasks && hasHostPort
+      ? `is down while ${which}, unless another node has its host port free`
+      : undefined;
+  }
+  if (replacesTasks)
+    return `is down while ${which} (${order === 'start-first' ? 'its data has one writer at a time' : 'stop-first'})`;
+  return count === 1 && !after.Mode?.Global && hasNewConstraint(change)
+    ? 'is down while its only task moves, if its node does not meet the new constraints'
     : undefined;
 }

@@ -66,13 +66,34 @@ describe('the consequences of a plan', () => {
   const only = 'is down while its only task is replaced (stop-first)';
   const backedUp = (schedule: string) => `volumes: [data:/data]\nlabels: {enxame.backup: "${schedule}"}`;
   const route = 'labels: {enxame.http: a.test}';
+  const startFirst = 'update_config: {order: start-first}';
   const cases: [before: string, after: string, expected: string[]][] = [
     ['deploy: {replicas: 3}', 'deploy: {replicas: 1}', ['goes from 3 replicas to 1']],
     ['deploy: {replicas: 1}', 'deploy: {replicas: 3}', []],
     ['user: a', 'user: b\ndeploy: {replicas: 0}', ['stops, because it has 0 replicas']],
     ['user: a', 'user: b', [only]],
     [`user: a\n${route}`, `user: b\n${route}`, []],
-    ['user: a', 'user: a\ndeploy: {labels: {a: b}, placement: {constraints: [node.role==worker]}}', []],
+    ['user: a', 'user: a\ndeploy: {labels: {a: b}, placement: {max_replicas_per_node: 2}}', []],
+    [
+      'user: a',
+      'user: a\ndeploy: {placement: {constraints: [node.role==worker]}}',
+      ['is down while its only task moves, if its node does not meet the new constraints'],
+    ],
+    [
+      'user: a',
+      `user: b\nvolumes: [data:/data]\ndeploy: {${startFirst}, labels: {enxame.volumes.exclusive: "true"}}`,
+      ['is down while its only task is replaced (its data has one writer at a time)'],
+    ],
+    [
+      'user: a',
+      `user: b\nports: [{target: 80, published: 8080, mode: host}]\ndeploy: {${startFirst}}`,
+      ['is down while its only task is replaced, unless another node has its host port free'],
+    ],
+    [
+      'deploy: {replicas: 3, labels: {enxame.scale: 3..5}}',
+      'deploy: {replicas: 3, labels: {enxame.scale: 1..2}}',
+      ['goes from 3 replicas to 2'],
+    ],
     ['user: a\ndeploy: {replicas: 2}', 'user: b\ndeploy: {replicas: 2}', []],
     [
       'user: a\ndeploy: {replicas: 2}',
@@ -89,6 +110,17 @@ describe('the consequences of a plan', () => {
       const plan = planStack(next!, deployed(old!), imagesOf(next!));
       expect(plan.services.flatMap(consequencesOf)).to.deep.equal(expected);
     });
+
+  it('include the tasks that a global service loses to a new constraint', () => {
+    const [old, next] = ['', ', placement: {constraints: [node.role==worker]}'].map((more) =>
+      stackOf(withWeb(`deploy: {mode: global${more}}`)),
+    );
+    const cluster = deployed(old!);
+    cluster.services[0]!.ServiceStatus = { DesiredTasks: 3 };
+    expect(planStack(next!, cluster, imagesOf(next!)).services.flatMap(consequencesOf)).to.deep.equal([
+      'stops on the nodes that do not meet its new constraints',
+    ]);
+  });
 });
 
 describe('planning a stack', () => {
