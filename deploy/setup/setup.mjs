@@ -376,6 +376,9 @@ const longSteps = [
   ...(forTests
     ? [['machine for tests', () => runScript('machine-root.mjs', join(buildDir, 'tools', 'machine'))]]
     : []),
+  ...(forBench
+    ? [['WordPress', () => runScript('wordpress-root.mjs', join(buildDir, 'tools', 'wordpress'))]]
+    : []),
 ];
 
 /** Checks the Node.js version and root privileges before anything is written. Exits if a check fails. */

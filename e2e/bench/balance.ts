@@ -2,7 +2,7 @@
  * `npm run bench -- balance`: the throughput that an external client gets through a published port, as a share of what
  * it gets from the same program running directly on the node. Compares with HAProxy and dockerd's published port.
  * `BALANCE=10,10000` sets the numbers of services in the cluster. The additional services also publish a port, and
- * their tasks are on simulated nodes. `NODES=2000` sets the number of simulated nodes.
+ * their tasks are on simulated nodes. `NODES=2000` sets the number of simulated nodes, and `ROUNDS=7` that of the runs.
  */
 import { findHaproxy } from '#libs/configuration';
 import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
@@ -20,7 +20,7 @@ import { placeOf, SimulatedNodes } from './scale/simulated-nodes.js';
 import { forEachOf } from './scale/workloads.js';
 
 const serviceCountsDefault = '10,10000';
-const rounds = 7;
+const rounds = Number(process.env['ROUNDS'] ?? 7);
 const connections = 32;
 const seconds = 2;
 const [publishedPort, haproxyPort, localPort, ownPort] = [18_080, 18_081, 18_082, 8_080];

@@ -22,14 +22,16 @@ export interface GatewayLoadResult {
 export interface GatewayLoadOptions {
   /** The nodes' addresses. */
   addresses: readonly string[];
-  /** A host name that is routed to the demo image. */
+  /** A host name that is routed to the demo image, or to a site that has `paths`. */
   host: string;
+  /** `page` must accept `?delay=MILLISECONDS`. New connections ask for `file`. */
+  paths?: { page: string; file: string };
   /** Clients of each fast kind, per node. */
   clients: number;
   /** The pause between two requests of a fast client. */
   pauseMs: number;
-  /** Called for each successful response to a fast client. */
-  answered?(): void;
+  /** Called for each successful response, with the node's address. */
+  answered?(address: string): void;
 }
 
 type Kind = 'http1' | 'http2' | 'new' | 'slow';
@@ -85,10 +87,11 @@ export class GatewayLoad {
   async #loop(address: string, kind: Kind): Promise<void> {
     const result = this.#result;
     const pauseMs = kind === 'new' ? newConnectionPauseMs : this.#options.pauseMs;
+    const { page, file } = this.#options.paths ?? { page: '/json', file: '/json' };
     let turn = 0;
     while (this.#isRunning) {
       turn++;
-      const path = kind === 'slow' ? `/json?delay=${300 + (turn % 5) * 300}` : '/json';
+      const path = kind === 'slow' ? `${page}?delay=${300 + (turn % 5) * 300}` : kind === 'new' ? file : page;
       const call: Call = turn % 2 === 0 ? { method: 'GET', path } : { method: 'POST', path, body: postBody };
       const isHttp2 = kind === 'http2' || (kind === 'slow' && turn % 4 < 2);
       result.sent++;
@@ -98,7 +101,7 @@ export class GatewayLoad {
           ? this.#http2(address, call)
           : this.#http1(address, call, kind === 'new'));
         if (status !== 200) throw new Error(`status ${status}`);
-        if (kind !== 'slow') this.#options.answered?.();
+        this.#options.answered?.(address);
       } catch (error) {
         const what = `${new Date().toISOString()} ${kind} ${call.method} via ${address}`;
         if (++result.failed <= 10) result.failures.push(`${what}: ${(error as Error).message}`);

@@ -1,67 +1,86 @@
 /**
- * `npm run bench -- gateway-releases`: 50 stop-first releases of a service with one replica and a volume, under load through three nodes.
- * Then the same on one node of Swarm with Traefik. Reports failed requests, and how long clients wait.
+ * `npm run bench -- gateway-releases`: 50 stop-first releases of WordPress, with one replica and a volume, under load
+ * through three nodes. Then 10 on one node of Swarm with Traefik. Reports failed requests, and where clients' waiting goes.
+ * `RELEASES=50,10` sets the two numbers.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { get } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually, TestCluster } from '../../harness/cluster.js';
 import { GatewayClient } from '../../harness/gateway.js';
 import { GatewayLoad } from '../../harness/gateway-load.js';
 import { DockerdPeer } from '../dockerd.js';
-import { machineLoad, spread, summarize } from '../figures.js';
+import { machineLoad, summarize } from '../figures.js';
 import { findTraefik } from './peers.js';
+import { packWordpress, wordpress } from './wordpress-image.js';
 
 type Docker = (args: string[]) => Promise<string>;
 
 interface Engine {
-  /** Runs the docker CLI against a manager that also runs the task. */
+  name: string;
+  /** Runs the docker CLI against a manager that also runs the tasks. */
   docker: Docker;
-  /** Where the proxies listen. */
+  socket: string;
+  /** Where the proxies listen. Each entry gets the same clients. */
   addresses: string[];
+  /** The labels that give WordPress its route. */
+  labels: string[];
 }
 
-interface ContainerState {
-  StartedAt: string;
-  FinishedAt: string;
+interface Answer {
+  address: string;
+  atMs: number;
 }
 
-const host = 'blog.localhost';
+const { host, image } = wordpress;
+const waitMs = 180_000;
 const words = (text: string): string[] => text.split(/\s+/);
-const service =
-  words(`service create --detach --no-resolve-image --name blog --network blog --constraint node.role==manager
-  --mount type=volume,source=blog,target=/data --update-order stop-first --update-monitor 1ms --health-interval 200ms`);
 
 export async function benchGatewayReleases(isQuick: boolean): Promise<void> {
-  const releases = isQuick ? 4 : 50;
+  const [releases = 0, peerReleases = 0] = (process.env['RELEASES'] ?? (isQuick ? '4,2' : '50,10'))
+    .split(',')
+    .map(Number);
+  const folder = mkdtempSync(join(tmpdir(), 'enxame-bench-'));
   const cluster = new TestCluster('bench-releases');
   const dockerd = new DockerdPeer();
   let traefik: ChildProcess | undefined;
   try {
+    const importImage = packWordpress(folder);
     await cluster.up(['--heartbeat-ms', '5000']);
-    await cluster.loadDemo();
-    const docker: Docker = (args) => cluster.docker(args);
-    await docker(words('network create --driver overlay blog'));
-    await docker([...service, '--label', `enxame.http=${host}`, 'enxame/demo:1']);
-    const addresses = new GatewayClient(cluster).nodes.map((node) => cluster.addressOf(node));
-    if ((await measure('Enxame', { docker, addresses }, releases)) > 0) process.exitCode = 1;
-    await docker(words('service rm blog'));
-
-    const binary = await findTraefik();
-    if (binary !== undefined) {
-      await dockerd.start();
-      const swarm = await prepareSwarm(dockerd, cluster);
-      const pid = await swarm.docker(words('inspect --format {{.State.Pid}} proxy'));
-      // Traefik polls for tasks every second instead of every 15 seconds, which is its fastest setting.
-      const options = words(`--entrypoints.websecure.address=:443 --global.checknewversion=false
-        --providers.swarm.endpoint=unix://${dockerd.socket} --providers.swarm.refreshSeconds=1`);
-      traefik = spawn('nsenter', ['--target', pid, '--net', binary, ...options], { stdio: 'ignore' });
-      await measure('Swarm with Traefik', swarm, releases);
+    const ours: Engine = {
+      name: 'Enxame',
+      docker: (args) => cluster.docker(args, { timeoutMs: waitMs }),
+      socket: cluster.socket,
+      addresses: new GatewayClient(cluster).nodes.map((node) => cluster.addressOf(node)),
+      labels: [`enxame.http=${host}`],
+    };
+    if (releases > 0) {
+      await ours.docker(importImage);
+      await ours.docker(words('network create --driver overlay blog'));
+      if ((await measure(ours, releases)) > 0) process.exitCode = 1;
     }
-    console.log(`load ${machineLoad()}`);
+
+    const binary = peerReleases > 0 ? await findTraefik() : undefined;
+    if (binary === undefined) return;
+    await dockerd.start();
+    const swarm = await prepareSwarm(dockerd, ours, importImage);
+    const pid = await swarm.docker(words('inspect --format {{.State.Pid}} proxy'));
+    // Traefik polls for tasks every second instead of every 15 seconds, which is its fastest setting.
+    const options =
+      words(`--entrypoints.websecure.address=:443 --global.checknewversion=false --log.level=error
+      --providers.swarm.endpoint=unix://${dockerd.socket} --providers.swarm.refreshSeconds=1
+      --providers.swarm.exposedByDefault=false`);
+    traefik = spawn('nsenter', ['--target', pid, '--net', binary, ...options], { stdio: 'inherit' });
+    await measure(swarm, peerReleases);
   } finally {
     traefik?.kill();
     await dockerd.stop();
     await cluster.end();
+    rmSync(folder, { recursive: true, force: true });
   }
 }
 
@@ -69,92 +88,163 @@ export async function benchGatewayReleases(isQuick: boolean): Promise<void> {
  * The container `proxy` exists only so that Traefik can use its network namespace, which is on the overlay and has a
  * published port.
  */
-async function prepareSwarm(dockerd: DockerdPeer, cluster: TestCluster): Promise<Engine> {
+async function prepareSwarm(dockerd: DockerdPeer, ours: Engine, importImage: string[]): Promise<Engine> {
   const docker: Docker = async (args) => {
     const { code, stdout, stderr } = await dockerd.docker(args);
     if (code !== 0) throw new Error(`docker ${args.join(' ')}: ${stderr}`);
     return stdout.trim();
   };
-  const address = await dockerd.joinBridge(cluster.addressOf(1));
+  const address = await dockerd.joinBridge(ours.addresses[0]!);
   await dockerd.initSwarm();
-  await docker(['load', '--quiet', '--input', cluster.demoImage('1')]);
+  await docker(importImage);
   await docker(words('network create --driver overlay --attachable blog'));
   await docker(
-    words('run --detach --name proxy --network blog --no-healthcheck --publish 443:443 enxame/demo:1'),
+    words(
+      `run --detach --name proxy --network blog --publish 443:443 --stop-signal KILL ${image} /bin/busybox sleep 1d`,
+    ),
   );
   const labels = [
     `routers.blog.rule=Host(\`${host}\`)`,
     'routers.blog.tls=true',
-    'services.blog.loadbalancer.server.port=8080',
+    'services.blog.loadbalancer.server.port=80',
   ];
-  await docker([
-    ...service,
-    ...labels.flatMap((label) => ['--label', `traefik.http.${label}`]),
-    'enxame/demo:1',
-  ]);
-  return { docker, addresses: [address] };
+  return {
+    name: `Swarm ${await docker(words('version --format {{.Server.Version}}'))} with Traefik`,
+    docker,
+    socket: dockerd.socket,
+    addresses: ours.addresses.map(() => address),
+    labels: ['traefik.enable=true', ...labels.map((label) => `traefik.http.${label}`)],
+  };
 }
 
-/** Reads the time from the events, because a container's state keeps only its last five health checks. */
-async function firstHealthyAtMs(docker: Docker, container: string, since: string): Promise<number> {
-  const events = await docker([
-    ...words(
-      `events --since ${since} --until ${Date.now() / 1_000} --filter container=${container} --format`,
-    ),
-    '{{.TimeNano}} {{.Action}}',
+/** Follows an engine's container events. Polling would take CPU time from the release that it measures. */
+class ContainerEvents {
+  readonly #events: {
+    Action: string;
+    Actor: { ID: string; Attributes: { name: string } };
+    timeNano: number;
+  }[] = [];
+  readonly #request;
+
+  constructor(socketPath: string) {
+    const path = `/events?filters=${encodeURIComponent('{"type":["container"]}')}`;
+    this.#request = get({ socketPath, path }, (response) =>
+      createInterface(response)
+        .on('line', (line) => this.#events.push(JSON.parse(line)))
+        .on('error', () => undefined),
+    );
+  }
+
+  /** Resolves with the ID of the service's container that became healthy as number `index`, counted from 0. */
+  healthy(service: string, index: number): Promise<string> {
+    return eventually(`a healthy task of ${service}`, waitMs, async () => {
+      const healthy = this.#events.filter(
+        ({ Action, Actor }) =>
+          Action === 'health_status: healthy' && Actor.Attributes.name.startsWith(`${service}.`),
+      );
+      return healthy[index]?.Actor.ID;
+    });
+  }
+
+  atMs(container: string, action: string): number {
+    const event = this.#events.find(({ Action, Actor }) => Action === action && Actor.ID === container);
+    if (event === undefined) throw new Error(`container ${container} has no event "${action}"`);
+    return event.timeNano / 1e6;
+  }
+
+  close(): void {
+    this.#request.destroy();
+  }
+}
+
+async function createBlog({ docker, labels }: Engine, events: ContainerEvents): Promise<void> {
+  const create =
+    words(`service create --detach --no-resolve-image --network blog --constraint node.role==manager
+    --health-interval 30s --health-start-period 3m --health-start-interval 200ms`);
+  const isInstalled = ['--health-cmd', 'test -e /tmp/installed'];
+  await docker([...create, ...isInstalled, ...words(`--name db --stop-signal TERM ${image} /database`)]);
+  await events.healthy('db', 0);
+  await docker([
+    ...create,
+    ...words(`--name blog --update-order stop-first --update-monitor 1ms
+      --mount type=volume,source=uploads,target=${wordpress.uploads}`),
+    ...labels.flatMap((label) => ['--label', label]),
+    '--health-cmd',
+    `/bin/busybox wget -qO - --header 'Host: ${host}' --header 'X-Forwarded-Proto: https' http://127.0.0.1/ | /bin/busybox grep -q 'Hello world'`,
+    image,
   ]);
-  return Number(/^(\d+) health_status: healthy/m.exec(events)?.[1]) / 1e6;
 }
 
 /** Resolves with the number of failed requests. */
-async function measure(name: string, { docker, addresses }: Engine, releases: number): Promise<number> {
-  const stateOf = async (id: string) =>
-    JSON.parse(await docker(['inspect', '--format', '{{json .State}}', id])) as ContainerState;
-  const healthyOtherThan = (old: string): Promise<string> =>
-    eventually('a healthy task', 120_000, async () => {
-      const id = await docker(words('ps --quiet --filter name=blog --filter health=healthy'));
-      return id !== '' && id !== old && id;
-    });
-  let container = await healthyOtherThan('');
-  await eventually('the route', 120_000, async () => {
-    const { failed } = await new GatewayLoad({ addresses, host, clients: 0, pauseMs: 0 }).stop();
-    return failed === 0;
-  });
-  let answers: number[] = [];
-  const load = new GatewayLoad({
-    addresses,
-    host,
-    clients: 6 / addresses.length,
-    pauseMs: 10,
-    answered: () => answers.push(Date.now()),
-  });
-  const seconds = { gap: [] as number[], added: [] as number[] };
+async function measure(engine: Engine, releases: number): Promise<number> {
+  const { name, docker, addresses } = engine;
+  const events = new ContainerEvents(engine.socket);
+  const site = { addresses, host, pauseMs: 1_000, paths: { page: '/', file: wordpress.staticFile } };
+  const samples = new Map<string, number[]>();
+  let answers: Answer[] = [];
+  let load: GatewayLoad | undefined;
   try {
-    for (let release = 0; release < releases; release++) {
-      await sleep(1_000);
+    await createBlog(engine, events);
+    await events.healthy('blog', 0);
+    await eventually('the route', waitMs, async () => {
+      const { failures } = await new GatewayLoad({ ...site, clients: 1 }).stop();
+      if (failures.length > 0) throw new Error(failures[0]);
+      return true;
+    });
+    load = new GatewayLoad({
+      ...site,
+      clients: 1,
+      answered: (address) => answers.push({ address, atMs: Date.now() }),
+    });
+    for (let release = 1; release <= releases; release++) {
+      await sleep(1_500);
       answers = answers.slice(-1);
-      const old = container;
-      await docker(words('service update --detach --no-resolve-image --force blog'));
-      container = await healthyOtherThan(old);
-      const [before, after] = [await stateOf(old), await stateOf(container)];
-      const [stoppedAtMs, startedAtMs] = [Date.parse(before.FinishedAt), Date.parse(after.StartedAt)];
-      const healthyAtMs = await firstHealthyAtMs(docker, container, after.StartedAt);
-      const first = await eventually('an answer of the new task', 60_000, async () =>
-        answers.find((atMs) => atMs > startedAtMs),
-      );
-      const last = answers.findLast((atMs) => atMs <= startedAtMs)!;
-      seconds.gap.push((first - last) / 1_000);
-      seconds.added.push((startedAtMs - stoppedAtMs + Math.max(0, first - healthyAtMs)) / 1_000);
+      await docker(words(`service update --detach --no-resolve-image --env-add RELEASE=${release} blog`));
+      const [old, next] = [await events.healthy('blog', release - 1), await events.healthy('blog', release)];
+      const startedAtMs = events.atMs(next, 'start');
+      const firstAtMs = await eventually('an answer through each node', waitMs, async () => {
+        const firsts = addresses.map((each) =>
+          answers.find(({ address, atMs }) => address === each && atMs > startedAtMs),
+        );
+        return firsts.every((first) => first !== undefined) && Math.max(...firsts.map(({ atMs }) => atMs));
+      });
+      const lastAtMs = answers.findLast(({ atMs }) => atMs <= startedAtMs)!.atMs;
+      for (const [part, ms] of Object.entries(partsOfGap(events, { old, next, lastAtMs, firstAtMs })))
+        samples.set(part, [...(samples.get(part) ?? []), ms / 1_000]);
     }
   } finally {
-    await load.stop();
+    await load?.stop();
+    events.close();
   }
   const { sent, failed, failures } = await load.stop();
-  console.log(`\n${name}: ${releases} releases, ${failed} failed of ${sent} requests`);
-  console.log(`  seconds without an answer: ${spread(summarize(seconds.gap))}`);
-  console.log(
-    `  of those, beyond the drain, the stop, the start and the first health check: ${spread(summarize(seconds.added))}`,
-  );
-  for (const failure of failures.slice(0, 3)) console.log(`  ${failure}`);
+  console.log(`\n${name}: ${releases} releases, ${failed} failed of ${sent} requests, load ${machineLoad()}`);
+  console.log(`  ${'seconds'.padEnd(56)}    min median    max`);
+  for (const [part, seconds] of samples) {
+    const { min, median, max } = summarize(seconds);
+    console.log(
+      `  ${part.padEnd(56)}${[min, median, max].map((each) => each.toFixed(2).padStart(7)).join('')}`,
+    );
+  }
+  for (const failure of failures.slice(0, 5)) console.log(`  ${failure}`);
+  await docker(words('service rm blog db'));
   return failed;
+}
+
+/** The gap begins with the old task's last answer, and ends when the slowest node has passed on an answer of the next. */
+function partsOfGap(
+  events: ContainerEvents,
+  { old, next, lastAtMs, firstAtMs }: { old: string; next: string; lastAtMs: number; firstAtMs: number },
+): Record<string, number> {
+  const [signalled, exited] = [events.atMs(old, 'kill'), events.atMs(old, 'die')];
+  const [started, healthy] = [events.atMs(next, 'start'), events.atMs(next, 'health_status: healthy')];
+  const [toStart, toAnswer] = [started - exited, Math.max(0, firstAtMs - healthy)];
+  return {
+    'without an answer': firstAtMs - lastAtMs,
+    'the drain, from the last answer to the stop signal': Math.max(0, signalled - lastAtMs),
+    "the program's stop": exited - signalled,
+    "the program's start and first health check": healthy - started,
+    'waiting beyond those': toStart + toAnswer,
+    '  from the exit to the next start': toStart,
+    '  from the health check to an answer through each node': toAnswer,
+  };
 }
