@@ -3,6 +3,7 @@
  * once the shop has a backup target.
  */
 import { expect } from 'chai';
+import { join } from 'node:path';
 import type { Locator, Page } from 'playwright-core';
 import { HttpReceiver } from '../harness/alert-receivers.js';
 import { eventually, type TestCluster } from '../harness/cluster.js';
@@ -16,10 +17,13 @@ interface World {
 }
 
 const waitMs = 60_000;
+/** If set, the screen is saved in this directory before each press of a button. */
+const screenshots = process.env['ENXAME_SCREENSHOTS'];
 const phone = { width: 390, height: 844 };
 
 export function testDailyJobs({ cluster, openPage, checkAccessibility }: World): void {
   let page: Page;
+  let presses = 0;
   const button = (name: string): Locator => page.getByRole('button', { name, exact: true });
   const dialog = (): Locator => page.getByRole('dialog');
   const shows = (text: string | RegExp, within: Page | Locator = dialog()): Promise<void> =>
@@ -34,6 +38,8 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
   async function press(name: string): Promise<void> {
     await button(name).and(page.locator(':not([aria-disabled=true])')).waitFor();
     await fitsPhone();
+    if (screenshots)
+      await page.screenshot({ path: join(screenshots, `${++presses}-${name.replace(/\W+/g, '-')}.png`) });
     await button(name).click();
   }
 
@@ -65,11 +71,15 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
       await page.getByLabel('Name').fill('pager');
       await page.getByLabel('Kind').selectOption('Webhook');
       await page.getByLabel('URL').fill('pager.example');
-      await press('Add');
+      await press('Review');
       await shows('it must start with http');
       await checkAccessibility(page);
       await page.getByLabel('URL').fill(receiver.url);
+      await press('Review');
+      await shows(`Problems of the whole cluster are sent to ${new URL(receiver.url).host}`);
+      expect(JSON.stringify(await get('/enxame/v1/alerts'))).not.to.include('pager');
       await press('Add');
+      await shows(`One test message is sent to ${new URL(receiver.url).host}`);
       expect(await page.getByLabel('Signing secret').inputValue()).to.match(/^whsec_/);
       receiver.answer = 503;
       await press('Send a test');
@@ -109,6 +119,8 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await hasNotes('first');
     await visit(page, 'volumes');
     await press('Back up: notes_data');
+    await shows('The files of notes_data are copied from node-1');
+    await shows('Service notes is paused for a moment');
     await press('Back up');
     await shows(/^Backed up$/);
     await press('Close');
@@ -158,6 +170,8 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
       (await get<{ mutes: { target: string }[] }>('/enxame/v1/alerts')).mutes.map(({ target }) => target);
     await visit(page, 'alerts');
     await press('Mute: ops');
+    await shows('No alerts are sent to ops');
+    await shows('nobody is told about new problems');
     await press('Mute');
     await button('End the mute: ops').waitFor();
     expect(await muted()).to.deep.equal(['ops']);
@@ -171,6 +185,7 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     const before = await runs();
     await visit(page, 'jobs');
     await press('Run now: shop_report');
+    await shows(/^Run \d+ starts now/);
     await press('Run now');
     await shows('Started a run of shop_report', page);
     expect(await runs()).to.equal(before + 1);
@@ -190,6 +205,10 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
 
   itAs('viewer', 'only look', async () => {
     await isRefused('jobs', 'Run now: shop_report', 'operator');
+    await isRefused('volumes', 'Back up: notes_data', 'deployer');
+    await isRefused('volumes', 'Restore: notes_data', 'deployer');
+    await isRefused('alerts', 'Add destination', 'admin');
+    await isRefused('alerts', 'Test: ops', 'admin');
     await isRefused('alerts', 'Mute: ops', 'operator');
     expect(await page.locator('main').innerText()).not.to.include(`${cluster.addressOf(1)}:`);
     await isRefused('services/notes/variables', 'Add variable', 'deployer');

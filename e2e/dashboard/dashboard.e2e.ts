@@ -86,7 +86,10 @@ describe('the dashboard', function () {
 
   async function answer(confirm: string, value?: string): Promise<void> {
     const dialog = page.getByRole('dialog');
-    if (value !== undefined) await dialog.locator('[name=value]').fill(value);
+    if (value !== undefined) {
+      await dialog.locator('[name=value]').fill(value);
+      await button('Review', dialog).click();
+    }
     await button(confirm, dialog).click();
     await dialog.waitFor({ state: 'detached' });
   }
@@ -158,6 +161,7 @@ describe('the dashboard', function () {
         .map(({ ID }) => ID);
     const before = await ids();
     await button('Restart: shop_worker').click();
+    await shows('Every task is replaced', page.getByRole('dialog'));
     await checkAccessibility();
     await answer('Cancel');
     await button('Scale: shop_worker').click();
@@ -195,6 +199,7 @@ describe('the dashboard', function () {
     await shows('enxame/demo:2', page.locator('ins'));
     await checkAccessibility();
     await button('Roll back to this').last().click();
+    await shows('enxame/demo:1', page.getByRole('dialog').locator('ins'));
     await answer('Roll back');
     await shows('restores revision 1', page.locator('.history > li').first());
     await runsOnly('shop_web', 'enxame/demo:1');
@@ -508,7 +513,7 @@ describe('the dashboard', function () {
       await other.evaluate('document.cookie'),
     ]).to.deep.equal([0, '']);
     await button('Restart: shop_db', other).click();
-    await button('Restart', other).click();
+    await button('Restart', other.getByRole('dialog')).click();
     await shows('Restarting shop_db', other);
     await other.getByRole('link', { name: 'Overview' }).click();
     await shows('Your stacks', other);

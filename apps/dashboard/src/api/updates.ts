@@ -1,9 +1,9 @@
 /** Changes through Docker's API. Each sends back the stored spec with one field changed, so nothing else is touched. */
 import { ApiError } from '#libs/api-client';
-import type { UpdatedSpec } from '../screens/service/changes.js';
 import { api } from './session.js';
 
-export interface ServiceSpec extends UpdatedSpec {
+export interface ServiceSpec {
+  Mode: { Replicated?: { Replicas: number } };
   TaskTemplate: { ForceUpdate?: number; ContainerSpec?: { Image: string; Env?: string[] } };
 }
 

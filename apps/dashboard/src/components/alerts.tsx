@@ -5,9 +5,10 @@ import { api } from '../api/session.js';
 import { number } from '../format.js';
 import { href } from '../shell/router.js';
 import { Action } from './action.js';
-import { ask } from './dialog.js';
+import { askWhenPlanned } from './dialog.js';
 import { Icon } from './icons.js';
 import { Section, Time } from './parts.js';
+import { shownPlan } from './plan.js';
 
 const shownMax = 20;
 
@@ -18,29 +19,31 @@ export const scopeRefusal = (): string | false =>
   !seesWholeCluster() && 'This needs a token for the whole cluster, and yours is limited to stacks.';
 
 /** Without a target, it mutes everything. `name` is for screen readers and the dialog's title. */
-export function MuteAction({ target, name, effect }: { target?: string; name?: string; effect: string }) {
+export function MuteAction({ target, name }: { target?: string; name?: string }) {
+  const times = (
+    <label class="field">
+      For
+      <select name="value">
+        {Object.entries(muteTimes).map(([seconds, title]) => (
+          <option key={seconds} value={seconds}>
+            {title}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
   const run = (): void =>
-    ask({
-      title: `Mute ${name ?? 'all alerts'}?`,
-      text: `${effect} Problems that remain are sent when the mute ends. Recoveries are always sent.`,
-      field: (
-        <label class="field">
-          For
-          <select name="value">
-            {Object.entries(muteTimes).map(([seconds, title]) => (
-              <option key={seconds} value={seconds}>
-                {title}
-              </option>
-            ))}
-          </select>
-        </label>
-      ),
-      confirm: 'Mute',
-      run: (seconds) =>
-        api
-          .call('muteAlerts', { body: { target, seconds: Number(seconds) } })
-          .then(({ until }) => `Muted until ${new Date(until).toLocaleString()}`),
-    });
+    askWhenPlanned(
+      api.call('planAlertMute', { query: { target } }).then((plan) => ({
+        title: `Mute ${name ?? 'all alerts'}?`,
+        ...shownPlan(plan, times),
+        confirm: 'Mute',
+        run: (seconds) =>
+          api
+            .call('muteAlerts', { body: { target, seconds: Number(seconds) } })
+            .then(({ until }) => `Muted until ${new Date(until).toLocaleString()}`),
+      })),
+    );
   return (
     <Action
       label={name ? 'Mute' : 'Mute all'}
@@ -82,13 +85,7 @@ export function OpenAlerts() {
                 )}
               </p>
             </div>
-            {!mutedUntil && (
-              <MuteAction
-                target={key}
-                name={key}
-                effect="Nothing is sent about this problem, even if it gets worse."
-              />
-            )}
+            {!mutedUntil && <MuteAction target={key} name={key} />}
           </li>
         ))}
       </ul>

@@ -33,6 +33,9 @@ export function notify(text: string, isFailure = false): void {
 
 export const notifyFailure = (error: Error): void => notify(sentence(error.message), true);
 
+/** Opens a dialog that needs the server's plan first. If the server would refuse the action, this says why instead. */
+export const askWhenPlanned = (asked: Promise<Question>): void => void asked.then(ask, notifyFailure);
+
 /** The browser's own modal dialog, which traps the focus, closes on Escape and gives the focus back. */
 export function Modal(props: { label: string; class: string; close(): void; children: ComponentChildren }) {
   const dialog = useRef<HTMLDialogElement>(null);

@@ -1,7 +1,35 @@
-/** The differences and warnings that a dialog shows before a change is confirmed. */
+/** The effects, differences and warnings that a dialog shows before a change is confirmed. */
 import type { HistoryEntry } from '#libs/api-client';
+import type { ComponentChildren } from 'preact';
 import { sentence } from '../format.js';
+import type { Question } from './dialog.js';
 import { Icon } from './icons.js';
+
+/** The answer of one of the server's plan routes. */
+export interface ServerPlan {
+  effects: string[];
+  warnings: string[];
+  differences?: HistoryEntry['differences'];
+}
+
+/** Returns the part of a dialog that shows the plan. `inputs` follow it. */
+export function shownPlan(
+  { effects, warnings, differences = [] }: ServerPlan,
+  inputs?: ComponentChildren,
+): Pick<Question, 'text' | 'field'> {
+  const [text = '', ...rest] = effects;
+  const field = (
+    <>
+      {rest.map((effect) => (
+        <p key={effect}>{effect}</p>
+      ))}
+      {differences.length > 0 && <Differences differences={differences} />}
+      <Warnings of={warnings} />
+      {inputs}
+    </>
+  );
+  return { text, field };
+}
 
 export function Differences({ differences }: Pick<HistoryEntry, 'differences'>) {
   return (

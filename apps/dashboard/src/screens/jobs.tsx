@@ -3,7 +3,7 @@ import { useProblems, type CronJob } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
-import { ask, notify, notifyFailure } from '../components/dialog.js';
+import { ask, askWhenPlanned, notify, notifyFailure } from '../components/dialog.js';
 import {
   Badge,
   Empty,
@@ -15,7 +15,7 @@ import {
   Time,
   type Tone,
 } from '../components/parts.js';
-import { Warnings } from '../components/plan.js';
+import { shownPlan } from '../components/plan.js';
 import { Table, TwoLines, type Column } from '../components/table.js';
 import { counted, duration, matches, sentence } from '../format.js';
 import { href, parameter } from '../shell/router.js';
@@ -54,21 +54,17 @@ interface JobProps {
   rowName?: string;
 }
 
-const overlaps = {
-  skip: 'A run is in progress, and this job allows only one at a time.',
-  replace: 'The run in progress is stopped first.',
-  allow: 'A run is in progress already. Both will run at the same time.',
-};
-
-export function RunAction({ job: { service, running, overlap = 'skip' }, rowName }: JobProps) {
+export function RunAction({ job: { service }, rowName }: JobProps) {
+  const params = { service };
   const run = (): void =>
-    ask({
-      title: `Run ${service} now?`,
-      text: 'This run is in addition to the schedule, which stays as it is.',
-      field: <Warnings of={[running > 0 && overlaps[overlap]]} />,
-      confirm: 'Run now',
-      run: () => api.call('runCronJob', { params: { service } }).then(() => `Started a run of ${service}`),
-    });
+    askWhenPlanned(
+      api.call('planCronRun', { params }).then((plan) => ({
+        title: `Run ${service} now?`,
+        ...shownPlan(plan),
+        confirm: 'Run now',
+        run: () => api.call('runCronJob', { params }).then(() => `Started a run of ${service}`),
+      })),
+    );
   return <Action needs="operator" rowName={rowName} label="Run now" icon="play" run={run} />;
 }
 

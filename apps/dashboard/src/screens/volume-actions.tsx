@@ -5,9 +5,9 @@ import { nowMs } from '../api/connection.js';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
-import { ask, type Question } from '../components/dialog.js';
+import { ask, askWhenPlanned, type Question } from '../components/dialog.js';
 import { Badge, Command, type State } from '../components/parts.js';
-import { Warnings } from '../components/plan.js';
+import { shownPlan, Warnings } from '../components/plan.js';
 import { bytes, relativeTime } from '../format.js';
 
 type Operation = Operations['getVolumeOperation']['response'];
@@ -21,22 +21,24 @@ export function VolumeActions({ state, hasTarget }: { state: VolumeBackupState; 
   const shared = { needs: 'deployer', rowName: state.volume, refusal } as const;
   return (
     <>
-      <Action {...shared} label="Back up" icon="upload" run={() => backUp(state)} />
+      <Action
+        {...shared}
+        label="Back up"
+        icon="upload"
+        run={() => askWhenPlanned(reviewBackup(state.volume))}
+      />
       <Action {...shared} label="Restore" icon="undo" run={() => ask(chooseBackup(state.volume))} />
     </>
   );
 }
 
-function backUp({ volume, services }: VolumeBackupState): void {
-  ask({
-    title: `Back up ${volume} now?`,
-    text:
-      services.length === 0
-        ? 'No service uses this volume.'
-        : `This includes the other backed-up volumes of ${services.join(', ')}, which may be paused for a moment.`,
+async function reviewBackup(name: string): Promise<Question> {
+  return {
+    title: `Back up ${name} now?`,
+    ...shownPlan(await api.call('planVolumeBackup', { params: { name } })),
     confirm: 'Back up',
-    run: () => api.call('backUpVolume', { params: { name: volume } }).then((started) => progressOf(started)),
-  });
+    run: () => api.call('backUpVolume', { params: { name } }).then((started) => progressOf(started)),
+  };
 }
 
 /** The backup target may take a while to answer. */

@@ -83,13 +83,14 @@ export interface Mute extends ObjectMeta {
 
 export const mutes = new FeatureTable<Mute>({ name: 'alerts/mute' });
 
+/** The IDs of the mutes that apply to the subject. */
+export function mutingNames({ key, service, stack, node }: Subject): (string | undefined)[] {
+  return [everything, key, service, stack, node];
+}
+
 /** Returns when the subject's last mute ends, or 0 if no mute applies. */
-export function mutedUntilMs(
-  view: ClusterView,
-  { key, service, stack, node }: Subject,
-  destination?: string,
-): number {
-  const names = [everything, key, service, stack, node, destination];
+export function mutedUntilMs(view: ClusterView, subject: Subject, destination?: string): number {
+  const names = [...mutingNames(subject), destination];
   return Math.max(
     restoreQuietUntilMs(view),
     ...names.map((name) => (name === undefined ? 0 : (mutes.rows(view).get(name)?.untilMs ?? 0))),

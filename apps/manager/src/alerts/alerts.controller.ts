@@ -6,7 +6,8 @@ import {
   type ClusterStore,
   type IdSource,
 } from '#libs/model';
-import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
+import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
+import { ActionPlanDto } from '../api/action-plan.dto.js';
 import {
   clockToken,
   idSourceToken,
@@ -16,6 +17,7 @@ import {
 } from '../api/edge/providers.js';
 import { authorOf, Caller, Operation, Permission, type Access } from '../api/routing/index.js';
 import type { Clock } from '../clock.js';
+import { describeAddition, describeMute, describeTest } from './action-plans.js';
 import {
   chatKinds,
   destinations,
@@ -32,6 +34,7 @@ import {
   AlertMuteDto,
   AlertTestDto,
   MuteAlertsDto,
+  MuteTargetDto,
   QuorumAlertsDto,
 } from './alerts.dto.js';
 import { presentAlerts, presentMute } from './alerts.presenter.js';
@@ -70,6 +73,16 @@ export class AlertsController {
     return this.alarm.report();
   }
 
+  @Post('destinations/plan')
+  @HttpCode(200)
+  @Permission('admin')
+  @Operation({ summary: 'Show what adding a destination would do. Changes nothing', response: ActionPlanDto })
+  planAlertDestination(@Body() body: AddAlertDestinationDto): ActionPlanDto {
+    const view = this.store.view();
+    const { fields, warnings } = admitDestination(view, body);
+    return describeAddition(view, fields, warnings);
+  }
+
   @Post('destinations')
   @Permission('admin')
   @Operation({ summary: 'Add a destination for alerts', response: AddedAlertDestinationDto })
@@ -78,36 +91,23 @@ export class AlertsController {
     @Body() body: AddAlertDestinationDto,
   ): Promise<AddedAlertDestinationDto> {
     const { store, newId, randomBytes } = this;
-    const { name, kind, stacks, afterSeconds } = body;
+    const { name, kind } = body;
     access.audit.object = `alert destination ${name}`;
     const view = store.view();
-    if (destinations.find(view, 'name', name))
-      throw new EnxameError(
-        'conflict',
-        `alert destination ${name} already exists: to change it, remove it first`,
-      );
-    if (destinations.rows(view).size >= destinationsMax)
-      throw invalidArgument(`a cluster can have at most ${destinationsMax} alert destinations`);
+    const { fields, warnings } = admitDestination(view, body);
     const secret =
       kind === 'webhook' ? secretPrefix + Buffer.from(randomBytes(32)).toString('base64') : undefined;
-    const address = parseAddress(body);
     const isFirstOfKind = chatKinds.some((each) => each === kind) && !usedChatKinds.rows(view).get(kind);
     await store.propose([
       ...(isFirstOfKind ? [usedChatKinds.put({ id: kind })] : []),
       destinations.put({
         id: newId<never>(),
-        name,
-        kind,
-        ...address,
+        ...fields,
         ...(secret && { secret }),
-        ...(stacks && { stacks }),
-        afterMs: (afterSeconds ?? 60) * 1_000,
         handledIndex: view.index,
       }),
     ]);
-    const unknown = (stacks ?? []).filter((stack) => !hasStack(view, stack));
-    const warnings = unknown.map((stack) => `the cluster has no stack named ${stack} yet`);
-    return { name, secret, warnings: [...warnings, ...formatWarnings({ kind, url: address.url })] };
+    return { name, secret, warnings };
   }
 
   @Delete('destinations/:name')
@@ -116,6 +116,13 @@ export class AlertsController {
   @Operation({ summary: 'Remove a destination and its undelivered messages' })
   async removeAlertDestination(@Caller() access: Access, @Param('name') name: string): Promise<void> {
     await this.store.propose([destinations.delete(this.#find(access, name).id)]);
+  }
+
+  @Get('destinations/:name/test/plan')
+  @Permission('admin')
+  @Operation({ summary: 'Show what a test of a destination would do', response: ActionPlanDto })
+  planAlertTest(@Caller() access: Access, @Param('name') name: string): ActionPlanDto {
+    return describeTest(this.store.view(), this.#find(access, name), this.clock.nowMs());
   }
 
   @Post('destinations/:name/test')
@@ -154,6 +161,15 @@ export class AlertsController {
     };
   }
 
+  @Get('mute/plan')
+  @Permission('operator')
+  @Operation({ summary: 'Show what a mute would hold back', response: ActionPlanDto })
+  planAlertMute(@Query() { target = everything }: MuteTargetDto): ActionPlanDto {
+    const view = this.store.view();
+    requireMutable(view, target);
+    return describeMute(view, target, this.clock.nowMs());
+  }
+
   @Post('mute')
   @HttpCode(200)
   @Permission('operator')
@@ -172,11 +188,7 @@ export class AlertsController {
         'not-found',
         `${target ?? 'the cluster as a whole'} is not muted: "enxame alert ls" lists the mutes`,
       );
-    if (!stored && !canBeMuted(view, id))
-      throw new EnxameError(
-        'not-found',
-        `no service, stack, node, open alert or destination of alerts is named ${id}`,
-      );
+    requireMutable(view, id);
     const fields = { untilMs: clock.nowMs() + seconds * 1_000, author: authorOf(access) };
     await store.propose([stored ? mutes.patch(stored, fields) : mutes.put({ id, ...fields })]);
     return presentMute({ id, ...fields });
@@ -188,6 +200,35 @@ export class AlertsController {
     if (destination === undefined) throw new EnxameError('not-found', `alert destination ${name} not found`);
     return destination;
   }
+}
+
+function admitDestination(view: ClusterView, body: AddAlertDestinationDto) {
+  const { name, kind, stacks, afterSeconds } = body;
+  if (destinations.find(view, 'name', name))
+    throw new EnxameError(
+      'conflict',
+      `alert destination ${name} already exists: to change it, remove it first`,
+    );
+  if (destinations.rows(view).size >= destinationsMax)
+    throw invalidArgument(`a cluster can have at most ${destinationsMax} alert destinations`);
+  const fields = {
+    name,
+    kind,
+    ...parseAddress(body),
+    ...(stacks && { stacks }),
+    afterMs: (afterSeconds ?? 60) * 1_000,
+  };
+  const unknown = (stacks ?? []).filter((stack) => !hasStack(view, stack));
+  const warnings = unknown.map((stack) => `the cluster has no stack named ${stack} yet`);
+  return { fields, warnings: [...warnings, ...formatWarnings(fields)] };
+}
+
+function requireMutable(view: ClusterView, id: string): void {
+  if (!mutes.rows(view).get(id) && !canBeMuted(view, id))
+    throw new EnxameError(
+      'not-found',
+      `no service, stack, node, open alert or destination of alerts is named ${id}`,
+    );
 }
 
 function hasStack(view: ClusterView, name: string): boolean {

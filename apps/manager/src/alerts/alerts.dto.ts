@@ -74,12 +74,15 @@ export class AlertListDto {
   mutes!: AlertMuteDto[];
 }
 
-export class MuteAlertsDto {
+export class MuteTargetDto {
   @Field('string', {
     optional: true,
     description: "A service, stack, node or destination, or an open alert's key. The default is all alerts",
   })
   target?: string;
+}
+
+export class MuteAlertsDto extends MuteTargetDto {
   @Field('integer', { min: 0, max: 30 * 86_400, description: '0 ends the mute' }) seconds!: number;
 }
 

@@ -221,7 +221,7 @@ class Pass {
  * Returns true if the subject is in one of the destination's stacks. A service without a stack also matches by its
  * name's prefix, which is safe because an admin chose the destination.
  */
-function concerns(
+export function concerns(
   { service, stack }: Pick<Subject, 'service' | 'stack'>,
   stacks: readonly string[] | undefined,
 ): boolean {

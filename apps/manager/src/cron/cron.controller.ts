@@ -19,8 +19,10 @@ import {
   swarmCronjobSetting,
   TimeZone,
   type CronJob,
+  type CronRun,
 } from '#libs/orchestrator';
 import { Body, Controller, Get, HttpCode, Inject, Param, Post, Put, Query } from '@nestjs/common';
+import { ActionPlanDto } from '../api/action-plan.dto.js';
 import { clockToken, storeToken } from '../api/edge/providers.js';
 import {
   authorOf,
@@ -99,6 +101,30 @@ export class CronController {
     };
   }
 
+  @Get(':service/runs/plan')
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: 'Show what running a scheduled service now would do', response: ActionPlanDto })
+  planCronRun(@Caller() access: Access, @Param('service') reference: string): ActionPlanDto {
+    const [view, nowMs] = [this.store.view(), this.clock.nowMs()];
+    const { service, job } = findJob(view, access, reference);
+    const history = new RunHistory({ view, nowMs }, service, job);
+    const earlier = history.running.map(({ number }) => number);
+    const run = startManualRun({ view, nowMs, service, history });
+    const image = service.spec.TaskTemplate.ContainerSpec?.Image.split('@')[0];
+    const isPaused = presentJob(view, service)?.pausedAt !== undefined;
+    return {
+      effects: [
+        `Run ${run.number} starts now, with the image ${image}.`,
+        `The schedule stays ${isPaused ? 'paused' : 'as it is'}.`,
+      ],
+      warnings: earlier.map((number) =>
+        history.running.some((each) => each.number === number)
+          ? `run ${number} is still running, and both will run at the same time`
+          : `run ${number} is still running, and is stopped first`,
+      ),
+    };
+  }
+
   @Post(':service/runs')
   @HttpCode(201)
   @Permission('operator', { scoped: true })
@@ -107,11 +133,9 @@ export class CronController {
     response: CronRunDto,
   })
   runCronJob(@Caller() access: Access, @Param('service') reference: string): Promise<CronRunDto> {
-    return this.#change(access, reference, ({ service, history, nowMs }) => {
-      const run = history.start({ trigger: 'manual', scheduledAtMs: nowMs });
-      if (run.state === 'skipped')
-        throw new EnxameError('conflict', `cannot run ${service.spec.Name}: ${run.reason}`);
-      return { changes: history.changes, answer: () => presentRun(run) };
+    return this.#change(access, reference, (job) => {
+      const run = startManualRun(job);
+      return { changes: job.history.changes, answer: () => presentRun(run) };
     });
   }
 
@@ -188,6 +212,13 @@ interface JobNow {
   nowMs: number;
   service: Readonly<Service>;
   history: RunHistory;
+}
+
+function startManualRun({ service, history, nowMs }: JobNow): Readonly<CronRun> {
+  const run = history.start({ trigger: 'manual', scheduledAtMs: nowMs });
+  if (run.state === 'skipped')
+    throw new EnxameError('conflict', `cannot run ${service.spec.Name}: ${run.reason}`);
+  return run;
 }
 
 function findJob(

@@ -12,6 +12,7 @@ import {
   requireInScope,
   type Access,
 } from '../api/routing/index.js';
+import { UpdatePlanDto } from '../services/admission/update-plan.dto.js';
 import { ServiceWriter, type Written } from '../services/service-writer.js';
 import { abortTarget, promotion, requireLatest, undoTarget } from './rollout-commands.js';
 import { HistoryDto, NamedRolloutDto, RolloutDto, UndoRequestDto } from './rollouts.dto.js';
@@ -72,6 +73,17 @@ export class RolloutsController {
       return abortTarget(view, service);
     });
     return this.#answer(access, reference, written);
+  }
+
+  @Get('rollout/undo/plan')
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: 'Show what a rollback to an earlier revision would do', response: UpdatePlanDto })
+  planRolloutUndo(
+    @Caller() access: Access,
+    @Param('service') reference: string,
+    @Query() { to }: UndoRequestDto,
+  ): UpdatePlanDto {
+    return this.writer.describeRestore(access, reference, (view, service) => undoTarget(view, service, to));
   }
 
   @Post('rollout/undo')

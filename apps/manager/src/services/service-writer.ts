@@ -23,6 +23,8 @@ import {
 import { randomName } from './random-name.js';
 import { requireInScope, type Access } from '../api/routing/index.js';
 import { routeWarnings } from '../gateway/route-warnings.js';
+import type { UpdatePlanDto } from './admission/update-plan.dto.js';
+import { describeUpdate } from './admission/update-plan.js';
 import {
   planCreate,
   planRemoval,
@@ -85,6 +87,25 @@ export class ServiceWriter {
       const service = findInScope(context, reference);
       return planRestore(context, service, choose(context.view, service));
     });
+  }
+
+  /** Says what `update` would do. */
+  describeUpdate(access: Access, reference: string, sent: ServiceSpec): UpdatePlanDto {
+    const context = this.#context(access);
+    const service = findInScope(context, reference);
+    const spec = { ...sent, Name: sent.Name ?? service.spec.Name };
+    return describeUpdate(context, service, planUpdate(context, service, spec, { version: service.version }));
+  }
+
+  /** Says what `restore` would do. */
+  describeRestore(
+    access: Access,
+    reference: string,
+    choose: (view: ClusterView, service: Readonly<Service>) => Restoration,
+  ): UpdatePlanDto {
+    const context = this.#context(access);
+    const service = findInScope(context, reference);
+    return describeUpdate(context, service, planRestore(context, service, choose(context.view, service)));
   }
 
   async remove(access: Access, reference: string): Promise<void> {

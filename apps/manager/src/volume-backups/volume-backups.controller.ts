@@ -1,6 +1,7 @@
 import { EnxameError, type ClusterStore, type ClusterView } from '#libs/model';
 import { servicesMounting } from '#libs/orchestrator';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
+import { ActionPlanDto } from '../api/action-plan.dto.js';
 import { clockToken, storeToken } from '../api/edge/providers.js';
 import {
   Caller,
@@ -77,6 +78,13 @@ export class VolumeBackupsController {
   getVolumeData(@Caller() access: Access, @Param('name') name: string): Promise<VolumeDataDto> {
     requireVisible(this.store.view(), access, name);
     return this.data.find(name);
+  }
+
+  @Get('volumes/:name/backup/plan')
+  @Permission('deployer', { scoped: true })
+  @Operation({ summary: 'Show what a backup of a volume would do', response: ActionPlanDto })
+  planVolumeBackup(@Caller() access: Access, @Param('name') name: string): Promise<ActionPlanDto> {
+    return this.backups.planBackup(access, name);
   }
 
   @Post('volumes/:name/backup')

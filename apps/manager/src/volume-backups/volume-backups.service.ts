@@ -14,6 +14,7 @@ import {
 } from '#libs/model';
 import { operationOn, referenceTo } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
+import type { ActionPlanDto } from '../api/action-plan.dto.js';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { clockToken, idSourceToken, storeToken } from '../api/edge/providers.js';
 import type { Access } from '../api/routing/index.js';
@@ -23,6 +24,7 @@ import { requireCluster } from '../swarm/swarm.presenter.js';
 import { requireVolumeAccess } from '../volumes/volume-access.js';
 import { waitingMoveOf } from '../volumes/volume-queue.js';
 import { findNode } from '../volumes/volumes.service.js';
+import { describeBackup } from './backup-plan.js';
 import { dataNodesOf, refusal, setWith } from './backup-sources.js';
 import { knownBackup } from './doubts.js';
 import { NodeJobs } from './node-jobs.js';
@@ -75,6 +77,14 @@ export class VolumeBackupsService {
       backupOperations.put({ id, kind, ...set, accepts, isManual: true, state: 'waiting' }),
     ]);
     return id;
+  }
+
+  async planBackup(access: Access, volume: string): Promise<ActionPlanDto> {
+    const view = this.store.view();
+    const set = setWith(view, volume);
+    admit(view, access, [volume, ...set.volumes]);
+    const found = await this.jobs.search(view, set.volumes[0]!);
+    return describeBackup(view, set, { found, nowMs: this.clock.nowMs() });
   }
 
   async planRestore(

@@ -8,6 +8,12 @@ export interface Acme {
   dnsProvider?: string;
 }
 
+export interface ActionPlan {
+  /** What would happen, as sentences */
+  effects: Array<string>;
+  warnings: Array<string>;
+}
+
 export interface AddAlertDestination {
   name: string;
   kind: 'webhook' | 'slack' | 'discord' | 'ntfy' | 'email' | 'heartbeat' | 'teams' | 'telegram' | 'mattermost';
@@ -1598,6 +1604,18 @@ export interface UnreachableNode {
   reason: string;
 }
 
+export interface UpdatePlan {
+  /** What would happen, as sentences */
+  effects: Array<string>;
+  warnings: Array<string>;
+  differences: Array<SpecDifference>;
+}
+
+export interface UpdatePlanRequest {
+  /** The new spec, in the format of POST /services/{id}/update */
+  spec: Record<string, unknown>;
+}
+
 export interface UpdatedAcme {
   enabled: boolean;
   email?: string;
@@ -1800,6 +1818,15 @@ export interface WaitingTask {
 }
 
 export interface Operations {
+  /** Show what a test of a destination would do */
+  planAlertTest: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: ActionPlan;
+  };
   /** Send a test message from this manager */
   testAlertDestination: {
     request: {
@@ -1818,12 +1845,29 @@ export interface Operations {
     };
     response: void;
   };
+  /** Show what adding a destination would do. Changes nothing */
+  planAlertDestination: {
+    request: {
+      body: AddAlertDestination;
+    };
+    response: ActionPlan;
+  };
   /** Add a destination for alerts */
   addAlertDestination: {
     request: {
       body: AddAlertDestination;
     };
     response: AddedAlertDestination;
+  };
+  /** Show what a mute would hold back */
+  planAlertMute: {
+    request: {
+      query?: {
+        /** A service, stack, node or destination, or an open alert's key. The default is all alerts */
+        target?: string;
+      };
+    };
+    response: ActionPlan;
   };
   /** Hold back alerts for a while */
   muteAlerts: {
@@ -1980,6 +2024,15 @@ export interface Operations {
       };
     };
     response: CronJob;
+  };
+  /** Show what running a scheduled service now would do */
+  planCronRun: {
+    request: {
+      params: {
+        service: string;
+      };
+    };
+    response: ActionPlan;
   };
   /** List a scheduled service's runs, including skipped runs */
   listCronRuns: {
@@ -2298,6 +2351,16 @@ export interface Operations {
     };
     response: History;
   };
+  /** Show what an update of a service would do. Changes nothing */
+  planServiceUpdate: {
+    request: {
+      params: {
+        service: string;
+      };
+      body: UpdatePlanRequest;
+    };
+    response: UpdatePlan;
+  };
   /** Roll back an unfinished update */
   abortRollout: {
     request: {
@@ -2323,6 +2386,19 @@ export interface Operations {
       };
     };
     response: Rollout;
+  };
+  /** Show what a rollback to an earlier revision would do */
+  planRolloutUndo: {
+    request: {
+      params: {
+        service: string;
+      };
+      query?: {
+        /** The number of the revision to roll back to. Defaults to the last revision that succeeded */
+        to?: number;
+      };
+    };
+    response: UpdatePlan;
   };
   /** Roll back a service to an earlier revision from its history */
   undoRollout: {
@@ -2596,6 +2672,15 @@ export interface Operations {
     };
     response: void;
   };
+  /** Show what a backup of a volume would do */
+  planVolumeBackup: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: ActionPlan;
+  };
   /** Start a backup of a volume and of its service's other volumes */
   backUpVolume: {
     request: {
@@ -2748,9 +2833,12 @@ export interface Operations {
 }
 
 export const routes = {
+  planAlertTest: ['GET', '/enxame/v1/alerts/destinations/{name}/test/plan'],
   testAlertDestination: ['POST', '/enxame/v1/alerts/destinations/{name}/test'],
   removeAlertDestination: ['DELETE', '/enxame/v1/alerts/destinations/{name}'],
+  planAlertDestination: ['POST', '/enxame/v1/alerts/destinations/plan'],
   addAlertDestination: ['POST', '/enxame/v1/alerts/destinations'],
+  planAlertMute: ['GET', '/enxame/v1/alerts/mute/plan'],
   muteAlerts: ['POST', '/enxame/v1/alerts/mute'],
   getQuorumAlerts: ['GET', '/enxame/v1/alerts/quorum'],
   listAlerts: ['GET', '/enxame/v1/alerts'],
@@ -2771,6 +2859,7 @@ export const routes = {
   cancelCronRuns: ['POST', '/enxame/v1/cron/{service}/cancel'],
   pauseCronJob: ['POST', '/enxame/v1/cron/{service}/pause'],
   resumeCronJob: ['POST', '/enxame/v1/cron/{service}/resume'],
+  planCronRun: ['GET', '/enxame/v1/cron/{service}/runs/plan'],
   listCronRuns: ['GET', '/enxame/v1/cron/{service}/runs'],
   runCronJob: ['POST', '/enxame/v1/cron/{service}/runs'],
   listCronTimes: ['GET', '/enxame/v1/cron/next'],
@@ -2808,8 +2897,10 @@ export const routes = {
   runCommand: ['POST', '/enxame/v1/services/{id}/run'],
   explainService: ['GET', '/enxame/v1/services/{id}/why'],
   listServiceHistory: ['GET', '/enxame/v1/services/{service}/history'],
+  planServiceUpdate: ['POST', '/enxame/v1/services/{service}/plan'],
   abortRollout: ['POST', '/enxame/v1/services/{service}/rollout/abort'],
   promoteRollout: ['POST', '/enxame/v1/services/{service}/rollout/promote'],
+  planRolloutUndo: ['GET', '/enxame/v1/services/{service}/rollout/undo/plan'],
   undoRollout: ['POST', '/enxame/v1/services/{service}/rollout/undo'],
   getRollout: ['GET', '/enxame/v1/services/{service}/rollout'],
   planServices: ['POST', '/enxame/v1/services/plan'],
@@ -2837,6 +2928,7 @@ export const routes = {
   planVolumeRestore: ['POST', '/enxame/v1/volume-restores/plan'],
   restoreVolumes: ['POST', '/enxame/v1/volume-restores'],
   getBackupFile: ['POST', '/enxame/v1/volumes/{name}/backup-file'],
+  planVolumeBackup: ['GET', '/enxame/v1/volumes/{name}/backup/plan'],
   backUpVolume: ['POST', '/enxame/v1/volumes/{name}/backup'],
   keepVolumeBackup: ['PUT', '/enxame/v1/volumes/{name}/backups/{id}/keep'],
   listVolumeBackups: ['GET', '/enxame/v1/volumes/{name}/backups'],

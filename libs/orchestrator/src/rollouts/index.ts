@@ -19,7 +19,7 @@ export {
 } from './lookup.js';
 export { hasJustLostTask, nodesOnTrial } from './lost-nodes.js';
 export { phaseText } from './progress-message.js';
-export { recordsFeature, serviceOfRollout, type Failure } from './record.js';
+export { recordsFeature, rolloutRules, serviceOfRollout, type Failure } from './record.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
 export { withKeptLabelsOf, withScaleOf } from './restored-spec.js';
 export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';

@@ -1,9 +1,9 @@
 /** The dialog that adds an alert destination. */
-import type { AlertDestination } from '#libs/api-client';
+import type { AlertDestination, Operations } from '#libs/api-client';
 import { useState } from 'preact/hooks';
 import { api } from '../../api/session.js';
 import { ask, type Question } from '../../components/dialog.js';
-import { Warnings } from '../../components/plan.js';
+import { shownPlan } from '../../components/plan.js';
 
 type Kind = AlertDestination['kind'];
 
@@ -69,9 +69,9 @@ function Fields() {
 export function addDestination(): void {
   ask({
     title: 'Add a destination',
-    text: 'It is told of problems that last a minute. A message may quote a task’s last log line.',
+    text: 'You will see what it gets before it is added.',
     field: <Fields />,
-    confirm: 'Add',
+    confirm: 'Review',
     async run(_value, valueOf) {
       const stacks = valueOf('stacks')
         .split(/[\s,]+/)
@@ -84,31 +84,37 @@ export function addDestination(): void {
         from: valueOf('from') || undefined,
         stacks: stacks.length > 0 ? stacks : undefined,
       };
-      const { name, secret, warnings } = await api.call('addAlertDestination', { body });
-      return {
-        ...testQuestion(name),
-        title: `Added ${name}`,
-        isAfterChange: true,
-        field: (
-          <>
-            {secret && (
-              <label class="field">
-                Signing secret, which is not shown again
-                <input readOnly value={secret} />
-              </label>
-            )}
-            <Warnings of={warnings} />
-          </>
-        ),
-      };
+      const plan = await api.call('planAlertDestination', { body });
+      return { title: `Add ${body.name}?`, ...shownPlan(plan), confirm: 'Add', run: () => add(body) };
     },
   });
 }
 
-export function testQuestion(name: string): Question {
+async function add(body: Operations['addAlertDestination']['request']['body']): Promise<Question> {
+  const { name, secret } = await api.call('addAlertDestination', { body });
+  // The secret must appear even if the test's plan cannot be read.
+  const test = await testQuestion(name).catch(() => ({
+    text: 'You can test it from the list.',
+    field: undefined,
+  }));
+  const field = (
+    <>
+      {test.field}
+      {secret && (
+        <label class="field">
+          Signing secret, which is not shown again
+          <input readOnly value={secret} />
+        </label>
+      )}
+    </>
+  );
+  return { ...test, title: `Added ${name}. Test it?`, isAfterChange: true, field };
+}
+
+export async function testQuestion(name: string): Promise<Question> {
   return {
     title: `Test ${name}?`,
-    text: 'A test message shows whether alerts arrive there.',
+    ...shownPlan(await api.call('planAlertTest', { params: { name } })),
     confirm: 'Send a test',
     async run() {
       const { delivered, error, note } = await api.call('testAlertDestination', { params: { name } });

@@ -4,7 +4,7 @@ import { useLive } from '../../api/live.js';
 import { api } from '../../api/session.js';
 import { Action } from '../../components/action.js';
 import { MuteAction, OpenAlerts, scopeRefusal } from '../../components/alerts.js';
-import { ask, notify, notifyFailure } from '../../components/dialog.js';
+import { ask, askWhenPlanned, notify, notifyFailure } from '../../components/dialog.js';
 import { Icon } from '../../components/icons.js';
 import { Empty, Missing, Page, Section, Time } from '../../components/parts.js';
 import { counted, duration } from '../../format.js';
@@ -15,7 +15,7 @@ export function AlertsScreen() {
   const { alerts, destinations = [], mutes = [] } = live.data ?? {};
   const actions = (
     <>
-      <MuteAction effect="No alerts are sent to any destination." />
+      <MuteAction />
       <Action label="Add destination" icon="plus" needs="admin" run={addDestination} isPrimary />
     </>
   );
@@ -79,10 +79,14 @@ function Destination({ name, kind, target, stacks, afterSeconds, waiting, failur
         {failure && <p class="note bad">The last delivery failed: {failure}</p>}
       </div>
       <span class="actions">
-        <Action label="Test" icon="play" needs="admin" rowName={name} run={() => ask(testQuestion(name))} />
-        {kind !== 'heartbeat' && (
-          <MuteAction target={name} name={name} effect={`No alerts are sent to ${name}.`} />
-        )}
+        <Action
+          label="Test"
+          icon="play"
+          needs="admin"
+          rowName={name}
+          run={() => askWhenPlanned(testQuestion(name))}
+        />
+        {kind !== 'heartbeat' && <MuteAction target={name} name={name} />}
         <Action label="Remove" icon="stop" needs="admin" rowName={name} run={remove} />
       </span>
     </li>

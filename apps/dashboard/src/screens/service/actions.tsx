@@ -1,12 +1,9 @@
 /** The actions on a service, for its page and for its table row. */
 import type { ServiceSummary } from '#libs/api-client';
-import { useLive, useLivePath } from '../../api/live.js';
-import { updateService, type ServiceSpec } from '../../api/updates.js';
 import { Action } from '../../components/action.js';
-import { ask } from '../../components/dialog.js';
-import { Warnings } from '../../components/plan.js';
+import { ask, askWhenPlanned } from '../../components/dialog.js';
 import { counted, shortImage } from '../../format.js';
-import { downtimeOf } from './changes.js';
+import { reviewUpdate } from './review.js';
 
 interface Props {
   service: ServiceSummary;
@@ -29,11 +26,15 @@ export function ScaleAction({
           <input name="value" type="number" required min={0} step={1} defaultValue={String(desiredTasks)} />
         </label>
       ),
-      confirm: 'Scale',
-      async run(value) {
-        await updateService(id, (spec) => (spec.Mode = { Replicated: { Replicas: Number(value) } }));
-        return `Scaling ${name} to ${counted(Number(value), 'replica')}`;
-      },
+      confirm: 'Review',
+      run: (value) =>
+        reviewUpdate(id, {
+          title: `Scale ${name} to ${counted(Number(value), 'replica')}?`,
+          confirm: 'Scale',
+          isDestructive: Number(value) === 0,
+          done: `Scaling ${name} to ${counted(Number(value), 'replica')}`,
+          change: (spec) => (spec.Mode = { Replicated: { Replicas: Number(value) } }),
+        }),
     });
   const refusal = isScheduled
     ? 'A scheduled job cannot be scaled.'
@@ -41,31 +42,17 @@ export function ScaleAction({
   return <Action label="Scale" icon="scale" needs="operator" run={run} refusal={refusal} rowName={rowName} />;
 }
 
-function Downtime({ service: { id, runningTasks } }: Props) {
-  const spec = useLivePath<{ Spec: ServiceSpec }>(`/services/${id}`).data?.Spec;
-  const rollout = useLive('getRollout', { params: { service: id } }).data;
-  return <Warnings of={[spec && rollout && downtimeOf(spec, runningTasks, rollout.strategy)]} />;
-}
-
-export function RestartAction({ service, isScheduled, rowName }: Props) {
-  const { id, name, mode } = service;
+export function RestartAction({ service: { id, name }, isScheduled, rowName }: Props) {
   const run = (): void =>
-    ask({
-      title: `Restart ${name}?`,
-      text: mode.endsWith('job')
-        ? 'The job runs again from the start.'
-        : 'Every task is replaced by a new one, following the service’s update settings.',
-      field: <Downtime service={service} />,
-      confirm: 'Restart',
-      isDestructive: true,
-      async run() {
-        await updateService(
-          id,
-          ({ TaskTemplate }) => (TaskTemplate.ForceUpdate = (TaskTemplate.ForceUpdate ?? 0) + 1),
-        );
-        return `Restarting ${name}`;
-      },
-    });
+    askWhenPlanned(
+      reviewUpdate(id, {
+        title: `Restart ${name}?`,
+        confirm: 'Restart',
+        isDestructive: true,
+        done: `Restarting ${name}`,
+        change: ({ TaskTemplate }) => (TaskTemplate.ForceUpdate = (TaskTemplate.ForceUpdate ?? 0) + 1),
+      }),
+    );
   return (
     <Action
       label="Restart"
@@ -82,7 +69,7 @@ export function ChangeImageAction({ service: { id, name, image } }: Props) {
   const run = (): void =>
     ask({
       title: `Change the image of ${name}`,
-      text: 'This starts a rollout. If you later deploy from a compose file, the image in that file replaces this one.',
+      text: 'You will see what changes before it is applied.',
       field: (
         <label class="field">
           Image
@@ -95,11 +82,14 @@ export function ChangeImageAction({ service: { id, name, image } }: Props) {
           />
         </label>
       ),
-      confirm: 'Deploy',
-      async run(value) {
-        await updateService(id, ({ TaskTemplate }) => (TaskTemplate.ContainerSpec!.Image = value.trim()));
-        return `Updating ${name}`;
-      },
+      confirm: 'Review',
+      run: (value) =>
+        reviewUpdate(id, {
+          title: `Update ${name}?`,
+          confirm: 'Deploy',
+          done: `Updating ${name}`,
+          change: ({ TaskTemplate }) => (TaskTemplate.ContainerSpec!.Image = value.trim()),
+        }),
     });
   return (
     <Action

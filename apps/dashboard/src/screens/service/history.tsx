@@ -3,11 +3,11 @@ import type { HistoryEntry, ServiceSummary } from '#libs/api-client';
 import { useLive } from '../../api/live.js';
 import { api } from '../../api/session.js';
 import { Action } from '../../components/action.js';
-import { ask } from '../../components/dialog.js';
+import { askWhenPlanned } from '../../components/dialog.js';
 import { Badge, Missing, Time, type State } from '../../components/parts.js';
-import { Differences } from '../../components/plan.js';
+import { Differences, shownPlan } from '../../components/plan.js';
 import { sentence, shortImage, withWarnings } from '../../format.js';
-import { isRestartCounter, undoneDifferences } from './changes.js';
+import { isRestartCounter } from './changes.js';
 import { Steps } from './rollout.js';
 
 const outcomes: Record<HistoryEntry['outcome'], State> = {
@@ -26,12 +26,7 @@ export function History({ service }: { service: ServiceSummary }) {
   return (
     <ol class="history">
       {entries.toReversed().map((entry, index) => (
-        <Revision
-          key={entry.number}
-          service={service}
-          entry={entry}
-          later={entries.slice(entries.length - index)}
-        />
+        <Revision key={entry.number} service={service} entry={entry} isCurrent={index === 0} />
       ))}
     </ol>
   );
@@ -40,28 +35,28 @@ export function History({ service }: { service: ServiceSummary }) {
 function Revision({
   service: { id, name },
   entry,
-  later,
+  isCurrent,
 }: {
   service: ServiceSummary;
   entry: HistoryEntry;
-  /** The revisions after it, oldest first. */
-  later: HistoryEntry[];
+  isCurrent: boolean;
 }) {
   const { number, time, author, outcome, reason, restores, image, steps } = entry;
   const differences = entry.differences.filter((each) => !isRestartCounter(each));
   const isRestart = restores === undefined && differences.length === 0 && entry.differences.length > 0;
   const rollBack = (): void =>
-    ask({
-      title: `Roll ${name} back to revision ${number}?`,
-      text: `The service’s tasks are replaced. The new tasks use that revision’s settings and the image ${shortImage(image)}.`,
-      field: <Differences differences={undoneDifferences(later)} />,
-      confirm: 'Roll back',
-      isDestructive: true,
-      run: () =>
-        api
-          .call('undoRollout', { params: { service: id }, body: { to: number } })
-          .then(({ warnings }) => withWarnings(`Rolling ${name} back to revision ${number}`, warnings)),
-    });
+    askWhenPlanned(
+      api.call('planRolloutUndo', { params: { service: id }, query: { to: number } }).then((plan) => ({
+        title: `Roll ${name} back to revision ${number}?`,
+        ...shownPlan(plan),
+        confirm: 'Roll back',
+        isDestructive: true,
+        run: () =>
+          api
+            .call('undoRollout', { params: { service: id }, body: { to: number } })
+            .then(({ warnings }) => withWarnings(`Rolling ${name} back to revision ${number}`, warnings)),
+      })),
+    );
   return (
     <li class={`card padded ${outcomes[outcome].tone}`}>
       <div class="section-head">
@@ -73,7 +68,7 @@ function Revision({
           {restores !== undefined && `, restores revision ${restores}`}
         </span>
         <div class="actions">
-          {later.length === 0 ? (
+          {isCurrent ? (
             <span class="label">current</span>
           ) : (
             <Action label="Roll back to this" icon="undo" needs="operator" run={rollBack} />

@@ -1,14 +1,13 @@
 /** A service's environment variables. A change is checked by the manager and shown before it is made. */
 import type { ServiceSummary } from '#libs/api-client';
 import { useLivePath } from '../../api/live.js';
-import { api } from '../../api/session.js';
-import { updateService, type ServiceSpec } from '../../api/updates.js';
+import type { ServiceSpec } from '../../api/updates.js';
 import { Action } from '../../components/action.js';
-import { ask, notifyFailure, type Question } from '../../components/dialog.js';
+import { ask, askWhenPlanned, type Question } from '../../components/dialog.js';
 import { Empty, Missing, Section } from '../../components/parts.js';
-import { Differences, Warnings } from '../../components/plan.js';
 import { Table, TwoLines, type Column } from '../../components/table.js';
-import { downtimeOf, splitVariable, variableIn, withVariable } from './changes.js';
+import { splitVariable, variableIn, withVariable } from './changes.js';
+import { reviewUpdate } from './review.js';
 
 type Variable = ReturnType<typeof splitVariable>;
 
@@ -51,7 +50,7 @@ export function Variables({ service }: { service: ServiceSummary }) {
             icon="stop"
             needs="deployer"
             rowName={variable.name}
-            run={() => void review(service, variable.name, undefined).then(ask, notifyFailure)}
+            run={() => askWhenPlanned(review(service, variable.name, undefined))}
           />
         </>
       ),
@@ -111,44 +110,24 @@ function edit(service: ServiceSummary, variable?: Variable): void {
   });
 }
 
-/** Without a value, the variable is removed. Throws if the cluster would refuse the change. */
-async function review(service: ServiceSummary, name: string, value: string | undefined): Promise<Question> {
-  const { Spec: spec } = await api.json<{ Spec: ServiceSpec }>('GET', `/services/${service.id}`);
-  const before = variableIn(envOf(spec), name);
-  if (before === value)
-    throw new Error(value === undefined ? `${name} is not set` : `${name} already has this value`);
-  const change = (each: ServiceSpec): void => {
-    if (variableIn(envOf(each), name) !== before)
-      throw new Error(`somebody else has just changed ${name}. Cancel, and look at its new value`);
-    each.TaskTemplate.ContainerSpec!.Env = withVariable(envOf(each), name, value);
-  };
-  change(spec);
-  const { objects, scheduled, fit } = await api.call('planServices', { body: { services: [{ ...spec }] } });
-  const [refusal] = objects.flatMap(({ refusals }) => refusals);
-  if (refusal) throw new Error(refusal.message);
-  const { strategy } = await api.call('getRollout', { params: { service: service.id } });
-  const isScheduled = scheduled.length > 0;
-  const unplaced = fit?.services.find(({ fits }) => !fits);
-  const warnings = [
-    `The next deployment of ${service.stack ? `stack ${service.stack}` : 'this service from a file'} overwrites this change. To keep it, also make it in the Compose file.`,
-    !isScheduled && downtimeOf(spec, service.runningTasks, strategy),
-    unplaced && `The new tasks would not fit on the nodes: ${unplaced.reason}`,
-    ...objects.flatMap((each) => each.warnings),
-  ];
-  return {
-    title: `Update ${service.name}?`,
-    text: isScheduled
-      ? 'The change applies from the next run on.'
-      : service.mode.endsWith('job')
-        ? 'The job runs again from the start.'
-        : 'Every task is replaced, following the service’s update settings.',
-    field: (
-      <>
-        <Differences differences={[{ field: name, before, after: value }]} />
-        <Warnings of={warnings} />
-      </>
-    ),
+/** Without a value, the variable is removed. */
+function review(
+  { id, name: service }: ServiceSummary,
+  name: string,
+  value: string | undefined,
+): Promise<Question> {
+  let reviewed: { before: string | undefined } | undefined;
+  return reviewUpdate(id, {
+    title: `Update ${service}?`,
     confirm: 'Apply',
-    run: () => updateService(service.id, change).then(() => `Updating ${service.name}`),
-  };
+    done: `Updating ${service}`,
+    change(spec) {
+      const before = variableIn(envOf(spec), name);
+      if (before !== (reviewed ??= { before }).before)
+        throw new Error(`somebody else has just changed ${name}. Cancel, and look at its new value`);
+      if (before === value)
+        throw new Error(value === undefined ? `${name} is not set` : `${name} already has this value`);
+      spec.TaskTemplate.ContainerSpec!.Env = withVariable(envOf(spec), name, value);
+    },
+  });
 }

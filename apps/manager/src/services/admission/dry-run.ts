@@ -79,7 +79,7 @@ function step(
   return { kind, name: typeof Name === 'string' ? Name : '', refusals, warnings: verdict.warnings };
 }
 
-function fitOf(context: WriteContext, specs: ServiceSpec[], remove: string[]): FitDto | undefined {
+export function fitOf(context: WriteContext, specs: ServiceSpec[], remove: string[]): FitDto | undefined {
   try {
     const { fits, services } = checkFit(context, specs, remove);
     return { fits, services: services.map(({ labelError: _admitted, ...fit }) => fit) };

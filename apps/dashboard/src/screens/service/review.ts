@@ -1,0 +1,20 @@
+/** The dialog that shows the server's plan for a change to a service, and then makes the change. */
+import { api } from '../../api/session.js';
+import { updateService, type ServiceSpec } from '../../api/updates.js';
+import type { Question } from '../../components/dialog.js';
+import { shownPlan } from '../../components/plan.js';
+
+interface Review extends Pick<Question, 'title' | 'confirm' | 'isDestructive'> {
+  /** Called for the plan, and again for the update, each time with the spec that the service has then. */
+  change(spec: ServiceSpec): void;
+  /** The message after the update. */
+  done: string;
+}
+
+/** Throws if the cluster would refuse the change. */
+export async function reviewUpdate(id: string, { change, done, ...question }: Review): Promise<Question> {
+  const { Spec: spec } = await api.json<{ Spec: ServiceSpec }>('GET', `/services/${id}`);
+  change(spec);
+  const plan = await api.call('planServiceUpdate', { params: { service: id }, body: { spec: { ...spec } } });
+  return { ...question, ...shownPlan(plan), run: () => updateService(id, change).then(() => done) };
+}
