@@ -163,7 +163,11 @@ async function createBlog({ docker, labels }: Engine, events: ContainerEvents): 
     --health-interval 30s --health-start-period 3m --health-start-interval 200ms`);
   // Swarm's virtual IPs need IPVS, which not every kernel has, so the database's name leads straight to its task.
   const isInstalled = ['--health-cmd', 'test -e /tmp/installed'];
-  await docker([...create, ...isInstalled, ...words(`--name db --endpoint-mode dnsrr --stop-signal TERM ${image} /database`)]);
+  await docker([
+    ...create,
+    ...isInstalled,
+    ...words(`--name db --endpoint-mode dnsrr --stop-signal TERM ${image} /database`),
+  ]);
   await events.healthy('db', 0);
   await docker([
     ...create,

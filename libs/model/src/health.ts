@@ -137,7 +137,7 @@ export interface ServiceHealth {
   scheduleNotes?: ScheduleNote[];
   /** Replicas that exited with code 0 and will not be restarted. */
   completed: number;
-  /** Replicas that failed and will not be restarted. */
+  /** Replicas that will not be restarted, although they failed or their service takes requests. */
   abandoned: number;
   /** Some replica has exited several times in the last minutes, although it may be running right now. */
   isCrashLooping: boolean;
@@ -149,7 +149,7 @@ export interface ServiceHealth {
   duringUpdate?: {
     /** Replicas that are missing for another reason than their planned replacement. */
     lost: number;
-    /** How long the latest planned replacement has taken so far. */
+    /** How long the latest planned replacement has taken so far, including the earlier attempts that never ran. */
     replacingMs: number;
   };
   /** The node that runs all of several replicas, although another node could take one. */

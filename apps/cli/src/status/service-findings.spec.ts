@@ -143,6 +143,12 @@ const cases: [string, Partial<ServiceFacts>, Partial<ServiceHealth>, string[]][]
     [],
   ],
   [
+    'an update that keeps most replicas down',
+    { updateState: 'updating', running: 1, wanted: 3 },
+    { duringUpdate: { lost: 0, replacingMs: 30_000 } },
+    ['Service web has 1/3 replicas running during its update.'],
+  ],
+  [
     'an update that keeps the service down',
     { updateState: 'updating' },
     { duringUpdate: { lost: 0, replacingMs: 30_000 } },

@@ -23,6 +23,7 @@ import {
   stableVersion,
   TemplateComparison,
 } from '#libs/orchestrator';
+import { takesRequests } from '../health/takes-requests.js';
 import type { Step } from './deployment-table.js';
 import { runsOnce } from './stack-content.js';
 
@@ -43,6 +44,11 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
     return rollout.to.revisionId === service.revisionId
       ? { state: 'failing', text: noNodeReason }
       : { state: 'failed', text: 'changed by somebody else', isOverridden: true };
+  if ((rollout?.state === 'succeeded' || rollout?.state === 'untried') && hasStoppedServing(view, service))
+    return {
+      state: 'failed',
+      text: `it exited with code 0, and its restart policy leaves it down. Set restart: always, or run "docker service update --force ${service.spec.Name}"`,
+    };
   switch (rollout?.state) {
     case 'running': {
       const withoutNode = judgeWithoutNode(view, service);
@@ -80,6 +86,11 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
     case undefined:
       return { state: 'failed', text: 'changed by somebody else', isOverridden: true };
   }
+}
+
+function hasStoppedServing(view: ClusterView, service: Readonly<Service>): boolean {
+  const isDown = wantedReplicas(service) !== 0 && !view.tasksOfService(service.id).some(isWanted);
+  return isDown && hasCompletedTask(view, service) && takesRequests(view, service);
 }
 
 /** A global service or job whose nodes take no tasks now. Its rollout waits for them without a limit. */

@@ -1,5 +1,6 @@
 import {
   machineRestarted,
+  supportedFeatures,
   type ServiceHealth,
   type ServiceSpec,
   type Task,
@@ -30,13 +31,20 @@ function task(
   };
 }
 
-function judge(tasks: object[], spec: Partial<ServiceSpec> = {}, nodes = cluster.nodes): ServiceHealth {
+function judge(
+  tasks: object[],
+  spec: Partial<ServiceSpec> = {},
+  nodes = cluster.nodes,
+  fields = {},
+): ServiceHealth {
   const { TaskTemplate = {} } = spec;
   const common = { serviceId: 's', revisionId: 'r', networks: [], cause: 'create' };
   const view = new MemoryStore({
     ...cluster,
     nodes,
-    services: [{ id: 's', revisionId: 'r', spec: { Name: 'web', TaskTemplate, ...spec } }] as never,
+    services: [
+      { id: 's', revisionId: 'r', spec: { Name: 'web', TaskTemplate, ...spec }, ...fields },
+    ] as never,
     revisions: [{ id: 'r', serviceId: 's', taskTemplate: TaskTemplate }] as never,
     tasks: tasks.map((fields, index) => ({ id: `t${index}`, ...common, ...fields })) as never,
   }).view();
@@ -75,6 +83,14 @@ describe('health of a service', () => {
       'preparing',
     ],
     ['a one-time task that completed', [failed(9), task('complete', 'shutdown', 2)], {}, 'completed'],
+    ...[{ Labels: { 'enxame.http': 'a.test' } }, { EndpointSpec: { Ports: [{ TargetPort: 80 }] } }].map(
+      (spec): (typeof cases)[number] => [
+        `a server with ${Object.keys(spec).join()} that exited with code 0`,
+        [task('complete', 'shutdown', 2)],
+        spec,
+        'abandoned complete',
+      ],
+    ),
     ['a one-time task that failed', [failed(2)], {}, 'abandoned failed'],
     [
       'a job that completed on its fourth try',
@@ -107,6 +123,24 @@ describe('health of a service', () => {
       expect(words.filter(Boolean).join(' ')).to.equal(expected);
     });
   }
+
+  it('counts the downtime of an update from the first attempt that never ran', () => {
+    const served = { status: { state: 'shutdown', atMs: 0, message: '', upMs: 5_000 }, revisionId: 'good' };
+    const tasks = [
+      task('shutdown', 'shutdown', 900, served),
+      task('shutdown', 'shutdown', 50, { revisionId: 'bad1' }),
+      task('shutdown', 'shutdown', 30, { revisionId: 'bad2' }),
+      task('starting', 'running', 10),
+    ];
+    const replacingMsWith = (features: readonly string[]) => {
+      const nodes = cluster.nodes!.map((node) => ({
+        ...node,
+        description: { ...node.description, features: [...features] },
+      }));
+      return judge(tasks, {}, nodes, { updateStatus: { state: 'updating' } }).duringUpdate?.replacingMs;
+    };
+    expect([replacingMsWith(supportedFeatures), replacingMsWith([])]).to.deep.equal([50_000, 10_000]);
+  });
 
   it('says why each node refuses a task', () => {
     const pending = task('pending', 'running', 1, { nodeId: undefined }, 'no suitable node');

@@ -12,10 +12,11 @@ import {
   type Task,
   type TaskTrouble,
 } from '#libs/model';
-import { lastRunOf, restsBetweenRuns, rolloutWaitOf } from '#libs/orchestrator';
+import { lastRunOf, recordsFeature, restsBetweenRuns, rolloutWaitOf } from '#libs/orchestrator';
 import { placementRules, whyNodeRefuses } from '#libs/scheduler';
 import { aftermathMs } from '#libs/status';
 import { scheduleNotes } from '../cron/schedule-health.js';
+import { takesRequests } from './takes-requests.js';
 
 /** A replica is in a crash loop after this many exits within the window, until it has stayed up for a while. */
 const crashLoop = { exits: 3, windowMs: 5 * 60_000, recoveredAfterMs: 60_000, steadyAfterMs: 20_000 };
@@ -42,8 +43,9 @@ export function assessService(
   // A slot's newest task may belong to an update that was rolled back.
   const lastOf = (slot: Slot) =>
     slot.findLast((task) => task.revisionId === service.revisionId) ?? slot.at(-1)!;
-  const completed = new Set(finished.filter((slot) => lastOf(slot).status.state === 'complete'));
   const abandoned = finished.filter((slot) => isAbandoned(view, service, lastOf(slot)));
+  const completed = new Set(finished.filter((slot) => lastOf(slot).status.state === 'complete'));
+  for (const slot of abandoned) completed.delete(slot);
   const looping = slots.filter((slot) => willRun(slot) && isCrashLooping(service, slot, nowMs));
   // A paused start-first update leaves the old task running next to the one that failed.
   const isPaused = service.updateStatus?.state.endsWith('paused') === true;
@@ -68,7 +70,7 @@ export function assessService(
     abandoned: abandoned.length,
     isCrashLooping: looping.length > 0,
     ...(unsteady > 0 && { unsteady }),
-    ...(isUpdating && { duringUpdate: missingDuringUpdate(down, nowMs) }),
+    ...(isUpdating && { duringUpdate: missingDuringUpdate(view, down, nowMs) }),
     ...(onlyNode === undefined ? {} : { onlyNode }),
     ...(lostNode && { lostNode: lostNode.description.hostname }),
     ...(rolloutWait && { rolloutWait }),
@@ -111,7 +113,8 @@ function slotsOf(view: ClusterView, service: Readonly<Service>): Slot[] {
 }
 
 function isAbandoned(view: ClusterView, service: Readonly<Service>, last: Readonly<Task>): boolean {
-  if (!hasFailed(last) || last.revisionId !== service.revisionId) return false;
+  const isMissed = hasFailed(last) || (hasExited(last) && takesRequests(view, service));
+  if (!isMissed || last.revisionId !== service.revisionId) return false;
   if (service.spec.Mode?.Global === undefined) return true;
   // A global service is not meant to run on a node that is down, drained or excluded by a constraint.
   const node = last.nodeId === undefined ? undefined : view.nodes.get(last.nodeId);
@@ -143,14 +146,28 @@ function isOnlyJustUp(slot: Slot, nowMs: number): boolean {
 }
 
 /** A replica counts as being replaced, rather than lost, while its first task of a new revision is starting. */
-function missingDuringUpdate(down: readonly Slot[], nowMs: number): ServiceHealth['duringUpdate'] {
+function missingDuringUpdate(
+  view: ClusterView,
+  down: readonly Slot[],
+  nowMs: number,
+): ServiceHealth['duringUpdate'] {
   const agesMs = down.flatMap((slot) => {
     const [last, previous] = [slot.at(-1)!, slot.at(-2)];
-    return isLive(last) && previous?.revisionId !== last.revisionId
-      ? Math.max(0, nowMs - last.createdAtMs)
-      : [];
+    if (!isLive(last) || previous?.revisionId === last.revisionId) return [];
+    // The time counts from the first attempt, so that a further update does not hide an outage that goes on.
+    const first = slot[slot.slice(0, -1).findLastIndex((task) => mayHaveServed(view, task)) + 1]!;
+    return Math.max(0, nowMs - first.createdAtMs);
   });
   return { lost: down.length - agesMs.length, replacingMs: agesMs.length === 0 ? 0 : Math.min(...agesMs) };
+}
+
+/** Nodes before 0.7.0 do not report whether a task that has ended was ever running. */
+function mayHaveServed(view: ClusterView, { nodeId, status }: Readonly<Task>): boolean {
+  if (nodeId === undefined) return false;
+  const isReported = view.nodes.get(nodeId)?.description.features?.includes(recordsFeature) === true;
+  return (
+    !isReported || status.upMs !== undefined || status.state === 'running' || status.state === 'orphaned'
+  );
 }
 
 /** Undefined if the last task to end was stopped on purpose or belongs to a revision that is no longer in use. */

@@ -12,6 +12,7 @@ import {
 } from '#libs/model';
 import { dataPlacementOf } from '#libs/orchestrator';
 import { taskState } from '#libs/status';
+import { takesRequests } from '../health/takes-requests.js';
 import { dataWaitOf } from '#libs/scheduler';
 import { cause, otherPort, suggest } from './cause.js';
 import { explainRefusals } from './node-refusals.js';
@@ -50,6 +51,9 @@ function ended(facts: Case): CauseDto {
   if (trouble.state === 'complete') {
     return cause('exit', message, {
       suggestions: [
+        ...(takesRequests(facts.view, facts.view.serviceByName(service)!)
+          ? [suggest('Start it again', `docker service update --force ${service}`)]
+          : []),
         suggest('Run the program in the foreground, not as a daemon'),
         suggest('If the program is meant to run once, create the service with --mode replicated-job'),
       ],

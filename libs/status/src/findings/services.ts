@@ -90,7 +90,7 @@ function availabilityProblem(service: ServiceFacts): string | undefined {
   if (running >= expected) return undefined;
   if (!isUpdating(service)) return `${replicas}.`;
   const { lost = 0, replacingMs = 0 } = health?.duringUpdate ?? {};
-  const isPlanned = lost + abandoned === 0 && (running > 0 || replacingMs < plannedDowntimeMs);
+  const isPlanned = lost + abandoned === 0 && (2 * running >= expected || replacingMs < plannedDowntimeMs);
   return isPlanned
     ? undefined
     : `${replicas} during its ${updateState === 'updating' ? 'update' : 'rollback'}.`;

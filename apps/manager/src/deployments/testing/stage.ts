@@ -56,7 +56,9 @@ function serviceOf(text: string): ServiceRequestDto {
         ...(has('volume') && { Mounts: [{ Type: 'volume', Source: `${stack}_data`, Target: '/data' }] }),
         Secrets: values('secret').map((name) => ({ SecretName: `${stack}_${name}`, File: { Name: name } })),
       },
-      RestartPolicy: has('job') ? { Condition: 'none' } : { Condition: 'any', Delay: 1e9 },
+      RestartPolicy: has('job')
+        ? { Condition: 'none' }
+        : { Condition: has('on-failure') ? 'on-failure' : 'any', Delay: 1e9 },
       Networks: values('network').map((name) => ({ Target: `${stack}_${name}` })),
       ...(has('on') && { Placement: { Constraints: values('on').map((node) => `node.hostname==${node}`) } }),
       ...(has('huge') && { Resources: { Reservations: { MemoryBytes: 8 * 2 ** 30 } } }),
@@ -169,6 +171,9 @@ export class Stage {
       case 'crash':
         for (const task of view.tasksOfService(service().id))
           if (task.status.state === 'running') world.failTask(task);
+        return this.#commit([]);
+      case 'exit':
+        for (const task of view.tasksOfService(service().id)) world.completeTask(task);
         return this.#commit([]);
       case 'new-leader':
         this.#watches = new Map();

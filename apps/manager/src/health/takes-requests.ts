@@ -1,0 +1,12 @@
+/** Tells a server from a program that may simply be done. Pure. */
+import { hasTraefikLabels } from '#libs/gateway';
+import { isCommandRun, isJob, serviceLabels, type ClusterView, type Service } from '#libs/model';
+import { isScheduled } from '#libs/orchestrator';
+
+/** True if clients expect the service to run, because it has a route or a published port. Even exit code 0 is then an outage. */
+export function takesRequests(view: ClusterView, { spec }: Pick<Service, 'spec'>): boolean {
+  if (isJob(spec) || isCommandRun(spec) || isScheduled(view, { spec })) return false;
+  const { Labels = {}, EndpointSpec } = spec;
+  const hasTraefikRoute = hasTraefikLabels(Labels) && Labels['traefik.enable'] !== 'false';
+  return serviceLabels.http.sites.isSetOn(spec) || hasTraefikRoute || (EndpointSpec?.Ports?.length ?? 0) > 0;
+}
