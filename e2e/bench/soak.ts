@@ -1,8 +1,8 @@
 /**
  * `npm run bench -- soak`: three managers on test machines go through random updates, scaling, drains and kills while
- * an external client requests a published port on each. Reports failed requests, alerts, whether all services
- * converged, and the growth in resource use. ENXAME_SOAK_SEED (default 1) picks the actions, and ENXAME_SOAK_SECONDS
- * (default 900) sets the duration.
+ * a stack is deployed and undone, and an external client requests two published ports on each. Reports failed requests,
+ * untrue exit codes, alerts, leaked routes, whether all services converged, and the growth in resource use.
+ * ENXAME_SOAK_SEED (default 1) picks the actions, and ENXAME_SOAK_SECONDS (default 900) sets the duration.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,11 +12,14 @@ import { HttpReceiver } from '../harness/alert-receivers.js';
 import { demoImages } from '../harness/cluster.js';
 import { MachineCluster } from '../machines/cluster.js';
 import { clientAddress } from '../machines/network-segment.js';
+import { releasedNames, Releases, stackPort } from './soak-releases.js';
 
 const port = 8090;
 const machines = [1, 2, 3];
 const sideServices = [0, 1, 2, 3];
 const settleMs = 180_000;
+/** A node keeps the route to a task that crashed for 15 minutes. */
+const routeLingerMs = 16 * 60_000;
 const create = 'docker service create -d --no-resolve-image';
 const update = 'docker service update -d --no-resolve-image';
 
@@ -40,7 +43,7 @@ const measures = {
   cgroups: 'find /sys/fs/cgroup/ -type d -path "*enxame*" | wc -l',
 };
 
-const isConverged = `docker service ls --format '{{.Replicas}}' | awk -F/ '$1 != $2 + 0 {bad = 1} END {exit bad || !NR}' &&
+const isConverged = `docker service ls --format '{{.Replicas}}' | awk -F/ '!/completed/ && $1 != $2 + 0 {bad = 1} END {exit bad || !NR}' &&
   ! docker service inspect --format '{{with .UpdateStatus}}{{.State}}{{end}}' $(docker service ls -q) | grep -qE 'updating|started'`;
 
 /** An endless sequence of shell commands that depends on the seed alone. */
@@ -95,6 +98,32 @@ async function measure(cluster: MachineCluster): Promise<Record<string, string>>
   return figures;
 }
 
+function log(line: string): void {
+  console.log(`${new Date().toISOString().slice(11, 19)} ${line}`);
+}
+
+async function routesOf(cluster: MachineCluster): Promise<string[]> {
+  const tables = await Promise.all(
+    machines.map((number) => cluster.machine(number).sh('ip route show table all')),
+  );
+  return tables.flatMap((table, index) => table.split('\n').map((route) => `machine-${index + 1}: ${route}`));
+}
+
+/** Waits until the machines have no routes but `known`. Resolves with those that stay. */
+async function leakedRoutes(cluster: MachineCluster, known: readonly string[]): Promise<string[]> {
+  const startMs = performance.now();
+  for (;;) {
+    const extra = (await routesOf(cluster)).filter((route) => !known.includes(route));
+    const waitedMs = performance.now() - startMs;
+    if (extra.length === 0 || waitedMs > routeLingerMs) {
+      console.log(`${extra.length} routes are left ${Math.round(waitedMs / 1000)} s after the last task`);
+      return extra;
+    }
+    log(`waiting for ${extra.length} routes to go, such as ${extra[0]}`);
+    await sleep(30_000);
+  }
+}
+
 async function soak(
   cluster: MachineCluster,
   receiver: HttpReceiver,
@@ -109,21 +138,29 @@ async function soak(
   await first.sh(`enxame alert add soak --webhook ${receiver.url}`);
   await sleep(10_000);
   const before = await measure(cluster);
+  const knownRoutes = await routesOf(cluster);
+  const releases = new Releases(cluster, seed, log);
+  await releases.begin();
 
   const addresses = machines.map((number) => cluster.machine(number).address);
-  const client = cluster.segment.askAll(`http://{${addresses.join()}}:${port}/`);
+  const client = cluster.segment.askAll(`http://{${addresses.join()}}:{${port},${stackPort}}/`, (line) =>
+    log(`FAILED REQUEST: ${line}`),
+  );
   const counts = { actions: 0, kills: 0, refused: 0 };
-  const actions: string[] = [];
   const untilMs = performance.now() + seconds * 1000;
+  const releasing = releases.runUntil(untilMs).catch((error: unknown) => {
+    releases.faults.push(`the releases stopped: ${String(error)}`);
+  });
   for (const { machine, command, pauseMs } of actionsOf(seed)) {
     if (performance.now() > untilMs) break;
+    log(`machine-${machine}: ${command}`);
     const { code } = await cluster.machine(machine).trySh(command, 60_000);
     counts.actions++;
-    actions.push(`${new Date().toISOString().slice(11, 19)} machine ${machine}: ${command}`);
     if (command.includes('kill -9')) counts.kills++;
     if (code !== 0) counts.refused++;
     await sleep(pauseMs);
   }
+  await releasing;
   const settled = first
     .until('docker node ls -q | xargs -rn1 docker node update --availability active', settleMs)
     .then(() => first.until(isConverged, settleMs));
@@ -135,19 +172,23 @@ async function soak(
 
   const sides = sideServices.map((side) => `side-${side}`).join(' ');
   await first.trySh(
-    `docker service rm ${sides}; docker service scale -d web=3; sleep 15; docker network rm ${sides}`,
+    `docker service rm solo ${sides}; docker stack rm shop; docker service scale -d web=3; sleep 15; docker network rm ${sides}`,
   );
   await sleep(30_000);
   const after = await measure(cluster);
   // The absence of alerts is meaningful only if alerts from every manager can arrive, so send a test from each.
   for (const number of machines) await cluster.machine(number).sh('enxame alert test soak');
-  const alerts = receiver.notices().filter(({ type }) => type !== 'test');
+  const notices = receiver.notices().filter(({ type }) => type !== 'test');
+  const alerts = notices.filter(({ message }) => !releasedNames.test(message));
   console.log(
     `${counts.actions} actions, ${counts.kills} of them kills, ${counts.refused} refused; ${outcome}`,
   );
   console.log(`${failures.length} of ${sent} requests failed`);
-  if (failures.length > 0) console.log([...actions, ...new Set(failures)].sort().join('\n'));
-  console.log(`${alerts.length} alerts, and ${receiver.notices().length - alerts.length} test messages`);
+  for (const [result, count] of [...releases.counts].sort()) console.log(`  ${count} × ${result}`);
+  console.log([`${releases.faults.length} untrue results`, ...releases.faults].join('\n  '));
+  console.log(
+    `${alerts.length} alerts, besides ${notices.length - alerts.length} about releases and ${receiver.notices().length - notices.length} test messages`,
+  );
   for (const { type, message, details } of alerts)
     console.log(`  ${type}: ${[message, ...details].join(' ')}`);
   if (alerts.length > 0) console.log(await first.sh('enxame events --problems'));
@@ -156,7 +197,11 @@ async function soak(
       Object.keys(measures).map((name) => [name, { before: before[name], after: after[name] }]),
     ),
   );
-  if (failures.length > 0 || alerts.length > 0 || outcome !== 'converged') process.exitCode = 1;
+  await first.sh('docker service scale -d web=0');
+  const leaked = await leakedRoutes(cluster, knownRoutes);
+  for (const route of leaked) console.log(`  ${route}`);
+  const faults = [failures, releases.faults, alerts, leaked];
+  if (faults.some(({ length }) => length > 0) || outcome !== 'converged') process.exitCode = 1;
 }
 
 export async function benchSoak(isQuick: boolean): Promise<void> {

@@ -73,7 +73,10 @@ export class NetworkSegment {
   }
 
   /** Sends up to 100 requests a second until it is stopped, each on a new connection. Use curl's patterns in `url` for several machines. */
-  askAll(url: string): { stop(): Promise<{ sent: number; failures: string[] }> } {
+  askAll(
+    url: string,
+    onFailure?: (line: string) => void,
+  ): { stop(): Promise<{ sent: number; failures: string[] }> } {
     const options = [
       '-s',
       '--rate',
@@ -94,8 +97,10 @@ export class NetworkSegment {
       while (!isOver) {
         const { stdout, stderr } = await run('ip', ['netns', ...ask]);
         const time = new Date().toISOString().slice(11, 19);
-        for (const line of (stdout || stderr).trim().split('\n'))
+        for (const line of (stdout || stderr).trim().split('\n')) {
           said.push(line === '200' ? line : `${time} ${line}`);
+          if (line !== '200') onFailure?.(line);
+        }
       }
     })();
     return {
