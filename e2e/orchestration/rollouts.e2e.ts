@@ -76,6 +76,7 @@ describe('rollouts', function () {
       return String((JSON.parse(body) as { version: unknown }).version);
     };
     await blog.update();
+    expect((await enxame('rollout', 'status', '--until-promotion', 'blog')).code).to.equal(0);
     await reaches('blog', 'waiting');
     await eventually(
       'the new version',

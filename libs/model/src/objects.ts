@@ -26,7 +26,7 @@ import type {
 } from './ids.js';
 import type { TaskFailure } from './task-failure.js';
 import type { VolumeFault } from './node-volumes.js';
-import type { Release, Rollout, RolloutProgress } from './rollout.js';
+import type { Release, Rollout, RolloutProgress, Waited } from './rollout.js';
 import type { DesiredState, TaskState } from './task-state.js';
 
 /** Written by the store when it applies a log entry. */
@@ -350,7 +350,9 @@ export interface Task extends ObjectMeta {
    * Writer: orchestrator, at creation. A task with desired state `ready` becomes `running` when both gates are open:
    * the time has come, and the named task has stopped. A task with a writable mount also waits for earlier writers.
    */
-  startGate?: { notBeforeMs?: number; afterTask?: TaskId };
+  startGate?: { notBeforeMs?: number; waited?: Waited; afterTask?: TaskId };
+  /** Writer: orchestrator. For a task that never started: how much of the restart delay has passed since it ended. */
+  waited?: Waited;
   /** Writer: orchestrator. Explains a wait for a dependency, or for an earlier writer that is taking unusually long. */
   waitsFor?: string | undefined;
   /**

@@ -21,6 +21,12 @@ export const rolloutKinds = ['create', 'update', 'retry', 'check', 'rollback'] a
 /** The response header of Docker's create and update routes that holds the ID of the write's rollout. */
 export const rolloutHeader = 'Enxame-Rollout';
 
+/** The saved progress of a long wait: `ms` had passed when the leader's clock showed `atMs`. */
+export interface Waited {
+  ms: number;
+  atMs: number;
+}
+
 /** The source or target version of a rollout. `number` is the spec's entry in the history. */
 export interface RolloutEnd {
   number: number;
@@ -39,6 +45,8 @@ export interface Rollout {
   state: RolloutState;
   /** Why it did not succeed. */
   reason?: string;
+  /** Set for a reason that code must recognise. `no-node`: no node meets a global service's constraints. */
+  code?: 'no-node';
   /** The task that caused the failure. An automatic rollback starts with the failed task of the update. */
   failedTask?: { id: TaskId; error?: string };
   /** For a rollback: the ID of the rollout that it undoes, and why. */
@@ -54,6 +62,8 @@ export interface Rollout {
    */
   stage: 'watching' | 'replacing' | 'paused' | 'replaced';
   replacingSinceMs?: number;
+  /** When the leader began to count towards the deadline. The other times may come from any manager's clock. */
+  timedSinceMs?: number;
   /** Docker's message while it replaces tasks. */
   message?: string;
   /** The final Docker message of this rollback should name the cause. */
@@ -110,6 +120,8 @@ export interface RolloutProgress {
   sinceMs: number;
   /** Requests are counted from this time. */
   windowMs: number;
+  /** The part of the step time that has passed. */
+  waited?: Waited | undefined;
   results: StepResult[];
   /** Set by `enxame rollout promote`, and removed by the leader when it has acted on it. */
   promotedBy?: string | undefined;

@@ -8,8 +8,10 @@ import type { Task } from '#libs/model';
 import { DependencyGate } from './dependencies/dependency-gate.js';
 import { rebalancingIn } from './moves.js';
 import type { ServiceBoard, Slot } from './service-board.js';
+import { isPastRestartDelay } from './start-gates.js';
 import { isWriter } from './task-data.js';
 import { isLive, isUnplaceable } from './task-predicates.js';
+import { ownTime } from './term.js';
 
 /** After this time a task leaves a drained node even if its successor has not started. SwarmKit waits equally long. */
 export const movePatienceMs = 60_000;
@@ -44,22 +46,18 @@ function mayStop(
   const waits =
     incoming.startGate?.afterTask === outgoing.id ||
     (incoming.desiredState === 'ready' && board.isSingleWriter(incoming) && isWriter(view, outgoing));
-  if (waits && incoming.status.state === 'ready') {
-    // A successor that waits out its restart delay would leave the slot empty meanwhile.
-    const { notBeforeMs = nowMs } = incoming.startGate ?? {};
-    if (notBeforeMs > nowMs) board.wakeAt(notBeforeMs);
-    else return true;
-  }
+  // A successor that waits out its restart delay would leave the slot empty meanwhile.
+  if (waits && incoming.status.state === 'ready' && isPastRestartDelay(board, incoming)) return true;
   const leaves = board.mustLeave(outgoing);
   if (isUnplaceable(incoming) && (leaves || fitsInPlaceOf(view, { incoming, outgoing }))) return true;
   if (!leaves) return false;
-  const patienceEndMs = moveBeganAtMs(slot, incoming) + movePatienceMs;
+  const patienceEndMs = moveBeganAtMs(board, slot, incoming) + movePatienceMs;
   if (patienceEndMs > nowMs) board.wakeAt(patienceEndMs);
   return patienceEndMs <= nowMs;
 }
 
 // Measured from the first successor, not the newest, so that recreating a failed successor does not restart the clock.
-function moveBeganAtMs(slot: Slot, incoming: Readonly<Task>): number {
+function moveBeganAtMs({ input }: ServiceBoard, slot: Slot, incoming: Readonly<Task>): number {
   const began = slot.tasks.findLast((task) => task.cause === 'drain') ?? incoming;
-  return Math.min(began.createdAtMs, incoming.createdAtMs);
+  return Math.min(ownTime(input, began, began.createdAtMs), ownTime(input, incoming, incoming.createdAtMs));
 }

@@ -7,6 +7,7 @@ export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
 export { isWriter } from './task-data.js';
 export { TemplateComparison } from './template.js';
+export { beginTerm, type Term } from './term.js';
 export { dependenciesOf, dependencyRule, findDependency } from './dependencies/label.js';
 export * from './scaling/index.js';
 export * from './volumes/index.js';

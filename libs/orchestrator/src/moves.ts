@@ -6,6 +6,7 @@
 import { isWanted, type Task } from '#libs/model';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { hasEnded, isLive, isUnplaceable } from './task-predicates.js';
+import { ownTime } from './term.js';
 
 /** Time to pull an image and pass a health check. */
 export const rebalancePatienceMs = 5 * 60_000;
@@ -47,7 +48,7 @@ function planRebalancing(board: ServiceBoard, slot: Slot): void {
   const pair = rebalancingIn(slot);
   if (pair === undefined) return;
   const { old, successor } = pair;
-  const untilMs = successor.createdAtMs + rebalancePatienceMs;
+  const untilMs = ownTime(board.input, successor, successor.createdAtMs) + rebalancePatienceMs;
   const isWelcome = board.mayStay(slot, successor) && !isUnplaceable(successor);
   if (isWelcome && board.isRunning(successor)) board.desire(old, 'shutdown');
   else if (isWelcome && untilMs > board.input.nowMs) board.wakeAt(untilMs);

@@ -43,7 +43,7 @@ export function planOrchestration(
   input: PlanningInput,
   services: Iterable<ServiceId> = input.view.serviceIds(),
 ): OrchestrationPlan {
-  const { view, nowMs } = input;
+  const { view } = input;
   const planned = Array.from(services, (id) => ({ id, board: planTasks(input, id) }));
   // Decide which tasks may start only after all services are planned: a task may have to wait for a task that another
   // service stops in this pass.
@@ -56,7 +56,7 @@ export function planOrchestration(
     ));
   const plan: OrchestrationPlan = { changes: [], wakes: new Map(), waiting: [] };
   for (const { id, board } of planned) {
-    const part = board === undefined ? planOrphans(view, id, nowMs) : finishPlan(board, departures);
+    const part = board === undefined ? planOrphans(input, id) : finishPlan(board, departures);
     if (board === undefined) plan.changes.push(...forgetRuns(view, id));
     for (const change of part.changes) plan.changes.push(change);
     if (board?.waitsForOtherService) plan.waiting.push(id);

@@ -2,13 +2,14 @@
 import type { Change, ClusterView, EnxameError, IdSource, Service, ServiceId, Task } from '#libs/model';
 import type { Failure } from './rollouts/record.js';
 import type { StoppingWriters } from './stopping-writers.js';
+import type { Term } from './term.js';
 
 export interface PlanningInput {
   view: ClusterView;
   /** The leader's clock, milliseconds since the epoch. */
   nowMs: number;
-  /** When this manager became the leader. If undefined, it is assumed to have led for a long time. */
-  ledSinceMs?: number;
+  /** If undefined, this leader has written every stored time. */
+  term?: Term;
   newId: IdSource;
   /** The stopping writers of `view`. If undefined, they are computed from the view. */
   stoppingWriters?: StoppingWriters;

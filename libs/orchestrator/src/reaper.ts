@@ -3,7 +3,7 @@
  * stopped tasks of deleted services, and task templates that nothing refers to.
  */
 import { isJob, taskHistoryRetentionDefault, type ClusterView, type ServiceId, type Task } from '#libs/model';
-import type { Plan } from './planning.js';
+import type { Plan, PlanningInput } from './planning.js';
 import { restartRules } from './policy.js';
 import { pastSpecs } from './rollouts/history.js';
 import { isOfRollout } from './rollouts/proof.js';
@@ -15,13 +15,13 @@ import { nodeAvailability } from './node-availability.js';
 import { endedByItself, hasEnded, isAssigned, isPast } from './task-predicates.js';
 
 export function planReaping(board: ServiceBoard): void {
-  const { view, nowMs } = board.input;
+  const { view } = board.input;
   const limit = historyLimit(board);
   for (const slot of board.sortedSlots()) {
     const past = slot.tasks.filter((task) => isPast(view, task));
     const expendable: Readonly<Task>[] = [];
     for (const task of past) {
-      const writesUntilMs = mayWriteUntilMs(view, task, nowMs);
+      const writesUntilMs = mayWriteUntilMs(board.input, task);
       if (writesUntilMs !== undefined) {
         board.wakeAt(writesUntilMs);
         continue;
@@ -65,12 +65,13 @@ function isStillNeeded(board: ServiceBoard, slot: Slot, task: Readonly<Task>): b
 }
 
 /** Stops and deletes the tasks of a deleted service, and deletes its templates and history. */
-export function planOrphans(view: ClusterView, deleted: ServiceId, nowMs: number): Plan {
+export function planOrphans(input: PlanningInput, deleted: ServiceId): Plan {
+  const { view } = input;
   const changes: Plan['changes'] = [];
   let wakeAtMs = Infinity;
   for (const task of view.tasksOfService(deleted)) {
     const removed = { ...task, desiredState: 'remove' } as const;
-    const writesUntilMs = mayWriteUntilMs(view, task, nowMs);
+    const writesUntilMs = mayWriteUntilMs(input, task);
     wakeAtMs = Math.min(wakeAtMs, writesUntilMs ?? Infinity);
     if (isPast(view, removed) && writesUntilMs === undefined)
       changes.push({ op: 'delete', table: 'tasks', id: task.id });

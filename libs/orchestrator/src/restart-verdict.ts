@@ -2,6 +2,7 @@
 import type { Task } from '#libs/model';
 import { restartRules } from './policy.js';
 import type { ServiceBoard, Slot } from './service-board.js';
+import { ownTime } from './term.js';
 
 export type RestartVerdict = { kind: 'restart'; delayMs: number } | { kind: 'leave' };
 
@@ -27,15 +28,18 @@ export function restartVerdict(
   if (onFailureOnly && ended.status.state === 'complete') return { kind: 'leave' };
   // Attempts of another version do not count: the user has changed something that may have been the cause.
   const restarts = slot.tasks.filter(
-    (task) => task.cause === 'restart' && task.revisionId === ended.revisionId && task.createdAtMs <= atMs,
+    (task) => task.cause === 'restart' && task.revisionId === ended.revisionId,
   );
-  if (rules.maxAttempts > 0) {
-    const counted = restarts.filter(
-      (task) => rules.windowMs === 0 || task.createdAtMs > atMs - rules.windowMs,
-    );
-    if (counted.length >= rules.maxAttempts) return { kind: 'leave' };
-  }
+  // The age of an earlier leader's attempt is unknown. Counting it as recent could stop a replica for good.
+  const countWithin = (windowMs: number): number =>
+    restarts.filter(
+      (task) =>
+        ownTime(board.input, task, task.createdAtMs) === task.createdAtMs &&
+        task.createdAtMs > atMs - windowMs,
+    ).length;
+  const attempts = rules.windowMs === 0 ? restarts.length : countWithin(rules.windowMs);
+  if (rules.maxAttempts > 0 && attempts >= rules.maxAttempts) return { kind: 'leave' };
   // With no delay, a program that exits at once would keep the whole cluster's log busy.
-  const hot = restarts.filter((task) => task.createdAtMs > atMs - brakeWindowMs).length >= brakeRestarts;
+  const hot = countWithin(brakeWindowMs) >= brakeRestarts;
   return { kind: 'restart', delayMs: hot ? Math.max(rules.delayMs, brakeDelayMs) : rules.delayMs };
 }

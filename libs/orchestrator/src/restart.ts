@@ -11,6 +11,7 @@ import { isRolloutActive } from './rollouts/status.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { nodeAvailability } from './node-availability.js';
 import { endedByItself, hasEnded, isDone, isLive, isLost } from './task-predicates.js';
+import { hasWaited, ownTime } from './term.js';
 
 export function planRestarts(board: ServiceBoard): void {
   for (const slot of board.sortedSlots()) planSlot(board, slot);
@@ -57,11 +58,16 @@ function mayRunHere(board: ServiceBoard, task: Readonly<Task>): boolean {
  */
 function waitsForPreparation(board: ServiceBoard, slot: Slot, last: Readonly<Task>): boolean {
   if (!neverStarted(last)) return false;
-  const verdict = restartVerdict(board, slot, last, last.updatedAtMs);
-  const againAtMs = last.updatedAtMs + (verdict.kind === 'restart' ? verdict.delayMs : 0);
-  if (againAtMs <= board.input.nowMs) return false;
-  board.wakeAt(againAtMs);
-  return true;
+  const { updatedAtMs, waited } = last;
+  const endedAtMs = ownTime(board.input, last, waited?.atMs ?? updatedAtMs) - (waited?.ms ?? 0);
+  const verdict = restartVerdict(board, slot, last, endedAtMs);
+  if (verdict.kind === 'leave') return false;
+  return !hasWaited(board, last, {
+    ms: verdict.delayMs,
+    sinceMs: updatedAtMs,
+    saved: waited,
+    save: (saved) => board.patchTask(last, { waited: saved }),
+  });
 }
 
 function neverStarted(task: Readonly<Task>): boolean {

@@ -336,7 +336,12 @@ export class ServiceBoard {
 
   patchTask(
     task: Readonly<Task>,
-    fields: Partial<Pick<Task, 'desiredState' | 'rolloutId' | 'reportAfterMs' | 'runningAtMs' | 'waitsFor'>>,
+    fields: Partial<
+      Pick<
+        Task,
+        'desiredState' | 'rolloutId' | 'reportAfterMs' | 'runningAtMs' | 'waitsFor' | 'startGate' | 'waited'
+      >
+    >,
   ): void {
     this.#taskChanges.push({ op: 'patch', table: 'tasks', id: task.id, fields });
     const { tasks } = this.slotFor(task);

@@ -10,10 +10,12 @@
 import { isWanted, type ClusterView, type Task } from '#libs/model';
 import { nodeAvailability } from './node-availability.js';
 import { stopGraceMs } from './policy.js';
+import type { PlanningInput } from './planning.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isStoppingWriter } from './stopping-writers.js';
 import { dataMountsOf, dependsOnNode, isWriter, writeSameData } from './task-data.js';
 import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive } from './task-predicates.js';
+import { ownTime } from './term.js';
 
 /** Time for a removed node to learn of its removal, and for SIGKILL to take effect. */
 const removalMarginMs = 5_000;
@@ -93,7 +95,7 @@ export function findPredecessor(
 }
 
 function mayWrite(board: ServiceBoard, other: Readonly<Task>, successor: Readonly<Task>): boolean {
-  const { view, nowMs } = board.input;
+  const { view } = board.input;
   if (hasEnded(other) || other.desiredState === 'ready') return false;
   if (!isAssigned(other) || other.nodeId === undefined) return isLive(other);
   switch (nodeAvailability(view, other.nodeId)) {
@@ -101,7 +103,7 @@ function mayWrite(board: ServiceBoard, other: Readonly<Task>, successor: Readonl
       // The node may be back, with the old task still running, by the time the successor has found a node.
       return !isAssigned(successor);
     case 'gone': {
-      const untilMs = mayWriteUntilMs(view, other, nowMs);
+      const untilMs = mayWriteUntilMs(board.input, other);
       if (untilMs !== undefined) board.wakeAt(untilMs);
       return untilMs !== undefined;
     }
@@ -114,11 +116,13 @@ function mayWrite(board: ServiceBoard, other: Readonly<Task>, successor: Readonl
  * A node that is removed while it runs stops its writers, but can no longer report their exit. They count as running until their stop
  * grace period is over. Returns undefined after that, and for all other tasks.
  */
-export function mayWriteUntilMs(view: ClusterView, task: Readonly<Task>, nowMs: number): number | undefined {
+export function mayWriteUntilMs(input: PlanningInput, task: Readonly<Task>): number | undefined {
+  const { view, nowMs } = input;
   if (hasEnded(task) || task.nodeId === undefined || view.nodes.get(task.nodeId) !== undefined)
     return undefined;
   if (!isAssigned(task) || !isWriter(view, task)) return undefined;
   const graceMs = stopGraceMs(view.revisions.get(task.revisionId)?.taskTemplate);
-  const untilMs = (isWanted(task) ? nowMs : task.updatedAtMs) + graceMs + removalMarginMs;
+  const untilMs =
+    (isWanted(task) ? nowMs : ownTime(input, task, task.updatedAtMs)) + graceMs + removalMarginMs;
   return untilMs > nowMs ? untilMs : undefined;
 }

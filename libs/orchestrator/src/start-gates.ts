@@ -5,6 +5,7 @@ import { stopGraceMs } from './policy.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { findPredecessor, type Departure } from './single-writer.js';
 import { hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
+import { hasWaited, ownTime } from './term.js';
 
 /**
  * How much longer than its stop grace period a task may take to stop. After that its successor starts regardless, unless both write
@@ -17,7 +18,9 @@ export function planStartGates(board: ServiceBoard, departures: () => readonly D
   for (const slot of board.sortedSlots()) {
     for (const task of slot.tasks) {
       if (!isLive(task) || task.desiredState !== 'ready') continue;
-      if (dependencies.holds(slot, task) || !gateIsOpen(board, slot, task)) continue;
+      // The restart delay runs, and saves its progress, while a dependency holds the task.
+      const isOpen = gateIsOpen(board, slot, task);
+      if (dependencies.holds(slot, task) || !isOpen) continue;
       if (board.input.view.revisions.get(task.revisionId) === undefined) continue;
       const writer = findPredecessor(board, slot, task, departures);
       if (writer !== undefined) waitFor(board, task, writer);
@@ -27,13 +30,21 @@ export function planStartGates(board: ServiceBoard, departures: () => readonly D
   }
 }
 
+export function isPastRestartDelay(board: ServiceBoard, task: Readonly<Task>): boolean {
+  const { startGate, createdAtMs } = task;
+  if (startGate?.notBeforeMs === undefined) return true;
+  return hasWaited(board, task, {
+    // One leader wrote both times.
+    ms: startGate.notBeforeMs - createdAtMs,
+    sinceMs: createdAtMs,
+    saved: startGate.waited,
+    save: (waited) => board.patchTask(task, { startGate: { ...startGate, waited } }),
+  });
+}
+
 function gateIsOpen(board: ServiceBoard, slot: Slot, task: Readonly<Task>): boolean {
-  const { nowMs } = board.input;
-  const { notBeforeMs, afterTask } = task.startGate ?? {};
-  if (notBeforeMs !== undefined && notBeforeMs > nowMs) {
-    board.wakeAt(notBeforeMs);
-    return false;
-  }
+  if (!isPastRestartDelay(board, task)) return false;
+  const { afterTask } = task.startGate ?? {};
   const awaited = afterTask === undefined ? undefined : board.task(afterTask, slot);
   return awaited === undefined || hasStopped(board, awaited);
 }
@@ -46,7 +57,9 @@ function hasStopped(board: ServiceBoard, awaited: Readonly<Task>): boolean {
 
 function isOverdue(board: ServiceBoard, stopping: Readonly<Task>): boolean {
   const overdueAtMs =
-    stopping.updatedAtMs + stopGraceMs(board.templateOf(stopping.revisionId)) + stopPatienceMs;
+    ownTime(board.input, stopping, stopping.updatedAtMs) +
+    stopGraceMs(board.templateOf(stopping.revisionId)) +
+    stopPatienceMs;
   if (overdueAtMs > board.input.nowMs) board.wakeAt(overdueAtMs);
   return overdueAtMs <= board.input.nowMs;
 }

@@ -19,6 +19,11 @@ export function addRolloutCommands(program: CliCommand): void {
       'Wait until the rollout ends. Exits 1 if it fails, is rolled back or is replaced by a later one',
       false,
     )
+    .option(
+      '--until-promotion',
+      'Like --watch, but also exit 0 as soon as the rollout waits for promotion',
+      false,
+    )
     .option('--id <id>', 'Report on this rollout instead of the latest one')
     .example('enxame rollout status --watch shop')
     .action(withFullName(showRollout));

@@ -23,15 +23,19 @@ interface Named extends Output {
   id?: string;
 }
 
+interface Watched extends Named {
+  untilPromotion?: boolean;
+}
+
 const pollMs = 250;
 
-export async function showRollout(service: string, options: Named & { watch: boolean }): Promise<void> {
+export async function showRollout(service: string, options: Watched & { watch: boolean }): Promise<void> {
   const client = apiClient();
-  const { id, json } = options;
+  const { id, json, untilPromotion } = options;
   const rollout = await client.call('getRollout', { params: { service } });
   const named = id === undefined ? undefined : await namedRecord(client, rollout, id);
-  if (!options.watch) return print(rollout, named, json);
-  await watch(client, rollout, { id: id ?? (await watchedId(client, rollout)), json });
+  if (!options.watch && !untilPromotion) return print(rollout, named, json);
+  await watch(client, rollout, { id: id ?? (await watchedId(client, rollout)), json, untilPromotion });
 }
 
 /**
@@ -93,7 +97,11 @@ async function namedRecord(client: ApiClient, latest: Rollout, id: string): Prom
 }
 
 /** Prints the service's progress until the rollout `id` and its rollback, if any, have ended. Managers before 0.7.0 give no ID. */
-async function watch(client: ApiClient, first: Rollout, { id, json }: Named): Promise<void> {
+async function watch(
+  client: ApiClient,
+  first: Rollout,
+  { id, json, untilPromotion }: Watched,
+): Promise<void> {
   const params = { service: first.service };
   for (let shown = ''; ; await sleep(pollMs)) {
     const own =
@@ -106,7 +114,12 @@ async function watch(client: ApiClient, first: Rollout, { id, json }: Named): Pr
         return undefined;
       },
     );
-    const exitCode = own === undefined ? exitCodesOfOlder[latest!.state] : exitCodeOf(own, latest);
+    const exitCode =
+      untilPromotion && awaitsPromotion(own, latest)
+        ? 0
+        : own === undefined
+          ? exitCodesOfOlder[latest!.state]
+          : exitCodeOf(own, latest);
     if (exitCode !== undefined) {
       process.exitCode = exitCode;
       return print(latest, own, json);
@@ -115,6 +128,10 @@ async function watch(client: ApiClient, first: Rollout, { id, json }: Named): Pr
     if (line !== shown && !json) console.log(line);
     shown = line;
   }
+}
+
+function awaitsPromotion(own: RolloutRecord | undefined, latest: Rollout | undefined): boolean {
+  return own === undefined ? latest?.state === 'waiting' && !latest.undecided : own.waitsFor === 'promotion';
 }
 
 const exitCodesOfOlder: Partial<Record<Rollout['state'], number>> = {

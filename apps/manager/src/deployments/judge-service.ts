@@ -5,7 +5,6 @@
 import {
   isTerminal,
   isWanted,
-  satisfiesConstraints,
   serviceLabels,
   wantedReplicas,
   type ClusterView,
@@ -18,7 +17,7 @@ import {
   holdOn,
   isScheduled,
   latestRollout,
-  noNodeReason,
+  nodesMeantFor,
   rolloutWaitOf,
   stableVersion,
   TemplateComparison,
@@ -40,9 +39,9 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
   if (service === undefined) return { state: 'failed', text: 'removed by somebody else', isOverridden: true };
   const rollout = findRollout(view, step.rolloutId ?? '');
   // No node takes the changed service. A mistyped constraint has stopped all its tasks, so the stack is not up.
-  if (rollout?.reason === noNodeReason && step.hasWritten && !isScheduled(view, service))
+  if (rollout?.code === 'no-node' && step.hasWritten && !isScheduled(view, service))
     return rollout.to.revisionId === service.revisionId
-      ? { state: 'failing', text: noNodeReason }
+      ? { state: 'failing', text: causeOf(rollout) }
       : { state: 'failed', text: 'changed by somebody else', isOverridden: true };
   if ((rollout?.state === 'succeeded' || rollout?.state === 'untried') && hasStoppedServing(view, service))
     return {
@@ -95,14 +94,10 @@ function hasStoppedServing(view: ClusterView, service: Readonly<Service>): boole
 
 /** A global service or job whose nodes take no tasks now. Its rollout waits for them without a limit. */
 function judgeWithoutNode(view: ClusterView, service: Readonly<Service>): Verdict | undefined {
-  const { Mode: mode, TaskTemplate: template } = service.spec;
+  const { Mode: mode } = service.spec;
   if (!(mode?.Global ?? mode?.GlobalJob) || isScheduled(view, service)) return undefined;
   if (liveTasks(view, service).length > 0) return undefined;
-  // Nodes that join later are no part of a job's run.
-  const begunAtMs = mode.GlobalJob ? (view.revisions.get(service.revisionId)?.createdAtMs ?? 0) : Infinity;
-  const nodes = [...view.nodes.all()].filter(
-    (node) => node.createdAtMs <= begunAtMs && satisfiesConstraints(node, template.Placement?.Constraints),
-  );
+  const nodes = nodesMeantFor(view, service);
   if (nodes.some(({ status, spec }) => status.state === 'ready' && spec.Availability === 'active'))
     return undefined;
   return nodes.length === 0

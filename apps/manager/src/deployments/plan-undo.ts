@@ -13,8 +13,8 @@ import {
   findDependency,
   keptSnapshots,
   latestRollout,
+  restoredSpec,
   stableVersion,
-  withKeptLabelsOf,
 } from '#libs/orchestrator';
 import type { NetworkCreateDto } from '../networks/network-create.dto.js';
 import { admitNetwork } from '../networks/network-rules.js';
@@ -86,7 +86,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
     .filter(
       (service) => !jobs.includes(service) && !service.isUnproven && isCovered('service', service.spec.Name),
     )
-    .map((service) => ({ ...service, spec: restoredSpec(withoutJobs.view, service.spec, networkIds, jobs) }));
+    .map((service) => ({ ...service, spec: specToRestore(withoutJobs.view, service.spec, networkIds, jobs) }));
   if (request.cause !== undefined) wanted.push(...releasedFromJobs(view, content, wanted, jobs));
   const removals = [
     ...staleJobs.map(({ id, spec }) => removalStep('service', spec.Name, id, true)),
@@ -212,7 +212,7 @@ function taken(kind: string, name: string): EnxameError {
   return new EnxameError('conflict', `${kind} ${name} now belongs to another stack, or to none`);
 }
 
-function restoredSpec(
+function specToRestore(
   view: ClusterView,
   earlier: ServiceSpec,
   networkIds: ReadonlyMap<string, string>,
@@ -222,11 +222,7 @@ function restoredSpec(
   const spec = withoutUnmetJobs(view, withPayloadIds(view, earlier), jobs);
   for (const network of spec.TaskTemplate.Networks ?? [])
     network.Target = networkIds.get(network.Target ?? '') ?? network.Target;
-  if (live === undefined) return spec;
-  // Keep the current `ForceUpdate`: reverting it would only restart the tasks again.
-  if (spec.TaskTemplate.ForceUpdate !== live.TaskTemplate.ForceUpdate)
-    spec.TaskTemplate.ForceUpdate = live.TaskTemplate.ForceUpdate;
-  return withKeptLabelsOf(live, spec);
+  return live === undefined ? spec : restoredSpec('stack-undo', live, spec);
 }
 
 /**

@@ -1,6 +1,6 @@
 /** The leader's writes to start, retry and withdraw a step. Each function returns the updated step. Pure. */
 import { EnxameError, isEnxameError, type Change, type Service } from '#libs/model';
-import { findRollout, noNodeReason } from '#libs/orchestrator';
+import { findRollout } from '#libs/orchestrator';
 import { routeWarnings } from '../gateway/route-warnings.js';
 import { userOf } from '../networks/network-users.js';
 import { abortTarget } from '../rollouts/rollout-commands.js';
@@ -162,7 +162,7 @@ export function withdraw(
   // An undo's version is the one to keep.
   if (service === undefined || kind === 'undo') return ended();
   // An untried version would start as soon as a node takes it.
-  if (rollout?.state !== 'running' && rollout?.reason !== noNodeReason) return ended();
+  if (rollout?.state !== 'running' && rollout?.code !== 'no-node') return ended();
   return attempt(
     transaction,
     (draft) => {

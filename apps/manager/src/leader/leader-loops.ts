@@ -13,6 +13,7 @@ import {
   type NodeId,
   type StatsReport,
 } from '#libs/model';
+import { beginTerm, type Term } from '#libs/orchestrator';
 import type { Clock } from '../clock.js';
 import { deriveInParts, type Derivation } from '../derive-in-parts.js';
 import { Agenda } from './agenda.js';
@@ -52,7 +53,7 @@ export class LeaderLoops {
   #unwatch: (() => void) | undefined;
   #agenda: Agenda | undefined;
   #wakeTimer: NodeJS.Timeout | undefined;
-  #ledSinceMs = 0;
+  #term: Term | undefined;
   #staleInRow = 0;
   #loggedErrors = new Set<string>();
 
@@ -87,7 +88,7 @@ export class LeaderLoops {
     this.#unwatch = await deriveInParts(this.#options.store, derivation, lost);
     if (this.#unwatch === undefined) return;
     this.#agenda = agenda;
-    this.#ledSinceMs = this.#options.clock.nowMs();
+    this.#term = beginTerm(this.#options.store.view(), this.#options.clock.nowMs());
     this.reconciler.start();
   }
 
@@ -142,13 +143,9 @@ export class LeaderLoops {
   #plan(view: ClusterView, nowMs: number, scope: Scope): PassPlan {
     const newId = neighbouringIds(this.#options.newId);
     try {
-      return planPass(
-        this.#loops,
-        { view, nowMs, ledSinceMs: this.#ledSinceMs, newId, scope },
-        (loop, error) => {
-          this.#logOnce(`the ${loop.name} failed to plan its changes`, error);
-        },
-      );
+      return planPass(this.#loops, { view, nowMs, term: this.#term, newId, scope }, (loop, error) => {
+        this.#logOnce(`the ${loop.name} failed to plan its changes`, error);
+      });
     } catch (error) {
       this.#logOnce('the plans of the control loops conflict', error);
       return { changes: [], wakes: new Map(), refused: [], failedLoop: true };

@@ -24,6 +24,7 @@ import {
   planVolumeHomes,
   planVolumeLocations,
   type StoppingWriters,
+  type Term,
 } from '#libs/orchestrator';
 import { fitsInPlaceOf, schedule, type NodeLoads } from '#libs/scheduler';
 import { planAutomaticRollback } from '../services/service-changes.js';
@@ -31,8 +32,8 @@ import { planAutomaticRollback } from '../services/service-changes.js';
 export interface LoopInput {
   view: ClusterView;
   nowMs: number;
-  /** When this manager became the leader. If absent, that was long ago. */
-  ledSinceMs?: number;
+  /** If absent, this leader has written every stored time. */
+  term?: Term;
   newId: IdSource;
   scope: Scope;
 }

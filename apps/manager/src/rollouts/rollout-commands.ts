@@ -7,16 +7,14 @@ import {
   type Change,
   type ClusterView,
   type Service,
-  type ServiceSpec,
 } from '#libs/model';
 import {
   isOnTrial,
   lastGoodEntry,
   latestRollout,
   specHistory,
+  restoredSpec,
   stableVersion,
-  withKeptLabelsOf,
-  withScaleOf,
   type HistoryEntry,
 } from '#libs/orchestrator';
 import type { Restoration } from '../services/service-changes.js';
@@ -53,7 +51,7 @@ export function abortTarget(view: ClusterView, service: Readonly<Service>): Rest
   }
   const earlier = previousRevisionId === revisionId ? undefined : previousSpec;
   return {
-    spec: restored(spec, earlier ?? lastGood(spec.Name, specHistory(view, service)).spec),
+    spec: restoredSpec('undo', spec, earlier ?? lastGood(spec.Name, specHistory(view, service)).spec),
     action: 'aborted',
   };
 }
@@ -65,7 +63,7 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
   const isUnproven =
     stable?.revisionId !== service.revisionId && latestRollout(view, service).kind !== 'rollback';
   if (to === undefined && stable !== undefined && isUnproven)
-    return { spec: restored(service.spec, stable.spec), action: 'undone' };
+    return { spec: restoredSpec('undo', service.spec, stable.spec), action: 'undone' };
   const history = specHistory(view, service);
   const entry = to === undefined ? lastGood(name, history) : history.find(({ number }) => number === to);
   if (entry === undefined) {
@@ -81,11 +79,7 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
     if (Target !== hostNetwork && Target !== bridgeNetwork && findNetwork(view, Target) === undefined)
       throw refusal(`revision ${entry.number} of service ${name} uses network ${Target}, which was removed`);
   }
-  return { spec: restored(service.spec, entry.spec), action: 'undone' };
-}
-
-function restored(current: ServiceSpec, earlier: ServiceSpec): ServiceSpec {
-  return withScaleOf(current, withKeptLabelsOf(current, earlier));
+  return { spec: restoredSpec('undo', service.spec, entry.spec), action: 'undone' };
 }
 
 function lastGood(name: string, history: readonly HistoryEntry[]): HistoryEntry {

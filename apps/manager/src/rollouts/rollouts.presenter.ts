@@ -103,6 +103,7 @@ function progressOf(view: ClusterView, service: Readonly<Service>): Partial<Roll
   if (rollout?.revisionId !== revisionId || traffic === undefined) return {};
   const { percent } = traffic;
   const { maxErrors, stepTimeMs } = rolloutSettings(spec);
+  const { waited = { ms: 0, atMs: rollout.sinceMs } } = rollout;
   const isCounting = rollout.phase === 'testing' || rollout.phase === 'waiting';
   return {
     strategy: rollout.strategy,
@@ -112,7 +113,9 @@ function progressOf(view: ClusterView, service: Readonly<Service>): Partial<Roll
     ...(isCounting && {
       currentStep: { percent, ...judge(comparisonOf(view, service), maxErrors, 'during') },
     }),
-    ...(rollout.phase === 'testing' && { stepEndsAt: new Date(rollout.sinceMs + stepTimeMs).toISOString() }),
+    ...(rollout.phase === 'testing' && {
+      stepEndsAt: new Date(waited.atMs + stepTimeMs - waited.ms).toISOString(),
+    }),
   };
 }
 

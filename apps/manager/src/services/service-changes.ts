@@ -23,12 +23,11 @@ import {
 import {
   archiveAll,
   rolloutCheck,
+  restoredSpec,
   rolloutSettings,
   specCreation,
   specUpdate,
   splitUpdate,
-  withKeptLabelsOf,
-  withScaleOf,
   type Failure,
   type SpecChange,
 } from '#libs/orchestrator';
@@ -122,7 +121,7 @@ export function rollbackTarget(
 ): Restoration {
   if (previousSpec === undefined)
     throw new EnxameError('failed-precondition', `service ${id} does not have a previous spec`);
-  return { spec: withKeptLabelsOf(spec, previousSpec), action: 'rolled back' };
+  return { spec: restoredSpec('rollback', spec, previousSpec), action: 'rolled back' };
 }
 
 export function planRestore(
@@ -145,7 +144,7 @@ export function planAutomaticRollback(
   return writeSpec(
     { ...context, access: rootAccess(), author: 'enxame' },
     service,
-    hasStrategy ? withScaleOf(service.spec, spec) : spec,
+    hasStrategy ? restoredSpec('trial', service.spec, service.previousSpec!) : spec,
     { rollback: { ...failure, isAutomatic: true } },
   );
 }

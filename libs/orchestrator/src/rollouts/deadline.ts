@@ -4,7 +4,7 @@ import type { ServiceBoard } from '../service-board.js';
 import { rolloutSettings } from './settings.js';
 
 /**
- * Returns the failure reason if the deadline has passed since the last progress. `awaited` is a new task that is not
+ * Returns the failure reason if the deadline has passed since the last progress, by this leader's clock. `awaited` is a new task that is not
  * running yet.
  */
 export function missedDeadline(
@@ -15,9 +15,9 @@ export function missedDeadline(
   const { spec } = board.service;
   const { deadlineMs } = rolloutSettings(spec);
   if (deadlineMs === undefined) return undefined;
-  const { nowMs, ledSinceMs = 0 } = board.input;
+  const { nowMs, term } = board.input;
   // Nothing could progress while the cluster was off or had no leader.
-  const endMs = Math.max(progressAtMs, ledSinceMs) + deadlineMs;
+  const endMs = Math.max(progressAtMs, term?.sinceMs ?? 0) + deadlineMs;
   if (endMs > nowMs) {
     board.wakeAt(endMs);
     return undefined;

@@ -18,13 +18,13 @@ export {
   stableVersion,
 } from './lookup.js';
 export { hasJustLostTask, nodesOnTrial } from './lost-nodes.js';
+export { nodesMeantFor } from './no-node.js';
 export { phaseText } from './progress-message.js';
 export { recordsFeature, rolloutRules, serviceOfRollout, type Failure } from './record.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
-export { withKeptLabelsOf, withScaleOf } from './restored-spec.js';
+export { restoredSpec } from './restored-spec.js';
 export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
 export { rolloutCheck, specCreation, specUpdate, type SpecChange } from './spec-update.js';
 export { isOnTrial, isRolloutActive } from './status.js';
 export { judge } from './verdict.js';
 export { rolloutWaitOf } from './wait.js';
-export { noNodeReason } from './lifecycle.js';

@@ -8,8 +8,10 @@
 import { isWanted, wantedReplicas, type Rollout, type Task } from '#libs/model';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { isLive } from '../task-predicates.js';
+import { ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { end, failUpdate, failureOf } from './failure.js';
+import { endingWithoutNode, nodesMeantFor } from './no-node.js';
 import { adoptTasks, gatherEvidence, hasFailedEarly, isOfRollout, type Evidence } from './proof.js';
 import { amended, appended, isProven, latestOf, rolloutRules, type Failure } from './record.js';
 import { dirtySlots, replaceSlots } from './replace.js';
@@ -17,8 +19,6 @@ import { rolloutSettings } from './settings.js';
 import { isAsleepWithUpdate } from './sleeping.js';
 import { isRecorded } from './unrecorded.js';
 import { proofMsOf, startedAtMsOf } from './uptime.js';
-
-export const noNodeReason = 'no node meets its constraints';
 
 export function planRollout(board: ServiceBoard): void {
   if (!board.isJob) beginReplacing(board);
@@ -92,7 +92,7 @@ function planReplacing(board: ServiceBoard): void {
   else if (isComplete(evidence)) end(board, { state: 'succeeded', stage: 'replaced' });
   else if (hasNoNode(board))
     end(board, {
-      ...endingWithoutNode(board),
+      ...endingWithoutNode(board.service),
       stage: latestOf(board.service).kind === 'rollback' ? 'replaced' : 'watching',
     });
 }
@@ -113,25 +113,11 @@ function planWatching(board: ServiceBoard): void {
   const failure = evidence.hasFailed ? failureOf(evidence.failed.at(-1)!) : checkDeadline(board);
   if (failure !== undefined) end(board, { state: 'failed', ...failure });
   else if (isComplete(evidence)) end(board, { state: 'succeeded' });
-  else if (evidence.waiting === 0 && hasNoNode(board)) end(board, endingWithoutNode(board));
+  else if (evidence.waiting === 0 && hasNoNode(board)) end(board, endingWithoutNode(service));
 }
 
-/** An update that takes every node from a version that worked has stopped the service, usually by a mistyped constraint. */
-function endingWithoutNode({ service }: ServiceBoard): Partial<Rollout> {
-  const { kind, to } = latestOf(service);
-  const replacesStable = (service.stableRevisionId ?? to.revisionId) !== to.revisionId;
-  return { state: kind !== 'rollback' && replacesStable ? 'failed' : 'untried', reason: noNodeReason };
-}
-
-/** True for a global service or job that no node is meant to run. A node that is down, paused or drained is waited for. */
-function hasNoNode(board: ServiceBoard): boolean {
-  if (!board.isGlobal) return false;
-  const { view } = board.input;
-  // Nodes that join later are no part of a job's run.
-  const begunAtMs = board.isJob ? view.revisions.get(board.service.revisionId)?.createdAtMs : undefined;
-  return ![...view.nodes.all()].some(
-    (node) => node.createdAtMs <= (begunAtMs ?? Infinity) && board.allowsNode(node),
-  );
+function hasNoNode({ isGlobal, input, service }: ServiceBoard): boolean {
+  return isGlobal && nodesMeantFor(input.view, service).length === 0;
 }
 
 /**
@@ -157,13 +143,23 @@ function checkDeadline(board: ServiceBoard): Failure | undefined {
   const awaited = tasks.find((task) => isOfRollout(board, task) && isStarting(task));
   if (awaited === undefined && dirtySlots(board).length === 0) return undefined;
   const { delayMs } = rolloutRules(service);
-  const { replacingSinceMs } = latestOf(service);
-  let progressAtMs = service.rollout?.sinceMs ?? replacingSinceMs ?? awaited?.createdAtMs ?? 0;
+  let progressAtMs = waitBeganAtMs(board, awaited);
   for (const task of tasks.filter((each) => isOfRollout(board, each))) {
-    if (task.cause === 'drain') progressAtMs = Math.max(progressAtMs, task.createdAtMs);
+    if (task.cause === 'drain')
+      progressAtMs = Math.max(progressAtMs, ownTime(board.input, task, task.createdAtMs));
     const hasRun = (isWanted(task) && task.status.state === 'running') || task.status.upMs !== undefined;
-    if (hasRun) progressAtMs = Math.max(progressAtMs, startedAtMsOf(task) + delayMs);
+    if (hasRun) progressAtMs = Math.max(progressAtMs, startedAtMsOf(board, task) + delayMs);
   }
   const reason = missedDeadline(board, progressAtMs, awaited);
   return reason === undefined ? undefined : { reason };
+}
+
+function waitBeganAtMs(board: ServiceBoard, awaited: Readonly<Task> | undefined): number {
+  const { service, input } = board;
+  if (service.rollout !== undefined) return ownTime(input, service, service.rollout.sinceMs);
+  const { stage, timedSinceMs } = latestOf(service);
+  if (stage === 'watching' && awaited !== undefined) return ownTime(input, awaited, awaited.createdAtMs);
+  if (timedSinceMs !== undefined) return ownTime(input, service, timedSinceMs);
+  board.patchService(amended(service, { timedSinceMs: input.nowMs }));
+  return input.nowMs;
 }

@@ -12,11 +12,13 @@ export function nodesOnTrial(view: ClusterView, service: Readonly<Service>): Nod
 }
 
 export function hasJustLostTask(view: ClusterView, service: Readonly<Service>, nowMs: number): boolean {
+  // An earlier leader's faster clock must not hide the new version's errors for longer than the aftermath.
+  const isRecent = (atMs: number): boolean => Math.abs(nowMs - atMs) < aftermathMs;
   return newTasks(view, service).some((task) => {
     // A node that reconnects at once stops its task cleanly, so only the successor still shows the loss.
-    if (task.cause === 'drain' && nowMs - task.createdAtMs < aftermathMs) return true;
+    if (task.cause === 'drain' && isRecent(task.createdAtMs)) return true;
     const isGone = wasInterrupted(task) || (!hasEnded(task) && isLost(view, task));
-    return isGone && (isWanted(task) || nowMs - task.updatedAtMs < aftermathMs);
+    return isGone && (isWanted(task) || isRecent(task.updatedAtMs));
   });
 }
 

@@ -49,7 +49,7 @@ function isBusy(board: ServiceBoard, task: Readonly<Task>, { delayMs }: UpdateRu
   if (!takesTurn(board, task)) return board.isCurrent(task) && isUnderWay(board, task);
   if (!endedByItself(task)) return isWanted(task) && !hasRunFor(board, task, delayMs);
   // A crash does not cut the delay short, or a bad version would spread faster than a good one.
-  const endMs = startedAtMsOf(task) + delayMs;
+  const endMs = startedAtMsOf(board, task) + delayMs;
   if (delayMs === 0 || endMs <= board.input.nowMs) return false;
   board.wakeAt(endMs);
   return true;

@@ -1,6 +1,6 @@
 /**
- * Decides which parts of the current spec survive a rollback. Labels declare this with `onRollback`. Of the other
- * fields, only the number of replicas can survive.
+ * Decides which parts of the current spec survive a rollback. Labels declare this with `onRollback`, and fields in
+ * `kept-fields.ts`.
  */
 import {
   declaredLabels,
@@ -14,6 +14,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { canonical } from '../template.js';
+import { keptFields, type WayBack } from './kept-fields.js';
 import { sideBySideRefusal } from './settings.js';
 
 /** The spec's labels that declare this rule. */
@@ -25,11 +26,6 @@ function labelsWith(rule: Label['onRollback'], spec: Readonly<ServiceSpec>): [st
 
 function withLabels(spec: Readonly<ServiceSpec>, labels: [string, string][]): ServiceSpec {
   return labels.length === 0 ? spec : { ...spec, Labels: { ...spec.Labels, ...Object.fromEntries(labels) } };
-}
-
-/** Returns the earlier spec with the current number of replicas. */
-export function withScaleOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
-  return current.Mode?.Replicated === undefined ? earlier : { ...earlier, Mode: current.Mode };
 }
 
 /**
@@ -45,11 +41,27 @@ export function withNewGuards(
   return serviceLabels.http.sites.isSetOn(earlier) ? withLabels(earlier, guards) : earlier;
 }
 
-export function withKeptLabelsOf(
+/** Returns the earlier spec with the fields that a change during an update has set, if they survive its rollback. */
+export function withNewFields(
+  before: Readonly<ServiceSpec>,
+  after: Readonly<ServiceSpec>,
+  earlier: Readonly<ServiceSpec>,
+): ServiceSpec {
+  return keptFields
+    .filter(({ keepsNew, read }) => keepsNew && read(before) !== read(after))
+    .reduce((spec, { copy }) => copy(after, spec), earlier);
+}
+
+/** Returns the spec to write when a service goes back to `earlier`. */
+export function restoredSpec(
+  way: WayBack,
   current: Readonly<ServiceSpec>,
   earlier: Readonly<ServiceSpec>,
 ): ServiceSpec {
-  return withOwnerOf(current, withPortLimitsOf(current, withRolloutLabelsOf(current, earlier)));
+  const spec = keptFields
+    .filter(({ keptBy }) => keptBy.includes(way))
+    .reduce((each, { copy }) => copy(current, each), earlier);
+  return withOwnerOf(current, withPortLimitsOf(current, withRolloutLabelsOf(current, spec)));
 }
 
 /** A failed update must not lock the stack's tokens out. A rollback that is only about the labels restores them. */

@@ -14,7 +14,7 @@ import {
 import { keepsHistory, recordSpecChange } from './history.js';
 import { archiveOldest } from './lookup.js';
 import { amended, appended, isProven, latestOf, type Failure, type RecordFields } from './record.js';
-import { withNewGuards, withScaleOf } from './restored-spec.js';
+import { withNewFields, withNewGuards } from './restored-spec.js';
 import { rolloutSettings } from './settings.js';
 import { withRollouts } from './unrecorded.js';
 
@@ -143,10 +143,11 @@ function previousFields(
   if (previousSpec === undefined || !staysPrevious)
     return { previousSpec: service.spec, previousRevisionId: service.revisionId };
   const guarded = withNewGuards(service.spec, spec, previousSpec);
-  const isScaled =
-    revisionId === service.revisionId &&
-    spec.Mode?.Replicated?.Replicas !== service.spec.Mode?.Replicated?.Replicas;
-  return { previousSpec: isScaled ? withScaleOf(spec, guarded) : guarded, previousRevisionId };
+  const isSameVersion = revisionId === service.revisionId;
+  return {
+    previousSpec: isSameVersion ? withNewFields(service.spec, spec, guarded) : guarded,
+    previousRevisionId,
+  };
 }
 
 function isPreviousBetter(

@@ -14,6 +14,7 @@ import {
 import type { ServiceBoard } from '../service-board.js';
 import { endedByItself } from '../task-predicates.js';
 import { TemplateComparison } from '../template.js';
+import { hasWaited, ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { endSplit, failUpdate, failureOf } from './failure.js';
 import { keepsHistory } from './history.js';
@@ -116,7 +117,7 @@ function hasOnlyOldTasks(board: ServiceBoard): boolean {
 
 /** Called when every task of the step runs. `result` is the verdict so far. */
 function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResult): void {
-  const { nowMs, ledSinceMs = 0 } = board.input;
+  const { nowMs, term } = board.input;
   const { strategy, stepTimeMs } = rolloutSettings(board.service.spec);
   // If the strategy label was removed, continue as an ordinary rollout.
   if (strategy === undefined) return enter(board, { ...rollout, phase: 'replacing' });
@@ -142,14 +143,21 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
     return isInDoubt(board, result)
       ? enter(board, { ...rollout, results: rollout.results.slice(0, -1) })
       : leaveStep(board, rollout);
-  const endMs = Math.max(
-    Math.max(rollout.sinceMs, rollout.windowMs) + stepTimeMs,
-    ledSinceMs + Math.min(stepTimeMs, listeningMs),
-  );
-  if (endMs > nowMs) board.wakeAt(endMs);
+  const isOver = hasWaited(board, board.service, {
+    ms: stepTimeMs,
+    sinceMs: Math.max(
+      ...[rollout.sinceMs, rollout.windowMs].map((ms) => ownTime(board.input, board.service, ms)),
+    ),
+    saved: rollout.waited,
+    save: (waited) => board.patchService({ rollout: { ...rollout, waited } }),
+  });
+  if (!isOver) return;
+  const listenedAtMs = (term?.sinceMs ?? 0) + Math.min(stepTimeMs, listeningMs);
+  if (listenedAtMs > nowMs) board.wakeAt(listenedAtMs);
   else if (rollout.phase === 'testing') finishStep(board, rollout);
   // Start a new window, so that hours of good requests do not hide a failure that starts later.
-  else if (result.verdict === 'pass') board.patchService({ rollout: { ...rollout, windowMs: nowMs } });
+  else if (result.verdict === 'pass')
+    board.patchService({ rollout: { ...rollout, windowMs: nowMs, waited: undefined } });
 }
 
 function finishStep(board: ServiceBoard, rollout: RolloutProgress): void {
@@ -181,7 +189,7 @@ function leaveStep(board: ServiceBoard, rollout: RolloutProgress): void {
 
 function enter(board: ServiceBoard, next: RolloutProgress): void {
   const message = progressMessage(next, board.service.rollout);
-  const { promotedBy: _, ...rollout } = next;
+  const { promotedBy: _by, waited: _waited, ...rollout } = next;
   board.patchService({
     rollout: { ...rollout, sinceMs: board.input.nowMs },
     ...amended(board.service, { message }),
@@ -214,8 +222,12 @@ function checkDeadline(
 ): void {
   // A task that was created later, because of scaling or a lost node, gets the full time.
   const progressAtMs = newTasks(board).reduce(
-    (latest, task) => Math.max(latest, board.isRunning(task) ? startedAtMsOf(task) : task.createdAtMs),
-    sinceMs,
+    (latest, task) =>
+      Math.max(
+        latest,
+        board.isRunning(task) ? startedAtMsOf(board, task) : ownTime(board.input, task, task.createdAtMs),
+      ),
+    ownTime(board.input, board.service, sinceMs),
   );
   const reason = missedDeadline(board, progressAtMs, awaited);
   if (reason !== undefined) abandon(board, { reason });

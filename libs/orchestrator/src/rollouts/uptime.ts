@@ -6,6 +6,7 @@ import type { Task } from '#libs/model';
 import type { UpdateRules } from '../policy.js';
 import type { ServiceBoard } from '../service-board.js';
 import { hasEnded } from '../task-predicates.js';
+import { ownTime } from '../term.js';
 import { recordsFeature } from './record.js';
 
 /** How long a new task must run to prove its version. */
@@ -35,8 +36,10 @@ export function lifetimeMsOf({ status, runningAtMs, updatedAtMs }: Readonly<Task
  * Returns roughly when the task began to run, or failed to, by the leader's clock. This is good enough for pacing and
  * deadlines, but not as proof of uptime.
  */
-export function startedAtMsOf({ status, runningAtMs, updatedAtMs }: Readonly<Task>): number {
-  return runningAtMs ?? updatedAtMs - (status.upMs ?? 0);
+export function startedAtMsOf({ input }: ServiceBoard, task: Readonly<Task>): number {
+  const { status, runningAtMs, updatedAtMs } = task;
+  if (runningAtMs !== undefined) return ownTime(input, task, runningAtMs);
+  return ownTime(input, task, updatedAtMs) - (status.upMs ?? 0);
 }
 
 function isTimedByNode(board: ServiceBoard, { nodeId }: Readonly<Task>): boolean {
@@ -46,9 +49,9 @@ function isTimedByNode(board: ServiceBoard, { nodeId }: Readonly<Task>): boolean
 
 /** For plugins, and for agents before 0.7.0. A new leader counts again from its own start. */
 function hasRunByLeadersClock(board: ServiceBoard, task: Readonly<Task>, ms: number): boolean {
-  const { nowMs, ledSinceMs = 0 } = board.input;
+  const { nowMs } = board.input;
   if (task.runningAtMs === undefined) board.patchTask(task, { runningAtMs: nowMs });
-  const endMs = Math.max(task.runningAtMs ?? nowMs, ledSinceMs) + ms;
+  const endMs = (task.runningAtMs === undefined ? nowMs : startedAtMsOf(board, task)) + ms;
   if (endMs > nowMs) board.wakeAt(endMs);
   return endMs <= nowMs;
 }

@@ -17,7 +17,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { recordsFeature, specCreation, specUpdate } from '#libs/orchestrator';
+import { beginTerm, recordsFeature, specCreation, specUpdate, type Term } from '#libs/orchestrator';
 import { applyChanges } from '#libs/store';
 import { planRebalance, type RebalancePlan } from '../../placement/plan-rebalance.js';
 import { Agenda } from '../agenda.js';
@@ -45,7 +45,7 @@ export class World {
   #agenda: Agenda;
   #rebalancing: RebalancePlan = { changes: [] };
   #ids = 0;
-  #ledSinceMs = 0;
+  #term: Term | undefined;
   /** How far the leader's clock is ahead of `nowMs`. */
   #skewMs = 0;
 
@@ -109,7 +109,7 @@ export class World {
   changeLeader(afterMs: number, skewMs = 0): void {
     this.nowMs += afterMs;
     this.#skewMs = skewMs;
-    this.#ledSinceMs = this.#leaderMs;
+    this.#term = beginTerm(this.view, this.#leaderMs);
     this.#agenda = Agenda.of(this.view);
     this.#rebalancing = { changes: [] };
     this.settle();
@@ -143,13 +143,9 @@ export class World {
 
   #planScope(scope: Scope): PassPlan {
     const [{ view, newId }, nowMs] = [this, this.#leaderMs];
-    return planPass(
-      leaderLoops,
-      { view, nowMs, ledSinceMs: this.#ledSinceMs, newId, scope },
-      (loop, cause) => {
-        throw new Error(`the ${loop.name} failed`, { cause });
-      },
-    );
+    return planPass(leaderLoops, { view, nowMs, term: this.#term, newId, scope }, (loop, cause) => {
+      throw new Error(`the ${loop.name} failed`, { cause });
+    });
   }
 
   /** Jumps to the next event before `untilMs`. If there is none, advances to `untilMs` and returns false. */

@@ -6,7 +6,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
-import { withKeptLabelsOf } from '#libs/orchestrator';
+import { restoredSpec } from '#libs/orchestrator';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { MemoryStore, smallCluster } from '../../api/testing/test-api.js';
@@ -92,9 +92,14 @@ describe('private ports', () => {
 
   it('stay limited in a rollback, which restores an earlier list only if the tasks are the same', () => {
     const current = specOf({ [allow]: '10.1.1.1', [bind]: '10.8.0.1:30000' });
-    expect(withKeptLabelsOf(current, specOf({})).Labels).to.deep.equal(current.Labels);
-    expect(withKeptLabelsOf(current, { ...limited, TaskTemplate: {} }).Labels).to.deep.equal(current.Labels);
-    expect(withKeptLabelsOf(current, limited).Labels).to.deep.equal({ ...current.Labels, ...limited.Labels });
+    expect(restoredSpec('rollback', current, specOf({})).Labels).to.deep.equal(current.Labels);
+    expect(restoredSpec('rollback', current, { ...limited, TaskTemplate: {} }).Labels).to.deep.equal(
+      current.Labels,
+    );
+    expect(restoredSpec('rollback', current, limited).Labels).to.deep.equal({
+      ...current.Labels,
+      ...limited.Labels,
+    });
   });
 
   it('reject invalid addresses', () => {

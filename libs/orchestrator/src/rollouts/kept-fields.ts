@@ -1,0 +1,38 @@
+/** The fields of a spec that keep their current value when a service goes back. Every other field returns to its earlier value. */
+import type { ServiceSpec } from '#libs/model';
+
+/**
+ * - `rollback`: `docker service rollback`, and the automatic rollback of an ordinary update, as in Swarm.
+ * - `trial`: the automatic rollback of a canary or blue-green rollout.
+ * - `undo`: `enxame rollout undo` and `abort`.
+ * - `stack-undo`: `enxame stack undo`.
+ */
+export type WayBack = 'rollback' | 'trial' | 'undo' | 'stack-undo';
+
+interface KeptField {
+  keptBy: readonly WayBack[];
+  /** Whether `rollback` also keeps a value that was set while the update was unproven. */
+  keepsNew: boolean;
+  read(spec: Readonly<ServiceSpec>): unknown;
+  copy(from: Readonly<ServiceSpec>, to: Readonly<ServiceSpec>): ServiceSpec;
+}
+
+export const keptFields: readonly KeptField[] = [
+  // The number of replicas follows the load, not the version. A stack's deployment includes it, so its undo restores it.
+  {
+    keptBy: ['trial', 'undo'],
+    keepsNew: true,
+    read: ({ Mode }) => Mode?.Replicated?.Replicas,
+    copy: ({ Mode }, to) => (Mode?.Replicated === undefined ? to : { ...to, Mode }),
+  },
+  // Restoring `ForceUpdate` would restart services that have not changed. For one service, the user asked for just that.
+  {
+    keptBy: ['stack-undo'],
+    keepsNew: false,
+    read: ({ TaskTemplate }) => TaskTemplate.ForceUpdate,
+    copy: ({ TaskTemplate: { ForceUpdate } }, to) =>
+      ForceUpdate === to.TaskTemplate.ForceUpdate
+        ? to
+        : { ...to, TaskTemplate: { ...to.TaskTemplate, ForceUpdate } },
+  },
+];

@@ -1,0 +1,25 @@
+/** A global service or job may have no node to run on. Its rollout then ends without a task to judge. */
+import { satisfiesConstraints, type ClusterView, type Node, type Rollout, type Service } from '#libs/model';
+import { latestOf } from './record.js';
+
+/** Returns the nodes that are meant to run a global service or job, including those that are down, paused or drained. */
+export function nodesMeantFor(view: ClusterView, { spec, revisionId }: Readonly<Service>): Readonly<Node>[] {
+  // Nodes that join later are no part of a job's run.
+  const begunAtMs = spec.Mode?.GlobalJob ? view.revisions.get(revisionId)?.createdAtMs : undefined;
+  return [...view.nodes.all()].filter(
+    (node) =>
+      node.createdAtMs <= (begunAtMs ?? Infinity) &&
+      satisfiesConstraints(node, spec.TaskTemplate.Placement?.Constraints),
+  );
+}
+
+/** An update that takes every node from a version that worked has stopped the service, usually by a mistyped constraint. */
+export function endingWithoutNode(service: Readonly<Service>): Partial<Rollout> {
+  const { kind, to } = latestOf(service);
+  const replacesStable = (service.stableRevisionId ?? to.revisionId) !== to.revisionId;
+  return {
+    state: kind !== 'rollback' && replacesStable ? 'failed' : 'untried',
+    code: 'no-node',
+    reason: 'no node meets its constraints',
+  };
+}
