@@ -44,7 +44,7 @@ const benches: Record<string, () => Promise<void>> = {
   pull: benchPull,
   build: benchBuild,
   balance: benchBalance,
-  rollout: benchRollout,
+  rollout: () => benchRollout(isQuick),
   canary: () => benchCanary(isQuick),
   plan: async () => benchPlan(),
   place: benchPlace,

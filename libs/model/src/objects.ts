@@ -260,6 +260,8 @@ export interface Service extends ObjectMeta {
   rollouts?: Rollout[];
   /** Writer: updater. The last version that was proven. Read it with `stableVersion`. */
   stableRevisionId?: RevisionId;
+  /** Writer: a deployment that gives a job up. While this is the job's revision, no further task starts, and running ones go on. */
+  haltedRevisionId?: RevisionId;
   /** Derived from the latest rollout and written with it, for Docker's clients and for managers before 0.7.0. */
   updateStatus?: UpdateStatus;
   /** Writer: updater. While set, the tasks of this revision get this share of the traffic (0 to 100), and all other tasks the rest. */

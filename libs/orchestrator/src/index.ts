@@ -1,5 +1,6 @@
 /** Decides which tasks should exist: replicated and global services, restarts, rollouts, moves, history. Pure. */
 export * from './cron/index.js';
+export { isHalted } from './job.js';
 export { rebalancePatienceMs } from './moves.js';
 export { planOrchestration } from './plan.js';
 export type { Plan, PlanningInput } from './planning.js';

@@ -3,9 +3,9 @@
  * with its own revision, so a task's revision identifies its run. Each run of a scheduled service has its own board
  * (`cron/plan-cron.ts`). Source: SwarmKit `orchestrator/jobs`.
  */
-import { isWanted, type Task } from '#libs/model';
+import { compareTaskStates, isWanted, type Service, type Task } from '#libs/model';
 import type { ServiceBoard, Slot } from './service-board.js';
-import { isDone, isLive, hasEnded } from './task-predicates.js';
+import { isDone, isLive, isLost, hasEnded } from './task-predicates.js';
 
 export function planJob(board: ServiceBoard): void {
   for (const slot of board.sortedSlots()) {
@@ -18,6 +18,18 @@ export function planJob(board: ServiceBoard): void {
   planDrains(board);
   if (board.isGlobal) planNodes(board);
   else planCompletions(board);
+}
+
+export function isHalted({ haltedRevisionId, revisionId }: Readonly<Service>): boolean {
+  return haltedRevisionId === revisionId;
+}
+
+/** Replaces the other planners for a job that was given up. Only a task that its node may have started goes on. */
+export function planHaltedJob(board: ServiceBoard): void {
+  for (const task of board.tasks().filter((each) => isWanted(each) && !isDone(each))) {
+    const mayRun = task.desiredState !== 'ready' && compareTaskStates(task.status.state, 'ready') >= 0;
+    if (!mayRun || hasEnded(task) || isLost(board.input.view, task)) board.desire(task, 'shutdown');
+  }
 }
 
 /** Runs up to `MaxConcurrent` tasks at once, until every slot has had its task. Slots begin at 0, as in Docker. */

@@ -7,7 +7,7 @@ import type { ClusterView, Service, ServiceId } from '#libs/model';
 import { forgetRuns, planCron } from './cron/plan-cron.js';
 import { planGlobal } from './global.js';
 import { planHandovers } from './handover.js';
-import { planJob } from './job.js';
+import { isHalted, planHaltedJob, planJob } from './job.js';
 import { planMoves } from './moves.js';
 import type { OrchestrationPlan, Plan, PlanningInput } from './planning.js';
 import { planOrphans, planReaping, planUnusedRevisions } from './reaper.js';
@@ -34,6 +34,7 @@ const servicePlanners: readonly ServicePlanner[] = [
 ];
 
 const jobPlanners: readonly ServicePlanner[] = [planJob, planRestarts, planRollout];
+const haltedJobPlanners: readonly ServicePlanner[] = [planHaltedJob, planRollout];
 
 /**
  * Returns all changes that are due now. An empty plan means that the tasks match the services. `services` lists the IDs
@@ -80,7 +81,8 @@ function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefine
   }
   wakeForUpdate(board);
   if (planTrial(board)) return board;
-  for (const plan of board.isJob ? jobPlanners : servicePlanners) plan(board);
+  const planners = board.isJob ? (isHalted(service) ? haltedJobPlanners : jobPlanners) : servicePlanners;
+  for (const plan of planners) plan(board);
   return board;
 }
 

@@ -15,6 +15,7 @@ import {
 import {
   findRollout,
   holdOn,
+  isHalted,
   isScheduled,
   latestRollout,
   nodesMeantFor,
@@ -65,7 +66,13 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
     case 'untried':
       return { state: 'done', text: isScheduled(view, service) ? 'scheduled' : `untried: ${rollout.reason}` };
     case 'failed': {
-      const mayRecover = !isPaused(service) && liveTasks(view, service).length > 0;
+      const hasEnded =
+        step.isJob && rollout.to.revisionId === service.revisionId && !mayRunAgain(view, service);
+      if (hasEnded && hasCompletedTask(view, service) && !needsAnotherTry(view, service))
+        return { state: 'done', text: 'completed after failed tries' };
+      const mayRecover = step.isJob
+        ? mayRunAgain(view, service)
+        : !isPaused(service) && liveTasks(view, service).length > 0;
       return { state: mayRecover ? 'failing' : 'failed', text: causeOf(rollout) };
     }
     case 'rolled-back': {
@@ -190,6 +197,27 @@ export function isRunningJob(view: ClusterView, service: Readonly<Service> | und
   );
 }
 
+/** True while a job has a task that runs, or that its restart policy may still replace. */
+export function mayRunAgain(view: ClusterView, { id }: Readonly<Service>): boolean {
+  return view.tasksOfService(id).some((task) => isWanted(task) && task.status.state !== 'complete');
+}
+
+/** True if a task of the service's version has crashed after the store had the given index. */
+export function hasCrashedSince(
+  view: ClusterView,
+  { id, revisionId }: Readonly<Service>,
+  index: number,
+): boolean {
+  return view
+    .tasksOfService(id)
+    .some(
+      (task) =>
+        task.revisionId === revisionId &&
+        task.version > index &&
+        (task.status.state === 'failed' || task.status.state === 'rejected'),
+    );
+}
+
 /** True if no task of the current spec has started a container. */
 export function hasNeverStarted(view: ClusterView, { id, revisionId }: Readonly<Service>): boolean {
   return view
@@ -207,6 +235,8 @@ export function needsAnotherTry(view: ClusterView, service: Readonly<Service>): 
   const run = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
   const slotOf = ({ slot, nodeId }: Readonly<Task>) => (service.spec.Mode?.GlobalJob ? nodeId : slot);
   const completed = new Set(run.filter(({ status }) => status.state === 'complete').map(slotOf));
+  const isCutShort = isHalted(service) && latestRollout(view, service).state === 'failed';
+  if (isCutShort && completed.size < (service.spec.Mode?.ReplicatedJob?.TotalCompletions ?? 1)) return true;
   return (
     liveTasks(view, service).length === 0 &&
     run.some((task) => ['failed', 'rejected'].includes(task.status.state) && !completed.has(slotOf(task)))

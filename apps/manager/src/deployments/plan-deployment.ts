@@ -13,7 +13,7 @@ import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService } from './judge-service.js';
 import { planUndo } from './plan-undo.js';
 import { plainly } from './service-steps.js';
-import { checkAgain, startStep, stopAwaitedJob, withdraw } from './step-writes.js';
+import { checkAfterCrash, checkAgain, haltJob, startStep, stopAwaitedJob, withdraw } from './step-writes.js';
 import { Transaction } from './transaction.js';
 
 /** The time since which each blocked step has been blocked. Kept only in the current leader's memory. */
@@ -52,7 +52,12 @@ export function planDeployment(
     const key = `${step.name} ${countArrived(deployment.steps)}`;
     if (isBlocked) watches.set(key, earlier.get(key) ?? input.nowMs);
     const isOverdue = input.nowMs - (watches.get(key) ?? input.nowMs) >= blockedMsMax;
-    return withRerunWarning(input.view, { ...step, ...verdict, ...(isOverdue && { state: 'failing' }) });
+    return withRerunWarning(input.view, {
+      ...step,
+      ...verdict,
+      ...(verdict.state === 'done' && { doneAtIndex: input.view.index }),
+      ...(isOverdue && { state: 'failing' }),
+    });
   });
   const steps = deployment.cancel
     ? cancel(transaction, deployment, judged)
@@ -98,6 +103,9 @@ const isWatched = ({ state }: Step): boolean => ['running', 'ready', 'waiting', 
 const isBusy = ({ state }: Step): boolean => state === 'running' || state === 'ready';
 const isUsable = ({ state }: Step): boolean => ['ready', 'waiting', 'done'].includes(state);
 const hasFailed = ({ state }: Step): boolean => ['failed', 'rolled-back', 'refused'].includes(state);
+/** True for every step at the moment when all services are up and nothing has been pruned. */
+const isBeforePruning = ({ stage, state }: Step): boolean =>
+  stage === 'prune' ? state === 'queued' : state === 'done' || state === 'waiting';
 
 /** How many changed services have come up. */
 function countArrived(steps: readonly Step[]): number {
@@ -112,6 +120,11 @@ function advance(
 ): Step[] {
   const steps = [...judged];
   const arrived = countArrived(steps);
+  if (deployment.state === 'running' && steps.every(isBeforePruning))
+    for (const [index, step] of steps.entries()) {
+      const reopened = checkAfterCrash(transaction, step);
+      if (reopened !== undefined) return steps.with(index, { ...reopened, arrivedBefore: arrived });
+    }
   const isHalted = deployment.onFailure === 'rollback' && steps.some(hasFailed);
   for (const [index, step] of steps.entries()) {
     const mayWrite = !isHalted && steps.every((each, at) => each.hasWritten === judged[at]!.hasWritten);
@@ -138,7 +151,11 @@ function cancel(transaction: Transaction, deployment: Readonly<Deployment>, step
     if (!isWatched(step)) return step;
     const job = transaction.view.services.get(step.objectId ?? '');
     if (isRunningJob(transaction.view, job) && !deployment.cancel?.stopsJobs)
-      return { ...step, state: 'running', text: 'running; the deployment ends when this job does' };
+      return {
+        ...(step.state === 'failing' ? haltJob(transaction, step) : step),
+        state: 'running',
+        text: 'running; the deployment ends when this job does',
+      };
     return withdraw(transaction, deployment, { ...step, text: 'cancelled' }, 'cancelled');
   });
 }

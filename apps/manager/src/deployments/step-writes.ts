@@ -1,6 +1,6 @@
 /** The leader's writes to start, retry and withdraw a step. Each function returns the updated step. Pure. */
 import { EnxameError, isEnxameError, type Change, type Service } from '#libs/model';
-import { findRollout } from '#libs/orchestrator';
+import { findRollout, isHalted } from '#libs/orchestrator';
 import { routeWarnings } from '../gateway/route-warnings.js';
 import { userOf } from '../networks/network-users.js';
 import { abortTarget } from '../rollouts/rollout-commands.js';
@@ -12,7 +12,13 @@ import {
   type ServiceWrite,
 } from '../services/service-changes.js';
 import type { Deployment, Step } from './deployment-table.js';
-import { hasNeverStarted, isRunningJob, needsAnotherTry } from './judge-service.js';
+import {
+  hasCrashedSince,
+  hasNeverStarted,
+  isRunningJob,
+  mayRunAgain,
+  needsAnotherTry,
+} from './judge-service.js';
 import { plainly, writeService } from './service-steps.js';
 import { fingerprintOf } from './stack-content.js';
 import { Transaction } from './transaction.js';
@@ -106,6 +112,35 @@ export function checkAgain(transaction: Transaction, step: Step): Step {
   );
 }
 
+/** Reopens a step that is done if its service has crashed since, perhaps because of a later step. Otherwise returns undefined. */
+export function checkAfterCrash(transaction: Transaction, step: Step): Step | undefined {
+  const { view } = transaction;
+  const service = view.services.get(step.objectId ?? '');
+  if (step.state !== 'done' || step.isJob || service === undefined) return undefined;
+  const rollout = findRollout(view, step.rolloutId ?? '');
+  if (rollout?.state !== 'succeeded' || rollout.to.revisionId !== service.revisionId) return undefined;
+  if (!hasCrashedSince(view, service, step.doneAtIndex ?? Infinity)) return undefined;
+  return attempt(
+    transaction,
+    (draft) => ({ ...step, state: 'running', text: 'checking', rolloutId: check(draft, service) }),
+    (error) => ({
+      ...step,
+      state: 'failed',
+      text: `it has crashed, and cannot be checked: ${plainly(error)}`,
+    }),
+  );
+}
+
+/** Ends a job's retries. One that ran after the deployment's end could migrate the data under the old code. */
+export function haltJob(transaction: Transaction, step: Step): Step {
+  const job = transaction.view.services.get(step.objectId ?? '');
+  const rollout = findRollout(transaction.view, step.rolloutId ?? '');
+  if (job === undefined || isHalted(job) || rollout?.to.revisionId !== job.revisionId) return step;
+  const fields = { haltedRevisionId: job.revisionId };
+  transaction.add([{ op: 'patch', table: 'services', id: job.id, ifVersion: job.version, fields }]);
+  return step;
+}
+
 function remove(transaction: Transaction, step: Step): Step {
   const { context, view } = transaction;
   const { kind, objectId: id = '' } = step;
@@ -147,7 +182,7 @@ export function stopAwaitedJob(transaction: Transaction, step: Step): Step {
 /** Ends a step whose rollout is still open, so that its version does not go live later with nobody watching. */
 export function withdraw(
   transaction: Transaction,
-  { kind, cancel }: Readonly<Deployment>,
+  { kind, cancel, onFailure }: Readonly<Deployment>,
   step: Step,
   state: 'failed' | 'cancelled',
 ): Step {
@@ -162,16 +197,29 @@ export function withdraw(
   // An undo's version is the one to keep.
   if (service === undefined || kind === 'undo') return ended();
   // An untried version would start as soon as a node takes it.
-  if (rollout?.state !== 'running' && rollout?.code !== 'no-node') return ended();
+  const isOpenJob = step.isJob && rollout?.to.revisionId === service.revisionId && mayRunAgain(view, service);
+  if (rollout === undefined) return ended();
+  if (rollout.state !== 'running' && rollout.code !== 'no-node' && !isOpenJob) {
+    // There is no earlier version to return to, and removing the service would delete its logs.
+    const warning = `it is still being restarted, and goes live if it stops crashing. To prevent that, run: docker service rm ${step.name}`;
+    const keepsTrying =
+      onFailure === 'stop' && !step.isJob && rollout.kind === 'create' && rollout.state === 'failed';
+    return { ...ended(), ...(keepsTrying && { warnings: [...(step.warnings ?? []), warning] }) };
+  }
   return attempt(
     transaction,
     (draft) => {
       const isNew = step.hasWritten && (step.isJob || rollout.kind === 'create');
       const isStopped = cancel?.stopsJobs && isRunningJob(view, service);
-      if (isStopped || (isNew && hasNeverStarted(view, service))) {
+      if (
+        isStopped ||
+        (isNew && (rollout.state === 'running' || !isOpenJob) && hasNeverStarted(view, service))
+      ) {
         draft.add(planRemoval(draft.context, service));
         return ended(isStopped ? 'the job was stopped and removed' : 'it never started, and was removed');
       }
+      // The step stays open until the job's last task has ended.
+      if (isOpenJob) return haltJob(draft, step);
       if (step.isJob || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
       const target = (rollout.state === 'running' ? abortTarget : rollbackTarget)(view, service);
       accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled' }));

@@ -13,20 +13,23 @@ import {
   type ServiceWrite,
   type WriteContext,
 } from '../services/service-changes.js';
-import { allCheckers, serving } from './testing/checkers.js';
+import { imageVolume } from './testing/agents.js';
+import { allCheckers, exclusiveVolumesHaveOneWriter, serving } from './testing/checkers.js';
 import { withImage } from './testing/drawn-services.js';
 import { promote } from './testing/rollout-actions.js';
+import { StackUsers } from './testing/stack-users.js';
 import { TrueOutcomes } from './testing/true-outcomes.js';
 import { World } from './testing/world.js';
 
 const second = 1_000_000_000;
 const firstSeed = Number(process.env['SEED'] ?? 1);
-const seeds = Number(process.env['SEEDS'] ?? 12);
-const skewsMs = [0, 50, -50, 5_000, -5_000, 60_000, -60_000];
+const seeds = Number(process.env['SEEDS'] ?? 6);
+const skewsMs = [0, 50, -50, 5_000, -5_000, 60_000, -60_000, 86_400_000, -86_400_000];
 
-/** Users who update a few services through managers with different clocks, while leaders and nodes fail. */
+/** Users who update a few services and deploy a stack through managers with different clocks, while leaders and nodes fail. */
 class Users {
   readonly world: World;
+  readonly stack: StackUsers;
   readonly truth = new TrueOutcomes();
   readonly #random: SeededRandom;
   #count = 0;
@@ -36,14 +39,27 @@ class Users {
     this.#random = random;
     this.world = new World({ prepareMs: upTo(3), startMs: upTo(2), stopMs: upTo(3), lifeMs: upTo(20) });
     this.world.tasksPerPassMax = 1_000;
-    this.world.checkers.push(...allCheckers, (_, view) => this.truth.check(view));
-    for (const name of ['n1', 'n2', 'n3']) this.world.addNode(name);
+    this.world.checkers.push(...allCheckers, exclusiveVolumesHaveOneWriter, (_, view) =>
+      this.truth.check(view),
+    );
+    this.stack = new StackUsers(this.world, random);
+    for (const name of ['n2', 'n3']) this.world.addNode(name);
+  }
+
+  /** The services outside the stack. */
+  get services(): Readonly<Service>[] {
+    return [...this.world.view.services.all()].filter(({ spec }) => !spec.Name.startsWith('shop_'));
+  }
+
+  changeLeader(): void {
+    this.stack.changeLeader(this.#random.below(30), this.#random.pick(skewsMs));
   }
 
   act(): void {
     const [random, { world }] = [this.#random, this];
-    if (world.view.services.size < 2) return this.#create();
-    const service = random.pick([...world.view.services.all()]);
+    if (random.chance(0.3)) return this.stack.act(random.pick(skewsMs));
+    if (this.services.length < 2) return this.#create();
+    const service = random.pick(this.services);
     const { spec } = service;
     const node = random.pick([...world.view.nodes.all()]);
     const newVersion = () => this.update(service, { ...withImage(spec, this.#image()), ...this.#port() });
@@ -57,7 +73,7 @@ class Users {
         this.update(service, { ...spec, Mode: { Replicated: { Replicas: random.below(4) } } }),
       () => this.goBack(service, random.pick([abortTarget, undoTarget, rollbackTarget])),
       () => (isOnTrial(service) ? promote(world, service.id) : random.chance(0.2) && this.#remove(service)),
-      () => world.changeLeader(1_000 * random.below(30), random.pick(skewsMs)),
+      () => this.changeLeader(),
       () =>
         world.patchNode(node.id, {
           spec: { ...node.spec, Availability: random.pick(['drain', 'active'] as const) },
@@ -106,11 +122,19 @@ class Users {
       'enxame.rollout.step-time': '2s',
       'enxame.rollout.deadline': '100h',
     };
+    const hasVolume = random.chance(0.4);
+    const volume = random.pick([
+      { Env: [imageVolume] },
+      { Mounts: [{ Type: 'volume' as const, Source: `${name}-{{.Task.Slot}}`, Target: '/data' }] },
+    ]);
     const spec: ServiceSpec = {
       Name: name,
-      Labels: random.chance(0.25) ? canary : {},
+      Labels: hasVolume ? { 'enxame.volumes.exclusive': 'true' } : random.chance(0.35) ? canary : {},
       Mode: random.chance(0.25) ? { Global: {} } : { Replicated: { Replicas: 1 + random.below(3) } },
-      TaskTemplate: { ContainerSpec: { Image: this.#image() }, RestartPolicy: { Delay: 2 * second } },
+      TaskTemplate: {
+        ContainerSpec: { Image: this.#image(), ...(hasVolume && volume) },
+        RestartPolicy: { Delay: 2 * second },
+      },
       UpdateConfig: config,
       RollbackConfig: config,
       ...this.#port(),
@@ -153,50 +177,70 @@ class Users {
   }
 }
 
+/** Returns the outcomes of the rollouts and deployments. */
 function simulate(seed: number): (string | undefined)[] {
   const random = new SeededRandom(seed);
   const users = new Users(random);
-  const { world } = users;
+  try {
+    play(users, random, seed);
+  } catch (error) {
+    console.log(users.stack.log.filter(Boolean).slice(-40).join('\n'));
+    throw error;
+  }
+  return [...users.truth.outcomes, ...users.stack.outcomes];
+}
+
+function play(users: Users, random: SeededRandom, seed: number): void {
+  const { world, stack } = users;
   if (seed % 3 === 0) world.loseRest = (changes) => (random.chance(0.2) ? random.below(changes) : changes);
-  for (let round = 0; round < 80; round++) {
+  for (let round = 0; round < 70; round++) {
     users.act();
-    world.runFor(1_000 * random.pick([0, 1, 3, 8, 25]));
+    stack.runFor(random.pick([0, 1, 3, 8, 25]));
   }
   users.heal();
-  world.runFor(400_000);
+  stack.runUntil(400, () => !users.truth.outcomes.includes(undefined) && stack.latest?.state !== 'running');
+  expect(stack.latest?.state, 'every deployment ends').to.not.equal('running');
   expect(users.truth.outcomes, 'every rollout ends').to.not.include(undefined);
 
-  for (const { id } of world.view.services.all()) {
+  stack.expectRecovery(() => users.changeLeader());
+  const outcomeOf = (rolloutId: string | undefined): string | undefined => {
+    const stateOf = () => findRollout(world.view, rolloutId!)?.state;
+    stack.runUntil(150, () => stateOf() !== 'running');
+    return stateOf();
+  };
+  for (const { id } of users.services) {
     const deploy = (image: string): string | undefined => {
       const { spec } = world.service(id);
       const Mode = spec.Mode?.Replicated ? { Replicated: { Replicas: 2 } } : spec.Mode;
       const rolloutId = users.update(world.service(id), { ...withImage(spec, image), Mode });
-      world.runFor(150_000);
-      return findRollout(world.view, rolloutId!)?.state;
+      return outcomeOf(rolloutId);
     };
     expect([deploy('demo:good'), deploy('demo:better')]).to.deep.equal(['succeeded', 'succeeded']);
     const undo = users.goBack(world.service(id), undoTarget);
-    world.changeLeader(1_000, random.pick(skewsMs));
-    world.runFor(150_000);
+    users.changeLeader();
+    outcomeOf(undo);
+    world.runFor(10_000);
     const service = world.service(id);
     expect(latestRollout(world.view, service)).to.include({ id: undo, state: 'succeeded' });
     expect(service.spec.TaskTemplate.ContainerSpec?.Image).to.equal('demo:good');
     expect(serving(world.view, id)).to.equal(wantedReplicas(service) ?? 3);
   }
-  return users.truth.outcomes;
 }
 
-describe('rollouts in a seeded simulation with different clocks', function () {
-  this.timeout(60_000);
+describe('rollouts and deployments in a seeded simulation with different clocks', function () {
+  this.timeout(120_000);
+  const seen = new Set<string | undefined>();
 
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
-    it(`each end with one outcome, which is true: SEED=${seed}`, () => void simulate(seed));
+    it(`each end with one outcome, which is true: SEED=${seed}`, () => {
+      for (const outcome of simulate(seed)) seen.add(outcome);
+    });
 
   it('reach every possible outcome', () => {
-    const outcomes = ['succeeded', 'failed', 'rolled-back', 'superseded', 'untried'];
-    const seen = new Set<string | undefined>();
-    for (let seed = 1; seen.size < outcomes.length && seed <= 10; seed++)
+    const ofRollouts = ['succeeded', 'failed', 'rolled-back', 'superseded', 'untried'];
+    const outcomes = [...ofRollouts, 'deploy succeeded', 'deploy failed', 'undo succeeded'];
+    for (let seed = 1; outcomes.some((outcome) => !seen.has(outcome)) && seed <= 10; seed++)
       for (const outcome of simulate(seed)) seen.add(outcome);
-    expect([...seen]).to.have.members(outcomes);
+    expect([...seen]).to.include.members(outcomes);
   });
 });

@@ -6,6 +6,7 @@
  *      └── ends here if there was nothing to replace: a new service, a job, scaling
  */
 import { isWanted, wantedReplicas, type Rollout, type Task } from '#libs/model';
+import { isHalted } from '../job.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { isLive } from '../task-predicates.js';
 import { ownTime } from '../term.js';
@@ -112,8 +113,18 @@ function planWatching(board: ServiceBoard): void {
   const evidence = gatherEvidence(board);
   const failure = evidence.hasFailed ? failureOf(evidence.failed.at(-1)!) : checkDeadline(board);
   if (failure !== undefined) end(board, { state: 'failed', ...failure });
+  else if (isHalted(service) && evidence.waiting === 0 && !hasCompletedRun(board, evidence))
+    end(board, { state: 'failed', reason: 'the job could not go on, and its deployment stopped it' });
   else if (isComplete(evidence)) end(board, { state: 'succeeded' });
   else if (evidence.waiting === 0 && hasNoNode(board)) end(board, endingWithoutNode(service));
+}
+
+/** A halted job creates no more tasks, so its slots do not show what is missing. */
+function hasCompletedRun({ input, service }: ServiceBoard, { proven }: Evidence): boolean {
+  const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } = service.spec.Mode?.ReplicatedJob ?? {};
+  return (
+    proven >= (service.spec.Mode?.GlobalJob ? nodesMeantFor(input.view, service).length : TotalCompletions)
+  );
 }
 
 function hasNoNode({ isGlobal, input, service }: ServiceBoard): boolean {

@@ -14,6 +14,7 @@ import { keptSnapshots, stackSnapshots } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { parseCommand } from '../../../../../libs/scheduler/src/testing/story-file.js';
 import { rootAccess } from '../../api/routing/index.js';
+import { imageVolume } from '../../leader/testing/agents.js';
 import { World } from '../../leader/testing/world.js';
 import { promotion } from '../../rollouts/rollout-commands.js';
 import { planRemoval, planUpdate } from '../../services/service-changes.js';
@@ -56,7 +57,7 @@ function serviceOf(text: string): ServiceRequestDto {
         ...(has('volume') && { Mounts: [{ Type: 'volume', Source: `${stack}_data`, Target: '/data' }] }),
         Secrets: values('secret').map((name) => ({ SecretName: `${stack}_${name}`, File: { Name: name } })),
       },
-      RestartPolicy: has('job')
+      RestartPolicy: has('job') && !has('retries')
         ? { Condition: 'none' }
         : { Condition: has('on-failure') ? 'on-failure' : 'any', Delay: 1e9 },
       Networks: values('network').map((name) => ({ Target: `${stack}_${name}` })),
@@ -72,22 +73,30 @@ function serviceOf(text: string): ServiceRequestDto {
     ...(has('start-first') && { UpdateConfig: { Order: 'start-first' } }),
     ...(has('rollback') && { UpdateConfig: { FailureAction: 'rollback' } }),
   };
+  if (has('exclusive')) {
+    spec.Labels!['enxame.volumes.exclusive'] = 'true';
+    spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
+    spec.UpdateConfig = { Order: 'start-first' };
+  }
   return { spec, after: values('after').map((name) => ({ service: `${stack}_${name}` })) };
 }
 
 export class Stage {
-  readonly world = new World({
-    prepareMs: () => 500,
-    startMs: () => 500,
-    stopMs: () => 500,
-    lifeMs: () => 3_000,
-  });
-  readonly #startMs = this.world.nowMs;
+  /** How far the clock of the manager that takes the commands is ahead. */
+  skewMs = 0;
+  readonly #startMs: number;
   readonly #lines: string[] = [];
   #watches: Watches = new Map();
 
-  constructor() {
-    const world = this.world;
+  constructor(
+    readonly world = new World({
+      prepareMs: () => 500,
+      startMs: () => 500,
+      stopMs: () => 500,
+      lifeMs: () => 3_000,
+    }),
+  ) {
+    this.#startMs = world.nowMs;
     const id = world.addNode('n1', { memoryBytes: 2 ** 30 });
     const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
     world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
@@ -113,7 +122,7 @@ export class Stage {
   #do({ name, words, options }: ReturnType<typeof parseCommand>): void {
     const world = this.world;
     const { view, nowMs, newId } = world;
-    const context = { view, nowMs, newId, access: rootAccess() };
+    const context = { view, nowMs: nowMs + this.skewMs, newId, access: rootAccess() };
     const [first = ''] = words;
     const service = () => view.serviceByName(`${stack}_${first.split(':')[0]}`)!;
     const pairs = (option: string) => (options.get(option) ?? []).map((text) => text.split(':'));
@@ -177,7 +186,7 @@ export class Stage {
         return this.#commit([]);
       case 'new-leader':
         this.#watches = new Map();
-        return world.changeLeader(1_000);
+        return world.changeLeader(1_000 * Number(first || 1), Number(words[1] ?? 0));
       case 'run':
       case 'quietly':
         for (let tick = 0; tick < (Number(first) * 1_000) / tickMs; tick++) {
@@ -225,7 +234,7 @@ export class Stage {
       world.settle();
       const open = historyOf(world.view, stack).find(isOpen);
       if (open === undefined) return;
-      const { view, nowMs, newId } = world;
+      const { view, leaderMs: nowMs, newId } = world;
       ({ changes: next, watches: this.#watches } = planDeployment(
         { view, nowMs, newId },
         open,

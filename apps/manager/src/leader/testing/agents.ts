@@ -7,6 +7,7 @@ import {
   isWanted,
   machineRestarted,
   type ClusterView,
+  type ContainerId,
   type NodeId,
   type Task,
   type TaskId,
@@ -170,6 +171,23 @@ export class Agents {
       to: behaviour === 'done' ? ('complete' as const) : ('failed' as const),
     };
   }
+}
+
+/** A container with this variable behaves as if its image had a `VOLUME`, which only its node knows of. */
+export const imageVolume = 'VOLUME=/data';
+
+export function containerOf(
+  view: ClusterView,
+  task: Readonly<Task>,
+  state: TaskState,
+): Pick<Task['status'], 'container'> {
+  const hasVolume = view.revisions
+    .get(task.revisionId)
+    ?.taskTemplate.ContainerSpec?.Env?.includes(imageVolume);
+  const exists = task.status.container !== undefined || state === 'ready';
+  return hasVolume && exists
+    ? { container: { id: `of-${task.id}` as ContainerId, pid: 0, hasAnonymousVolumes: true } }
+    : {};
 }
 
 /** `demo:lives7s` crashes after 7 seconds, every time. */

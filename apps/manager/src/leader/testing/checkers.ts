@@ -149,6 +149,18 @@ export const neverTwoWriters: Checker = (before, after) => {
   }
 };
 
+/** A replica whose volumes are exclusive, named or anonymous, never has two started containers on one node. */
+export const exclusiveVolumesHaveOneWriter: Checker = (_before, after) => {
+  for (const { id, spec } of after.services.all()) {
+    if (!settingsOf(spec).volumes.isExclusive) continue;
+    const writers = after
+      .tasksOfService(id)
+      .filter(({ status }) => ['starting', 'running'].includes(status.state));
+    if (new Set(writers.map(({ nodeId, slot }) => `${nodeId} ${slot}`)).size < writers.length)
+      broken('two tasks write to an exclusive volume', writers);
+  }
+};
+
 /** A task is placed away from its slot's volume only if that node cannot take it. */
 export const tasksStayWithVolumes: Checker = (before, after) => {
   for (const task of after.tasks.all()) {

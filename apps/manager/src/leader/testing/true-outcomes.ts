@@ -1,5 +1,12 @@
 /** Determines from the image's name which versions are bad, and compares that with the rollouts' records. */
-import { nanosecondsPerMillisecond, type ClusterView, type Rollout, type ServiceSpec } from '#libs/model';
+import {
+  isJob,
+  machineRestarted,
+  nanosecondsPerMillisecond,
+  type ClusterView,
+  type Rollout,
+  type ServiceSpec,
+} from '#libs/model';
 import { findRollout, latestRollout, stableVersion } from '#libs/orchestrator';
 import { fixedLifeMsOf } from './agents.js';
 
@@ -9,9 +16,11 @@ function lifeMsOf({ TaskTemplate }: ServiceSpec): number {
   return /:(?:bad|crash)/.test(image) ? 0 : (fixedLifeMsOf(image) ?? Infinity);
 }
 
+export const neverCrashes = (spec: ServiceSpec): boolean => lifeMsOf(spec) === Infinity;
+
 /** The simulation gives updates and rollbacks the same monitor time and delay. */
-function isBad(spec: ServiceSpec, { countsDelay }: { countsDelay: boolean }): boolean {
-  const { Monitor = 0, Delay = 0 } = spec.UpdateConfig!;
+export function isBad(spec: ServiceSpec, { countsDelay }: { countsDelay: boolean }): boolean {
+  const { Monitor = 5e9, Delay = 0 } = spec.UpdateConfig ?? {};
   return lifeMsOf(spec) * nanosecondsPerMillisecond < Math.max(Monitor, countsDelay ? Delay : 0);
 }
 
@@ -47,14 +56,16 @@ export class TrueOutcomes {
   }
 
   #judge(rollout: Readonly<Rollout>, spec: ServiceSpec): void {
-    const { id, state, stage, reason = '' } = rollout;
+    const { id, state, stage, reason = '', failedTask } = rollout;
     if (reason.includes('Cannot roll back')) broken('a rollback lost what it needs', rollout);
     if (state === 'succeeded') {
       if (isBad(spec, { countsDelay: stage === 'replaced' })) broken('a bad version succeeded', rollout);
       this.#hasSucceeded.add(id.split('.')[0]!);
     }
     const isByUser = / by root$|^scaling to 0/.test(reason);
-    if ((state === 'failed' || state === 'rolled-back') && !isByUser && lifeMsOf(spec) === Infinity)
+    // A job that may not restart fails with its machine, and one that no node takes is stopped by its deployment.
+    const isByNode = isJob(spec) && (failedTask?.error === machineRestarted || reason.includes('stopped it'));
+    if ((state === 'failed' || state === 'rolled-back') && !isByUser && !isByNode && neverCrashes(spec))
       broken('a good version failed', rollout);
   }
 }

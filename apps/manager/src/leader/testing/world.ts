@@ -24,7 +24,7 @@ import { Agenda } from '../agenda.js';
 import type { Scope } from '../loops.js';
 import { leaderLoops } from '../loops.js';
 import { planPass, type PassPlan } from '../pass.js';
-import { Agents, type AgentTimes } from './agents.js';
+import { Agents, containerOf, type AgentTimes } from './agents.js';
 import { emptyCluster } from './empty-cluster.js';
 
 /** More passes than this without an external event mean that the loops are fighting each other. */
@@ -62,12 +62,12 @@ export class World {
     return objectIdFromBytes(bytes);
   };
 
-  get #leaderMs(): number {
+  get leaderMs(): number {
     return this.nowMs + this.#skewMs;
   }
 
   /** `atMs` is the clock of the manager that proposes the changes. */
-  commit(changes: readonly Change[], atMs = this.#leaderMs): void {
+  commit(changes: readonly Change[], atMs = this.leaderMs): void {
     if (changes.length === 0) return;
     const before = this.view;
     const { state, applied } = applyChanges(before, changes, { index: before.index + 1, atMs });
@@ -80,11 +80,11 @@ export class World {
   settle(): void {
     let last: readonly Change[] = [];
     for (let pass = 0; pass < passesMax; pass++) {
-      const scope = this.#agenda.due(this.view, this.#leaderMs, this.tasksPerPassMax);
+      const scope = this.#agenda.due(this.view, this.leaderMs, this.tasksPerPassMax);
       const plan = this.#plan(scope);
       if (plan.changes.length === 0) {
         if (this.#agenda.isBehind || this.#rebalance()) continue;
-        if ((this.#agenda.wakeAtMs ?? Infinity) <= this.#leaderMs)
+        if ((this.#agenda.wakeAtMs ?? Infinity) <= this.leaderMs)
           throw new Error('the loops wake for nothing');
         this.agents.observe(this.view, this.nowMs);
         return;
@@ -99,7 +99,7 @@ export class World {
 
   /** True if it changed something. */
   #rebalance(): boolean {
-    const [{ view, newId }, nowMs] = [this, this.#leaderMs];
+    const [{ view, newId }, nowMs] = [this, this.leaderMs];
     this.#rebalancing = planRebalance({ view, nowMs, newId, restUntilMs: this.#rebalancing.restUntilMs });
     this.commit(this.#rebalancing.changes);
     return this.#rebalancing.changes.length > 0;
@@ -109,7 +109,7 @@ export class World {
   changeLeader(afterMs: number, skewMs = 0): void {
     this.nowMs += afterMs;
     this.#skewMs = skewMs;
-    this.#term = beginTerm(this.view, this.#leaderMs);
+    this.#term = beginTerm(this.view, this.leaderMs);
     this.#agenda = Agenda.of(this.view);
     this.#rebalancing = { changes: [] };
     this.settle();
@@ -127,7 +127,7 @@ export class World {
     }
     const firstId = this.#ids;
     const everything = Agenda.of(this.view);
-    const all = everything.due(this.view, this.#leaderMs);
+    const all = everything.due(this.view, this.leaderMs);
     const whole = this.#planScope(all);
     everything.planned(all, whole);
     this.#ids = firstId;
@@ -142,7 +142,7 @@ export class World {
   }
 
   #planScope(scope: Scope): PassPlan {
-    const [{ view, newId }, nowMs] = [this, this.#leaderMs];
+    const [{ view, newId }, nowMs] = [this, this.leaderMs];
     return planPass(leaderLoops, { view, nowMs, term: this.#term, newId, scope }, (loop, cause) => {
       throw new Error(`the ${loop.name} failed`, { cause });
     });
@@ -172,6 +172,7 @@ export class World {
         message: state,
         ...(error && { error }),
         ...(upMs !== undefined && { upMs }),
+        ...containerOf(this.view, task, state),
       };
       return [{ op: 'patch', table: 'tasks', id: taskId, fields: { status } }];
     });
