@@ -3,6 +3,7 @@
  * leader neither repeats nor skips a write. Pure.
  */
 import { isEnxameError, isJob, type Change, type ClusterView, type IdSource } from '#libs/model';
+import { findPortConflict } from '#libs/network';
 import { isScheduled } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { rootAccess } from '../api/routing/index.js';
@@ -129,7 +130,7 @@ function advance(
   for (const [index, step] of steps.entries()) {
     const mayWrite = !isHalted && steps.every((each, at) => each.hasWritten === judged[at]!.hasWritten);
     if (step.state === 'queued') {
-      const awaited = awaitedBy(step, steps, transaction.view);
+      const awaited = awaitedBy(deployment, step, steps, transaction.view);
       if (awaited.length > 0) steps[index] = { ...step, text: `waiting for ${awaited.join(', ')}` };
       else if (mayWrite)
         steps[index] = { ...startStep(transaction, deployment, step), arrivedBefore: arrived };
@@ -146,7 +147,8 @@ function advance(
 function cancel(transaction: Transaction, deployment: Readonly<Deployment>, steps: readonly Step[]): Step[] {
   return steps.map((step) => {
     if (transaction.changes.length > 0) return step;
-    const waitsForJob = step.state === 'queued' && awaitedBy(step, steps, transaction.view)[0] === jobWait;
+    const waitsForJob =
+      step.state === 'queued' && awaitedBy(deployment, step, steps, transaction.view)[0] === jobWait;
     if (waitsForJob && deployment.cancel?.stopsJobs) return stopAwaitedJob(transaction, step);
     if (!isWatched(step)) return step;
     const job = transaction.view.services.get(step.objectId ?? '');
@@ -161,7 +163,12 @@ function cancel(transaction: Transaction, deployment: Readonly<Deployment>, step
 }
 
 /** Returns what a queued step is waiting for. */
-function awaitedBy(step: Step, steps: readonly Step[], view: ClusterView): string[] {
+function awaitedBy(
+  deployment: Readonly<Deployment>,
+  step: Step,
+  steps: readonly Step[],
+  view: ClusterView,
+): string[] {
   const stage = stages.indexOf(step.stage);
   if (steps.some((other) => stages.indexOf(other.stage) < stage && other.state !== 'done'))
     return [step.stage === 'prune' ? 'the services' : 'the services that are removed first'];
@@ -170,10 +177,34 @@ function awaitedBy(step: Step, steps: readonly Step[], view: ClusterView): strin
   if (step.action === 'remove' && before.some(({ state }) => state === 'queued')) return ['its turn'];
   if (step.kind === 'service' && step.action !== 'keep' && isRunningJob(view, view.serviceByName(step.name)))
     return [jobWait];
+  const giver = portGiver(deployment, step, before, view);
+  if (giver !== undefined) return [`${giver.name} to release its port`];
   return (step.after ?? []).flatMap(({ name, isRequired }) => {
     const other = serviceStepOf(name, steps);
     return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
   });
+}
+
+/**
+ * Returns an earlier step whose service still holds a port that `step` publishes. The leader's allocator releases the
+ * port a moment after that step's write.
+ */
+function portGiver(
+  { content }: Readonly<Deployment>,
+  step: Step,
+  before: readonly Step[],
+  view: ClusterView,
+): Step | undefined {
+  const spec = content.services.find((each) => each.spec.Name === step.name)?.spec;
+  if (step.stage !== 'services' || step.action === 'keep') return undefined;
+  const holders = (spec?.EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort, Protocol = 'tcp' }) =>
+    PublishedPort ? view.servicesOfPort(`${PublishedPort}/${Protocol}`) : [],
+  );
+  if (holders.length === 0 || findPortConflict(view, { id: step.objectId, spec: spec! }) === undefined)
+    return undefined;
+  return before.find(
+    (other) => (other.state === 'queued' || isBusy(other)) && holders.some(({ id }) => id === other.objectId),
+  );
 }
 
 function serviceStepOf(name: string, steps: readonly Step[]): Step {
@@ -188,11 +219,11 @@ function isOnItsWay(step: Step, steps: readonly Step[]): boolean {
   });
 }
 
-function isUnderWay({ onFailure }: Readonly<Deployment>, steps: readonly Step[], view: ClusterView): boolean {
+function isUnderWay(deployment: Readonly<Deployment>, steps: readonly Step[], view: ClusterView): boolean {
   if (steps.some(isBusy)) return true;
-  if (onFailure === 'rollback' && steps.some(hasFailed)) return false;
+  if (deployment.onFailure === 'rollback' && steps.some(hasFailed)) return false;
   return steps.some((step) => {
-    const awaited = step.state === 'queued' ? awaitedBy(step, steps, view) : undefined;
+    const awaited = step.state === 'queued' ? awaitedBy(deployment, step, steps, view) : undefined;
     return awaited?.length === 0 || awaited?.[0] === jobWait;
   });
 }

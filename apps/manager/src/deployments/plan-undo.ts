@@ -86,7 +86,10 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
     .filter(
       (service) => !jobs.includes(service) && !service.isUnproven && isCovered('service', service.spec.Name),
     )
-    .map((service) => ({ ...service, spec: specToRestore(withoutJobs.view, service.spec, networkIds, jobs) }));
+    .map((service) => ({
+      ...service,
+      spec: specToRestore(withoutJobs.view, service.spec, networkIds, jobs),
+    }));
   if (request.cause !== undefined) wanted.push(...releasedFromJobs(view, content, wanted, jobs));
   const removals = [
     ...staleJobs.map(({ id, spec }) => removalStep('service', spec.Name, id, true)),

@@ -57,9 +57,10 @@ function serviceOf(text: string): ServiceRequestDto {
         ...(has('volume') && { Mounts: [{ Type: 'volume', Source: `${stack}_data`, Target: '/data' }] }),
         Secrets: values('secret').map((name) => ({ SecretName: `${stack}_${name}`, File: { Name: name } })),
       },
-      RestartPolicy: has('job') && !has('retries')
-        ? { Condition: 'none' }
-        : { Condition: has('on-failure') ? 'on-failure' : 'any', Delay: 1e9 },
+      RestartPolicy:
+        has('job') && !has('retries')
+          ? { Condition: 'none' }
+          : { Condition: has('on-failure') ? 'on-failure' : 'any', Delay: 1e9 },
       Networks: values('network').map((name) => ({ Target: `${stack}_${name}` })),
       ...(has('on') && { Placement: { Constraints: values('on').map((node) => `node.hostname==${node}`) } }),
       ...(has('huge') && { Resources: { Reservations: { MemoryBytes: 8 * 2 ** 30 } } }),
@@ -245,11 +246,17 @@ export class Stage {
 
   /**
    * In a cluster, the planner may run before the other loops have seen its last write. Checks that it does not report a
-   * finished job as starting.
+   * finished job as starting, and is not refused a port that is about to be released.
    */
   #checkBeforeLoops(): void {
-    const { view } = this.world;
-    for (const step of historyOf(view, stack).find(isOpen)?.steps ?? [])
+    const { view, leaderMs: nowMs } = this.world;
+    const open = historyOf(view, stack).find(isOpen);
+    if (open === undefined) return;
+    if (open.content.services.some(({ spec }) => spec.EndpointSpec?.Ports?.length)) {
+      const { changes } = planDeployment({ view, nowMs, newId: this.world.newId }, open, this.#watches);
+      expect(JSON.stringify(changes)).to.not.include('already in use');
+    }
+    for (const step of open.steps)
       if (step.isJob && step.state === 'running' && !step.hasWritten)
         expect(judgeService(view, step).text).to.not.equal('starting');
   }
