@@ -2,7 +2,17 @@
 import type { Change, ClusterView, EnxameError, IdSource, Service, ServiceId, Task } from '#libs/model';
 import type { Failure } from './rollouts/record.js';
 import type { StoppingWriters } from './stopping-writers.js';
-import type { Term } from './term.js';
+
+/** One manager's time as the leader. See `term.ts`. */
+export interface Term {
+  /** When this manager became the leader. */
+  sinceMs: number;
+  /**
+   * The inherited times that are later than `sinceMs`, by the ID of their task or service. They come from a faster
+   * clock, and could otherwise be mistaken for this leader's own.
+   */
+  timesAhead: ReadonlyMap<string, readonly number[]>;
+}
 
 export interface PlanningInput {
   view: ClusterView;

@@ -4,18 +4,8 @@
  * changes often.
  */
 import type { ClusterView, Waited } from '#libs/model';
-import type { PlanningInput } from './planning.js';
+import type { PlanningInput, Term } from './planning.js';
 import type { ServiceBoard } from './service-board.js';
-
-export interface Term {
-  /** When this manager became the leader. */
-  sinceMs: number;
-  /**
-   * The inherited times that are later than `sinceMs`, by the ID of their task or service. They come from a faster
-   * clock, and could otherwise be mistaken for this leader's own.
-   */
-  timesAhead: ReadonlyMap<string, readonly number[]>;
-}
 
 /** A wait saves its progress at most this often, and a new leader repeats only the part that was not saved. */
 const saves = { countMax: 20, intervalMsMin: 30_000 };
