@@ -3,7 +3,7 @@ import { isTerminal, type Change, type ClusterView } from '#libs/model';
 import { isLostVolume, lostVolumes, servicesMounting } from '#libs/orchestrator';
 import { dataNodesOf } from './backup-sources.js';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
-import { targetOf } from '../backup/target-table.js';
+import { requireTarget, targetOf } from '../backup/target-table.js';
 import { operationAhead } from '../volumes/volume-queue.js';
 import { afterBackup, afterRestore } from './doubts.js';
 import {
@@ -89,7 +89,8 @@ export function planSwap(view: ClusterView, operation: Operation): Change[] {
       const mark = fromVolume
         ? ({ isUndo: true } as const)
         : { backupAt: wholeSeconds(at), backupId, isUndo: undefined };
-      return row === undefined ? lostVolumes.put({ id, ...mark }) : lostVolumes.patch(row, mark);
+      const fields = { ...mark, restoreId: row?.restoreId ?? operation.id };
+      return row === undefined ? lostVolumes.put({ id, ...fields }) : lostVolumes.patch(row, fields);
     }),
   ];
 }
@@ -104,9 +105,38 @@ export function planUnswapped(view: ClusterView, before: ClusterView, volumes: r
           backupAt: earlier.backupAt,
           backupId: earlier.backupId,
           isUndo: earlier.isUndo,
+          restoreId: earlier.restoreId,
         })
       : lostVolumes.delete(id);
   });
+}
+
+/**
+ * Stored before a volume is swapped. If the node's answer gets lost, an undo must not follow the record of an earlier
+ * restore.
+ */
+export function planUnconfirmed(
+  view: ClusterView,
+  { id: operationId, restore }: Operation,
+  id: string,
+  nowMs: number,
+): Change[] {
+  if (!restore?.backups.some(({ volume, into }) => volume === id && into === id)) return [];
+  const last = recordOf(view, id)?.lastRestore;
+  const stoppedBy = lostVolumes.rows(view).get(id)?.restoreId ?? operationId;
+  // If an unconfirmed swap is repeated, the data that is set aside now may be what that swap has brought.
+  const moment = last?.isUnconfirmed && stoppedBy !== operationId ? `${operationId}/${id}` : stoppedBy;
+  const lastRestore = { atMs: nowMs, node: restore.node, ...last, moment, isUnconfirmed: true } as const;
+  return [changeRecord(view, { id, target: requireTarget(view).address, lastRestore })];
+}
+
+/** Reverts `planUnconfirmed`, for a swap that has certainly not happened. */
+export function planRefused(view: ClusterView, before: ClusterView, id: string): Change[] {
+  const record = recordOf(view, id);
+  const { lastRestore } = recordOf(before, id) ?? {};
+  return record?.lastRestore?.isUnconfirmed
+    ? [changeRecord(view, { id, target: record.target, lastRestore })]
+    : [];
 }
 
 const wholeSeconds = (at: string): string => at.replace(/\.\d+/, '');
@@ -183,7 +213,8 @@ export function planRestored(
   return restore.backups.flatMap(({ volume: id, into, backup, backupId, fromVolume }) => {
     if (into !== id) return [];
     const replacedVolume = replacedVolumes.find((name) => name.replace(/-replaced-\d+$/, '') === id);
-    const lastRestore = { atMs: nowMs, node, ...(formerNode ? { formerNode } : { replacedVolume }) };
+    const { moment } = recordOf(view, id)?.lastRestore ?? {};
+    const lastRestore = { atMs: nowMs, node, moment, ...(formerNode ? { formerNode } : { replacedVolume }) };
     return [
       changeRecord(view, {
         id,

@@ -44,11 +44,15 @@ class FakeNode {
 describe('a restore of two volumes', () => {
   let store: MemoryStore;
   let node: FakeNode;
+  let restores = 0;
+  const newId = countingIds();
   const refuse = (): never => expect.fail('refused');
 
-  async function restore(): Promise<{ swapped: string[]; lost: string[]; error: string | undefined }> {
+  async function restore(
+    volumes = ['one', 'two'],
+  ): Promise<{ swapped: string[]; lost: string[]; error: string | undefined }> {
     const [nodes, clock] = [node as unknown as NodeVolumes, { nowMs: () => 0 }];
-    const locks = new VolumeLocks(store, nodes, countingIds(), clock);
+    const locks = new VolumeLocks(store, nodes, newId, clock);
     const runner = new OperationRunner(
       store,
       new NodeJobs(nodes, {} as SelfNode, store),
@@ -57,7 +61,7 @@ describe('a restore of two volumes', () => {
       clock,
       () => undefined,
     );
-    const volumes = ['one', 'two'];
+    const id = `restore-${++restores}`;
     const backups = volumes.map((volume) => ({
       volume,
       into: volume,
@@ -67,7 +71,7 @@ describe('a restore of two volumes', () => {
     const plan = { node: { id: workerId, hostname: 'node-2' }, backups };
     await store.propose([
       backupOperations.put({
-        id: 'r',
+        id,
         kind: 'restore',
         volumes,
         restore: plan,
@@ -77,7 +81,9 @@ describe('a restore of two volumes', () => {
     ]);
     runner.start();
     const { error } = await eventually('the end', 5_000, async () =>
-      [...backupOperations.rows(store.view()).all()].find(({ endedAtMs }) => endedAtMs !== undefined),
+      [...backupOperations.rows(store.view()).all()].find(
+        (each) => each.id === id && each.endedAtMs !== undefined,
+      ),
     ).finally(() => runner.stop());
     const lost = Array.from(lostVolumes.rows(store.view()).all(), ({ id }) => id).sort();
     return { swapped: [...node.moveIds.keys()], lost, error };
@@ -137,6 +143,42 @@ describe('a restore of two volumes', () => {
     expect(recordOf(store.view(), 'one')?.lastRestore?.replacedVolume).to.equal('one-replaced-1');
     expect(() => planUndo(store.view(), ['one', 'two'])).to.throw('volume two is not finished');
   });
+
+  it('undoes a restore that was finished later', async () => {
+    node.beforeSwap = (name) => name === 'two' && refuse();
+    await restore();
+    node.beforeSwap = () => undefined;
+    await restore(['two']);
+    expect(planUndo(store.view(), ['one', 'two']).plan.backups).to.have.length(2);
+  });
+
+  it('keeps the undo of an earlier restore after a refused swap, but not after one without an answer', async () => {
+    await restore(['one']);
+    node.beforeSwap = refuse;
+    await restore(['one']);
+    expect(planUndo(store.view(), ['one']).plan.backups[0]?.fromVolume).to.equal('one-replaced-1');
+    [node.beforeSwap, node.afterSwap] = [() => undefined, refuse];
+    await restore(['one']);
+    expect(() => planUndo(store.view(), ['one'])).to.throw('did not confirm the last restore');
+  });
+
+  const repeats: [string, () => unknown, string[]][] = [
+    ['a swap without an answer was repeated', () => (node.afterSwap = refuse), ['one', 'two']],
+    [
+      'a swapped volume was restored again',
+      () => (node.beforeSwap = (name) => name === 'two' && refuse()),
+      ['one', 'two'],
+    ],
+    ['one volume was restored again later', () => undefined, ['one']],
+  ];
+  for (const [title, disturb, again] of repeats)
+    it(`does not mix ages in an undo if ${title}`, async () => {
+      disturb();
+      await restore();
+      node.beforeSwap = node.afterSwap = () => undefined;
+      expect(await restore(again)).to.deep.include({ lost: [], error: undefined });
+      expect(() => planUndo(store.view(), ['one', 'two'])).to.throw('set aside at different times');
+    });
 
   it('holds the tasks if the second swap is refused, and says how to finish', async () => {
     node.beforeSwap = (name) => name === 'two' && refuse();

@@ -25,9 +25,11 @@ import { NodeJobs, type Copy } from './node-jobs.js';
 import {
   howToFinish,
   planEnd,
+  planRefused,
   planRestored,
   planStart,
   planSwap,
+  planUnconfirmed,
   planUnswapped,
   startable,
   type Outcome,
@@ -260,12 +262,13 @@ export class OperationRunner extends LeaderLoop {
     const { node, backups } = plan;
     const volumes = staged.map(({ volume }) => volume);
     // A container may have begun to use a volume during the download.
-    const [first] = await this.#replaceable(node, volumes, lock.signal);
+    const copies = await this.#replaceable(node, volumes, lock.signal);
     const before = this.store.view();
     await write(planSwap);
     const replaced: (string | undefined)[] = [];
     try {
       for (const [index, swap] of staged.entries()) {
+        await write((view, current) => planUnconfirmed(view, current, swap.volume, this.clock.nowMs()));
         replaced.push((await lock.swapIn(swap)).replacedVolume);
         // If a later volume fails, an undo must not take this one back to the data from before an earlier restore.
         if (index < staged.length - 1)
@@ -289,18 +292,24 @@ export class OperationRunner extends LeaderLoop {
       }
       return replaced.flatMap((name) => name ?? []);
     } catch (error) {
+      // The swap may have succeeded although its response was lost. Once the staged copies are discarded, the node's
+      // answer is definitive.
+      await this.jobs.discard(node, volumes);
+      const failed = volumes[replaced.length]!;
+      const isUnchanged = await this.jobs.copiesOn(node, [failed], lock.signal).then(
+        ([now]) => now?.moveId === copies[replaced.length]?.moveId,
+        () => false,
+      );
+      const isUntouched = replaced.length === 0 && volumes.length > 1;
+      if (isUnchanged)
+        await write((view) => [
+          ...planRefused(view, before, failed),
+          ...(isUntouched ? planUnswapped(view, before, volumes) : []),
+        ]);
       if (replaced.length > 0)
         throw refusal(
           `only ${volumes.slice(0, replaced.length).join(', ')} was restored: ${describeError(error)}`,
         );
-      // The swap may have succeeded although its response was lost. Once the staged copies are discarded, the node's
-      // answer is definitive.
-      await this.jobs.discard(node, volumes);
-      const isUnchanged = await this.jobs.copiesOn(node, volumes.slice(0, 1), lock.signal).then(
-        ([now]) => now?.moveId === first?.moveId,
-        () => false,
-      );
-      if (isUnchanged && volumes.length > 1) await write((view) => planUnswapped(view, before, volumes));
       throw error;
     }
   }

@@ -13,6 +13,7 @@ import {
 import {
   fixedVolumesOf,
   describeBackup,
+  isLostVolume,
   lostVolumes,
   protectionFeature,
   referenceTo,
@@ -185,6 +186,9 @@ function isSameImage(a: string, b: string): boolean {
 const withTag = (name: string): string =>
   name.replace(/^docker\.io\/(library\/)?/, '') + (/:[^/]+$/.test(name) ? '' : ':latest');
 
+const byHand = (volume: string): string =>
+  `"enxame volume ls" lists all earlier data as ${volume}-replaced-TIME, which you can export and import`;
+
 /** Brings back the data that the last restore of the volumes has set aside. */
 export function planUndo(
   view: ClusterView,
@@ -198,6 +202,11 @@ export function planUndo(
       );
     const last = recordOf(view, volume)?.lastRestore;
     if (last === undefined) throw refusal(`nothing to undo: no restore of volume ${volume} is recorded`);
+    // An unfinished undo can be repeated, because no task has touched the files since.
+    if (last.isUnconfirmed && !lostVolumes.rows(view).get(volume)?.isUndo)
+      throw refusal(
+        `cannot tell what to undo: node ${last.node.hostname} did not confirm the last restore of volume ${volume}. ${byHand(volume)}`,
+      );
     if (last.formerNode !== undefined)
       throw refusal(
         `the earlier data of volume ${volume} is on ${last.formerNode.hostname}. To go back to it: enxame volume use ${volume} --on ${last.formerNode.hostname}`,
@@ -209,6 +218,12 @@ export function planUndo(
   const { node: place } = restores[0]!;
   if (restores.some(({ node }) => node.id !== place.id))
     throw refusal('these volumes were restored on different nodes. Undo them one by one');
+  // The volumes of an unfinished undo were compared when it began.
+  const moments = restores.flatMap(({ volume, moment }) => (isLostVolume(view, volume) ? [] : [moment]));
+  if (new Set(moments).size > 1 || (moments.length > 0 && moments.length < volumes.length))
+    throw refusal(
+      `the earlier data of ${volumes.join(' and ')} was set aside at different times, so it may not match. To mix it all the same, undo the volumes one by one. ${byHand('VOLUME')}`,
+    );
   const node = resolveNode(view, place);
   if (node === undefined)
     throw refusal(`node ${place.hostname}, which had the earlier data, has left the cluster`);

@@ -172,7 +172,8 @@ function undoCommandOf(
       volumes.map((name) => `enxame volume use ${name} --on ${formerNode.hostname}`).join(' && ')
     );
   const replaced = volumes.filter((name) => recordOf(view, name)?.lastRestore?.replacedVolume);
-  return replaced.length > 0 ? `enxame volume restore ${replaced.join(' ')} --undo` : undefined;
+  const moments = new Set(replaced.map((name) => recordOf(view, name)?.lastRestore?.moment));
+  return moments.size === 1 ? `enxame volume restore ${replaced.join(' ')} --undo` : undefined;
 }
 
 export function presentPlan(

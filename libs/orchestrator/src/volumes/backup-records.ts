@@ -25,7 +25,7 @@ export interface Doubt {
   good: KnownBackup;
 }
 
-/** The leader deletes the record when the cluster's target changes. */
+/** The leader deletes the record when the cluster's target changes, and long after the volume has gone. */
 export interface BackupRecord extends ObjectMeta {
   /** The volume's name. */
   id: string;
@@ -46,7 +46,16 @@ export interface BackupRecord extends ObjectMeta {
   /** The backup that the next one is compared with, if that is not the latest: after a restore, the restored one. */
   baseline?: KnownBackup;
   /** The data from before the last restore is `replacedVolume` on `node`, or else still on `formerNode`. */
-  lastRestore?: { atMs: number; node: NodeReference; replacedVolume?: string; formerNode?: NodeReference };
+  lastRestore?: {
+    atMs: number;
+    node: NodeReference;
+    replacedVolume?: string;
+    formerNode?: NodeReference;
+    /** Volumes have the same value if their earlier data is from the same instant. */
+    moment?: string;
+    /** A swap has begun, and the node has not confirmed it. The other fields may describe the restore before. */
+    isUnconfirmed?: true;
+  };
 }
 
 export const backupRecords = new FeatureTable<BackupRecord>({

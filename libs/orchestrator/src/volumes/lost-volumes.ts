@@ -15,6 +15,8 @@ export interface LostVolume extends ObjectMeta {
   isUndo?: true;
   /** Set instead by the undo of a stack: the command that finishes it. */
   command?: string;
+  /** The ID of the restore or undo that stopped the volume's tasks. One that finishes it keeps this. */
+  restoreId?: string;
 }
 
 export const lostVolumes = new FeatureTable<LostVolume>({ name: 'backup-target/lost-volume' });
