@@ -179,8 +179,23 @@ export class Repository {
     await this.run(['unlock', '--remove-all']);
   }
 
-  async hasLocks(): Promise<boolean> {
-    return (await this.run(['list', 'locks', '--no-lock'])).trim() !== '';
+  /** Whether each lock is exclusive, as that of a prune is. */
+  async locks(): Promise<{ isExclusive: boolean }[]> {
+    const list = async (): Promise<string[]> =>
+      (await this.run(['list', 'locks', '--no-lock'])).split('\n').filter((id) => id !== '');
+    const locks: { isExclusive: boolean }[] = [];
+    for (const id of await list()) {
+      const isExclusive = await this.run(['cat', 'lock', '--no-lock', id]).then(
+        (text) => (JSON.parse(text) as { exclusive: boolean }).exclusive,
+        async (error: unknown) => {
+          if (!(error instanceof ResticError && error.kind === 'failed')) throw error;
+          // A lock that has gone was renewed by a living process of any kind. One that stays is only a broken file.
+          return !(await list()).includes(id);
+        },
+      );
+      locks.push({ isExclusive });
+    }
+    return locks;
   }
 
   /** Removes the locks of processes that have died, and those that were not renewed for 30 minutes. */

@@ -31,14 +31,17 @@ export const unnamedWriter: Writer = { id: '', host: '', ancestors: [], sinceMs:
 /**
  * Returns whether it removed a lock that may be in use. That is usually a dead node's, but a first upload or a cluster with version 0.6.0
  * looks the same, and a prune would delete what they have uploaded so far.
+ * An exclusive lock stays until it is stale: it may belong to a prune that is deleting data which this upload would refer to.
  */
 export async function clearLocks(
-  repository: Pick<Repository, 'removeStaleLocks' | 'hasLocks' | 'unlock'>,
+  repository: Pick<Repository, 'removeStaleLocks' | 'locks' | 'unlock'>,
   hasOtherWriters: boolean,
   mayBeLocked: boolean,
 ): Promise<boolean> {
   if (hasOtherWriters || mayBeLocked) await repository.removeStaleLocks();
-  if (hasOtherWriters || !mayBeLocked || !(await repository.hasLocks())) return false;
+  if (hasOtherWriters || !mayBeLocked) return false;
+  const locks = await repository.locks();
+  if (locks.length === 0 || locks.some(({ isExclusive }) => isExclusive)) return false;
   await repository.unlock();
   return true;
 }
