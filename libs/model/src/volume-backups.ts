@@ -69,6 +69,8 @@ export interface VolumeBackup {
    * finds that cluster's data.
    */
   isBranch?: true;
+  /** The user has accepted this data, so it is no loss if earlier backups are much larger. */
+  isAccepted?: true;
   /** The snapshot has the tag `keep`, so retention never removes it. */
   isKept?: true;
 }
@@ -86,6 +88,7 @@ export interface BackupJob<Access> {
     shouldPrune: boolean;
     /** If the new backup is smaller than this, all older ones stay. */
     keepsAllBelowBytes?: number;
+    isAccepted?: true;
     /** The cluster has made backups to this repository, so finding none means that they have vanished. */
     hasBackups?: boolean;
     /** The backup that was restored into the volume since its last backup. */

@@ -126,7 +126,7 @@ async function restoreCluster(address: string, options: RestoreFromOptions): Pro
   }
   const failures = await restoreData(api, source, backup, recovery, save);
   await api.call('finishClusterRestore', { params: { node: backup.head.nodeId } });
-  // Obstacles are shown once, because the user may have removed them by the next run.
+  // Obstacles and losses are shown once, because the user may have dealt with them by the next run.
   const problems = [...failures, ...recovery.obstacles.splice(0)];
   if (failures.length === 0) rmSync(file);
   else save();
@@ -255,7 +255,7 @@ async function restoreData(
         writer: writerOf(cluster),
         limitMs: recovery.at === undefined ? undefined : Date.parse(recovery.at),
       };
-      const { backup, warnings = [] } = (await findVolumeBackup(source, state, name, choice)) ?? {};
+      const { backup, warnings = [], loss } = (await findVolumeBackup(source, state, name, choice)) ?? {};
       if (backup === undefined) {
         if (!needsNoBackup(state, name)) throw new Error('the target has no backup of it');
         await api.call('forgetVolumeLocation', { params: { name } });
@@ -267,6 +267,7 @@ async function restoreData(
           `  From line ${lineOf(backup)}: ${formatBytes(backup.sizeBytes)}, backed up ${ageOf(backup.atMs)}`,
         );
         const restored = await restoreVolume(api, name, backup, head.nodeId);
+        if (loss !== undefined) recovery.obstacles.push(loss);
         if (restored.dumpFile === undefined) {
           volume.restored = restored;
           recovery.notes.push(...warnings.map((text) => `${text[0]!.toUpperCase()}${text.slice(1)}.`));

@@ -20,6 +20,7 @@ export interface Recovery {
   images: string[];
   volumes: { name: string; restored?: RestoredVolume | undefined }[];
   notes: string[];
+  /** Problems that running the command again does not solve. */
   obstacles: string[];
 }
 

@@ -56,10 +56,18 @@ for (const version of ['0.6', '0.7'])
       ).to.equal(4);
     });
 
-    it('comes with a warning if the volume had lost its data before', () => {
+    it('is a loss if the volume had been emptied before, until the data is back or the user has accepted that', () => {
       const backups = [...at([2, 4], { sizeBytes: 20e6 }), ...at([6, 8], { sizeBytes: 0 })];
-      expect(choose(backups, [])?.warnings.join()).to.match(/may lack data.*volume restore data --id 4"$/);
-      expect(choose([...backups, ...at([9], { sizeBytes: 19e6 })], [])?.warnings).to.deep.equal([]);
+      const lossAfter = (more: Partial<VolumeBackup>) => choose([...backups, ...at([9], more)], [])?.loss;
+      expect(choose(backups, [])?.loss).to.match(/may lack data.*volume restore data --id 4"$/);
+      expect(lossAfter({ sizeBytes: 9e6 })).to.contain('--id 4');
+      expect(lossAfter({ sizeBytes: 19e6 })).to.equal(undefined);
+      expect(lossAfter({ sizeBytes: 0, isAccepted: true })).to.equal(undefined);
+    });
+
+    it('is no loss if the volume has shrunk slowly', () => {
+      const backups = [20e6, 10e6, 4e6, 2e6].flatMap((sizeBytes, time) => at([time], { sizeBytes }));
+      expect(choose(backups, [])?.loss).to.equal(undefined);
     });
 
     it("is never another cluster's", () => {

@@ -8,7 +8,7 @@ import {
   type VolumeBackup,
   type Writer,
 } from '#libs/model';
-import { collapseLimitOf, describeBackup } from '#libs/orchestrator';
+import { describeBackup, goodBeforeCollapse } from '#libs/orchestrator';
 
 /**
  * Chooses the latest backup in the backup lines of `writer`, the cluster that is being restored. `listed` has the
@@ -19,7 +19,7 @@ export function chooseForCluster(
   volume: string,
   listed: ReadonlyMap<string, readonly VolumeBackup[]>,
   { writer, limitMs = Infinity }: { writer: Writer; limitMs?: number | undefined },
-): { backup: VolumeBackup; warnings: string[] } | undefined {
+): { backup: VolumeBackup; warnings: string[]; loss: string | undefined } | undefined {
   const all = listed.get(volume) ?? [];
   if (all.length === 0) return undefined;
   const { backup: latest } = chooseVolumeBackup(volume, all, { writer, limitMs });
@@ -45,20 +45,21 @@ export function chooseForCluster(
   const backup = own.find((each) => matching.includes(each)) ?? latest;
   return {
     backup,
-    warnings: [...warningsAbout(volume, backup, all, writer), ...warnOfCollapse(volume, backup, own)],
+    warnings: warningsAbout(volume, backup, all, writer),
+    loss: describeLoss(volume, backup, own),
   };
 }
 
 /** The restored cluster starts without the original's doubts, so nothing else would tell the user that the volume had been emptied. */
-function warnOfCollapse(volume: string, backup: VolumeBackup, own: readonly VolumeBackup[]): string[] {
-  const larger = own
-    .slice(0, own.indexOf(backup))
-    .findLast((earlier) => backup.sizeBytes < collapseLimitOf(earlier, backup.kind));
-  if (larger === undefined) return [];
-  const as = larger.kind === 'command' ? ` --as ${volume}-dump` : '';
-  return [
-    `this backup of ${volume} may lack data: it has ${formatBytes(backup.sizeBytes)}, much less than ${describeBackup(larger)}. To restore that one, run "enxame volume restore ${volume} --id ${larger.id.slice(0, 8)}${as}"`,
-  ];
+function describeLoss(
+  volume: string,
+  backup: VolumeBackup,
+  own: readonly VolumeBackup[],
+): string | undefined {
+  const good = goodBeforeCollapse(own, backup);
+  if (good === undefined) return undefined;
+  const as = good.kind === 'command' ? ` --as ${volume}-dump` : '';
+  return `The backup of volume ${volume} may lack data: it has ${formatBytes(backup.sizeBytes)}, much less than ${describeBackup(good)}. To restore that one, run "enxame volume restore ${volume} --id ${good.id.slice(0, 8)}${as}"`;
 }
 
 function wereTakenTogether(own: VolumeBackup, theirs: VolumeBackup, latest: VolumeBackup): boolean {

@@ -107,6 +107,7 @@ export class NodeJobs {
         repository: repositoryOf(view, name),
         exclude: exclusionsOf(view, name),
         ...retentionOf(view, name, operation, atMs),
+        ...(operation.accepts === name && { isAccepted: true as const }),
         mayBeLocked: recordOf(view, name)?.isUnlocked !== true,
         shouldPrune: isPruneDue(view, name, atMs),
         ...historyOf(view, name),

@@ -1,6 +1,7 @@
 /** Chooses the backup and the node for a restore, before anything is changed. Pure. */
 import {
   features,
+  formatBytes,
   invalidArgument,
   isCommandRun,
   stackLabel,
@@ -19,7 +20,8 @@ import {
   referenceTo,
   resolveNode,
   servicesMounting,
-  volumeDataOf,
+  restoreCommand,
+  goodBeforeCollapse,
   type NodeReference,
 } from '#libs/orchestrator';
 import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
@@ -150,8 +152,6 @@ export function withIds(
 
 /** Returns warnings about why this backup may not be what the user wants to restore. */
 export function restoreWarnings(view: ClusterView, volume: string, backup: VolumeBackup): string[] {
-  const { doubt } = recordOf(view, volume) ?? {};
-  const isDoubted = doubt !== undefined && doubt.kind !== 'vanished' && backup.atMs > doubt.good.atMs;
   const made = backup.image?.reference;
   const services = servicesOf(view, [volume]);
   const writer = services.find(({ spec }) => spec.Name === backup.service);
@@ -168,12 +168,29 @@ export function restoreWarnings(view: ClusterView, volume: string, backup: Volum
     others.push(
       `this backup of ${volume} leaves out ${backup.excluded.join(', ')}, so the restored volume will not have that`,
     );
-  if (!isDoubted) return others;
-  const good = volumeDataOf(view, volume).backup!;
-  return [
-    `this backup of ${volume} may lack data. To restore ${describeBackup(good)} instead: ${good.command}`,
-    ...others,
-  ];
+  return others;
+}
+
+/**
+ * Returns a warning if the backup was made after the volume had lost its data. Throws instead unless the user has chosen
+ * that backup, because restoring the loss is no success. `all` are the volume's backups.
+ */
+export function checkForLoss(
+  view: ClusterView,
+  volume: string,
+  { backup, all, isChosen }: { backup: VolumeBackup; all: readonly VolumeBackup[]; isChosen: boolean },
+): string[] {
+  const { doubt, lastBackup } = recordOf(view, volume) ?? {};
+  const isDoubted = doubt !== undefined && doubt.kind !== 'vanished' && backup.atMs > doubt.good.atMs;
+  const ofWriter = all.filter(({ writer }) => writer?.id === backup.writer?.id);
+  // A cluster that has made no backup of the volume has not seen the loss.
+  const good = isDoubted ? doubt.good : lastBackup ? undefined : goodBeforeCollapse(ofWriter, backup);
+  if (good === undefined) return [];
+  const advice = `may lack data. To restore ${describeBackup(good)} instead: ${restoreCommand(volume, good, true)}`;
+  if (isChosen) return [`this backup of ${volume} ${advice}`];
+  throw refusal(
+    `the latest backup of ${volume} (${formatBytes(backup.sizeBytes)}) ${advice}. To restore the latest all the same, add --id ${backup.id.slice(0, 8)}`,
+  );
 }
 
 /** Compares the digests if both names have one, and otherwise the names. */

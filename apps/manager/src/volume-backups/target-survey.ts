@@ -20,8 +20,9 @@ import { LeaderLoop } from '../leader-loop.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { backupStates } from './backup-states.js';
 import { afterListing, type Listed } from './doubts.js';
+import { planForgottenRecords } from './forgotten-records.js';
 import { NodeJobs } from './node-jobs.js';
-import { activeOperationsOn, backupRecords, canJudge, changeRecord, recordOf } from './tables.js';
+import { activeOperationsOn, canJudge, changeRecord, recordOf } from './tables.js';
 
 const passMs = 60_000;
 const listEveryMs = 3_600_000;
@@ -69,9 +70,8 @@ export class TargetSurvey extends LeaderLoop {
 
   protected async run(): Promise<void> {
     const view = this.store.view();
-    const stale = [...backupRecords.rows(view).all()].filter(({ id }) => recordOf(view, id) === undefined);
-    if (stale.length > 0)
-      await this.store.propose(stale.map(({ id, version }) => backupRecords.delete(id, version)));
+    const forgotten = planForgottenRecords(view, this.clock.nowMs());
+    if (forgotten.length > 0) await this.store.propose(forgotten);
     // After a restart, this manager's own node may not be able to read the target yet.
     if (Math.abs(this.clock.nowMs() - this.#startedAtMs) < passMs / 2) return;
     if (targetOf(view) === undefined || !canJudge(view)) return;

@@ -29,6 +29,7 @@ import { dataNodesOf, refusal, setWith } from './backup-sources.js';
 import { knownBackup } from './doubts.js';
 import { NodeJobs } from './node-jobs.js';
 import {
+  checkForLoss,
   checkRestore,
   chooseNode,
   parseLimitMs,
@@ -128,6 +129,8 @@ export class VolumeBackupsService {
         throw refusal(
           `this backup of volume ${volume} is a command's output, which cannot replace the volume's files. To get it as the file "${dumpFileName}" in a new volume: enxame volume restore ${volume} --as ${volume}-dump`,
         );
+      const isChosen = (at ?? request.backupIds ?? undefined) !== undefined;
+      warnings.push(...checkForLoss(view, volume, { backup, all, isChosen }));
       if (as === undefined) warnings.push(...restoreWarnings(view, volume, backup));
       backups.push({ volume, backup });
     }

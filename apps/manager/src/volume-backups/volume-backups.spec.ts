@@ -23,6 +23,7 @@ import { afterListing } from './doubts.js';
 import { exclusionsOf } from './exclusions.js';
 import { planEnd, planStart, startable, type Outcome } from './operation-rules.js';
 import {
+  checkForLoss,
   checkRestore,
   chooseNode,
   parseLimitMs,
@@ -31,6 +32,8 @@ import {
   withIds,
 } from './restore-rules.js';
 import { retentionOf } from './retention-rule.js';
+import { planForgottenRecords } from './forgotten-records.js';
+import { changeRepository } from '../backup/repository-records.js';
 import { roomAdvice } from './room-advice.js';
 import { planSchedule } from './schedule.js';
 import {
@@ -316,6 +319,43 @@ describe('volume backups on the leader', () => {
     world.commit([backupOperations.put({ id: 'manual', volumes: ['data', 'cache'], ...manual })]);
     finish(undefined, 0);
     expect(findings()).to.deep.equal(['wrong backup-collapsed/volume/data']);
+  });
+
+  it("restores an emptied volume's backup only if the user names it, also in a cluster that did not see the loss", () => {
+    const all = [20e6, 0].map(
+      (sizeBytes, index) =>
+        ({
+          id: `id${index}`,
+          atMs: world.nowMs + index * 9 * hourMs,
+          kind: 'files',
+          sizeBytes,
+        }) as VolumeBackup,
+    );
+    const check = (index: number, isChosen: boolean) =>
+      checkForLoss(world.view, 'data', { backup: all[index]!, all, isChosen });
+    expect(() => check(1, false)).to.throw(/may lack data.* --id id0\. .* --id id1$/);
+    deploy(hourly);
+    finish(undefined, 20e6);
+    pass(hourMs);
+    finish(undefined, 0);
+    expect(() => check(1, false)).to.throw('may lack data');
+    expect([check(0, false).length, check(1, true).length]).to.deep.equal([0, 1]);
+  });
+
+  it('forgets the records of a volume long after it has gone, and never those of one that exists', () => {
+    deploy(hourly);
+    finish();
+    world.commit([
+      changeRecord(world.view, { id: 'gone', target: '/backups' }),
+      ...changeRepository(world.view, 'volumes/gone', { checkedAtMs: 1 }),
+      ...changeRepository(world.view, 'volumes/data', { checkedAtMs: 1 }),
+      ...changeRepository(world.view, 'cluster', { checkedAtMs: 1 }),
+    ]);
+    const forgottenAfter = (days: number) =>
+      planForgottenRecords(world.view, world.nowMs + days * 24 * hourMs).map(
+        (change) => 'id' in change && change.id,
+      );
+    expect([forgottenAfter(89), forgottenAfter(91)]).to.deep.equal([[], ['gone', 'volumes/gone']]);
   });
 
   it('calls a target that cannot be read a problem, and removes nothing meanwhile', () => {

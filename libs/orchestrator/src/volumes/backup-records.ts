@@ -81,3 +81,25 @@ export function collapseLimitOf(
   if (reference?.kind !== kind || reference.sizeBytes === 0) return 0;
   return Math.max(1, Math.min(Math.ceil(reference.sizeBytes / 4), reference.sizeBytes - lossBytesMin));
 }
+
+/**
+ * Returns the last good backup if the volume had collapsed by the time of `backup`. `backups` are those of its writer,
+ * in written order. Only they can tell a cluster that did not see the loss happen.
+ */
+export function goodBeforeCollapse(
+  backups: readonly VolumeBackup[],
+  backup: VolumeBackup,
+): VolumeBackup | undefined {
+  let good: VolumeBackup | undefined;
+  let hasCollapsed = false;
+  for (const each of backups.slice(0, backups.indexOf(backup) + 1)) {
+    // The user chose the data that a restore began a new line with.
+    const isChosen: boolean | undefined =
+      each.isAccepted ?? (each.parent !== undefined && each.line === `${each.writer?.id}.${each.sequence}`);
+    const limit: number =
+      hasCollapsed && each.kind === good?.kind ? good.sizeBytes / 2 : collapseLimitOf(good, each.kind);
+    hasCollapsed = !isChosen && each.sizeBytes < limit;
+    if (!hasCollapsed) good = each;
+  }
+  return hasCollapsed ? good : undefined;
+}

@@ -81,7 +81,7 @@ export function volumeDataOf(
   };
 }
 
-function restoreCommand(volume: string, backup: KnownBackup, namesBackup: boolean): string {
+export function restoreCommand(volume: string, backup: KnownBackup, namesBackup: boolean): string {
   const choice = backup.id === undefined ? ` --at ${timeOfBackup(backup)}` : ` --id ${backup.id.slice(0, 8)}`;
   const as = backup.kind === 'command' ? ` --as ${volume}-dump` : '';
   return `enxame volume restore ${volume}${namesBackup ? choice : ''}${as}`;

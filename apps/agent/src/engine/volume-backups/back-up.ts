@@ -67,7 +67,7 @@ export async function backUp(
     const { labels, notes, createdAtMs: volumeCreatedAtMs } = source.volume;
     const image = container?.config.image ?? notes?.images?.[service ?? ''] ?? wanted;
     const manifest = { ...facts, ...source.place, set, isManual, labels, volumeCreatedAtMs, service, image };
-    await source.repository.setTags(id, tagsOf(manifest));
+    await source.repository.setTags(id, tagsOf({ ...manifest, isAccepted: source.isAccepted }));
   }
   const results: BackupResult[] = [];
   for (const upload of uploads)
