@@ -149,6 +149,8 @@ export const drillOutcomes = ['healthy', 'restored', 'failed'] as const;
 export interface DrillResult {
   /** `restored`: the files were restored correctly, but no container was started on them. */
   result: (typeof drillOutcomes)[number];
+  /** With `restored`: the files were downloaded and verified, but not stored. */
+  wasOnlyRead?: true;
   /** Why the drill failed or started nothing. */
   detail?: string;
 }

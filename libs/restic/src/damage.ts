@@ -2,6 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Writable } from 'node:stream';
 import { waitForLock, type Repository } from './repository.js';
 import { ResticError } from './restic-error.js';
 import { incompleteTag } from './volume-snapshots.js';
@@ -106,6 +107,14 @@ export async function isNewDamage(
   if (damage.hasMissingPacks || damage.brokenPacks.length > 0) return true;
   const incomplete = (await repository.snapshots([incompleteTag])).map(({ id }) => id.slice(0, 8));
   return (await damagedSnapshots(repository)).some((id) => !lost.includes(id) && !incomplete.includes(id));
+}
+
+/** Downloads a file or directory of a snapshot without storing it. restic verifies the checksum of everything that it reads. */
+export async function readAll(repository: Repository, snapshot: string, path = '/'): Promise<void> {
+  const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
+  await repository.dump(snapshot, path, nowhere).catch(async (error: unknown) => {
+    throw await explainFailedRead(repository, error);
+  });
 }
 
 /** Replaces restic's message about a failed download, such as "lchown: no such file", if the cause is damage. */

@@ -1,8 +1,7 @@
 /** `enxame restore --from --drill`: reads everything that a restore would read, without storing it. */
 import { describeError, formatBytes, settingsOf, writerOf, type ClusterView } from '#libs/model';
 import { servicesMounting } from '#libs/orchestrator';
-import { explainFailedRead, imageFile, type Repository, type StateSnapshot } from '#libs/restic';
-import { Writable } from 'node:stream';
+import { imageFile, readAll, type StateSnapshot } from '#libs/restic';
 import { printable } from '../output.js';
 import { UserError } from '../user-error.js';
 import { ageOf } from './backup-target.js';
@@ -43,7 +42,7 @@ export async function drillTarget(
         untested.push(`Volume ${volume} has no backup.`);
         continue;
       }
-      await readAll(source.volume(volume), backup.id, '/');
+      await readAll(source.volume(volume), backup.id);
       console.log(`Volume ${volume} is whole: ${formatBytes(backup.sizeBytes)}, from ${ageOf(backup.atMs)}.`);
       for (const warning of warnings) console.log(`  Note: ${printable(warning)}`);
       if (loss !== undefined) failures.push(loss);
@@ -79,13 +78,5 @@ function isExpected(view: ClusterView, volume: string): boolean {
       schedule !== undefined &&
       (command === undefined || first?.Source === volume || first?.Source?.includes('{{'))
     );
-  });
-}
-
-/** restic verifies the checksum of everything that it reads. */
-async function readAll(repository: Repository, snapshot: string, path: string): Promise<void> {
-  const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
-  await repository.dump(snapshot, path, nowhere).catch(async (error: unknown) => {
-    throw await explainFailedRead(repository, error);
   });
 }

@@ -10,6 +10,9 @@ export const age = (at: string, nowMs: number): string =>
 
 const drillWords = { healthy: 'passed', restored: 'restored, not started', failed: 'failed' };
 
+export const drillOutcome = ({ result, wasOnlyRead }: NonNullable<BackupState['lastDrill']>): string =>
+  wasOnlyRead ? 'verified, not restored' : drillWords[result];
+
 const doubtWords: Record<string, string> = {
   replaced: ' (the volume is new since the good one)',
   collapsed: ' (much smaller than before)',
@@ -26,7 +29,7 @@ export function volumeBackupLines(states: readonly BackupState[], nowMs: number)
       schedule,
       (lastBackup ? age(lastBackup.at, nowMs) : 'never') +
         (doubtWords[protection ?? ''] ?? (failure ? ' (last attempt failed)' : isLate ? ' (late)' : '')),
-      lastDrill ? `${age(lastDrill.at, nowMs)}, ${drillWords[lastDrill.result]}` : 'never',
+      lastDrill ? `${age(lastDrill.at, nowMs)}, ${drillOutcome(lastDrill)}` : 'never',
     ],
   );
   return aligned([['VOLUME', 'SCHEDULE', 'LAST BACKUP', 'LAST DRILL'], ...rows]);

@@ -6,7 +6,7 @@ import { apiClient } from '../api.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { aligned, printable, warn } from '../output.js';
 import { printJson } from '../print-json.js';
-import { age, volumeBackupLines, type BackupState } from '../status/volume-backup-lines.js';
+import { age, drillOutcome, volumeBackupLines, type BackupState } from '../status/volume-backup-lines.js';
 import { throughOutage } from '../through-outage.js';
 import { UserError } from '../user-error.js';
 import { requireUnderstood } from './restore-plan.js';
@@ -79,9 +79,9 @@ export async function drillVolume(name: string): Promise<void> {
   console.log(`Drill: ${describeDrill((await untilDone(client, operation)).drill!)}`);
 }
 
-function describeDrill({ result, detail = '' }: NonNullable<BackupState['lastDrill']>): string {
-  if (result === 'healthy') return 'passed (restored, started and healthy)';
-  return `${result === 'failed' ? 'failed' : 'restored, not started'}: ${indented(detail)}`;
+function describeDrill(drill: NonNullable<BackupState['lastDrill']>): string {
+  if (drill.result === 'healthy') return 'passed (restored, started and healthy)';
+  return `${drillOutcome(drill)}: ${indented(drill.detail ?? '')}`;
 }
 
 export async function listBackups(name: string | undefined, { json }: { json: boolean }): Promise<void> {

@@ -52,6 +52,8 @@ function* ofRecord({ before, after }: RowChange<BackupRecord>): Generator<Volume
   const { result, detail = '' } = lastDrill;
   const subject = `A drill of volume ${volume}`;
   if (result === 'failed') yield { volume, message: `${subject} failed.`, error: detail };
+  else if (lastDrill.wasOnlyRead)
+    yield { volume, message: `${subject} verified the backup, but had no room to restore it.` };
   else if (result === 'restored')
     yield { volume, message: `${subject} restored the files, but started nothing.` };
   else yield { volume, message: `${subject} passed.` };

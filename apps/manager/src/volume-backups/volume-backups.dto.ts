@@ -41,6 +41,11 @@ export class DrillDto {
     description: '`restored`: the files are right, but nothing was started on them',
   })
   result!: (typeof drillOutcomes)[number];
+  @Field('boolean', {
+    optional: true,
+    description: 'With `restored`: the files were downloaded and verified, but not stored',
+  })
+  wasOnlyRead?: boolean;
   @Field('string', { optional: true, description: 'Why the drill failed or started nothing' })
   detail?: string;
 }

@@ -42,8 +42,8 @@ function presentSummary({
   return { at: instant(atMs), kind, sizeBytes, addedBytes, pauseMs };
 }
 
-function presentDrill(access: Access, { result, detail }: DrillResult, atMs: number): DrillDto {
-  return { at: instant(atMs), result, detail: detail && shownError(access, detail) };
+function presentDrill(access: Access, { result, wasOnlyRead, detail }: DrillResult, atMs: number): DrillDto {
+  return { at: instant(atMs), result, wasOnlyRead, detail: detail && shownError(access, detail) };
 }
 
 export function presentBackup(volume: string, backup: VolumeBackup): VolumeBackupDto {

@@ -6,13 +6,21 @@ import { parseReference, type ImageStore } from '#libs/images';
 import {
   chooseVolumeBackup,
   EnxameError,
+  errorCodeOf,
   type DrillJob,
   type DrillResult,
   type RestoreJob,
   type StagedRestore,
   type VolumeBackup,
 } from '#libs/model';
-import { backupsIn, explainFailedRead, Repository, type RepositoryAccess } from '#libs/restic';
+import {
+  backupsIn,
+  explainFailedRead,
+  readAll,
+  Repository,
+  ResticError,
+  type RepositoryAccess,
+} from '#libs/restic';
 import type { VolumeStore } from '#libs/runtime';
 import { chmod, chown } from 'node:fs/promises';
 import type { Drills } from '../../tasks/drills.js';
@@ -37,9 +45,6 @@ interface Chosen {
   backup: VolumeBackup;
 }
 
-const drillAdvice =
-  'Enlarge the disk, or set enxame.backup.drill=off and test restores on another node with "enxame volume restore --as NAME --node NODE"';
-
 export async function stageRestore(
   { volumes, staging }: RestoreDependencies,
   name: string,
@@ -59,22 +64,46 @@ export async function stageRestore(
 }
 
 export async function drill(
-  { drills, images, staging, lowerWeight }: RestoreDependencies,
-  { volumes, revision, isJob, payloads, writer = unnamedWriter }: DrillJob<RepositoryAccess>,
+  deps: RestoreDependencies,
+  job: DrillJob<RepositoryAccess>,
   signal: AbortSignal,
 ): Promise<DrillResult> {
+  const { volumes, writer = unnamedWriter } = job;
   const chosen: Chosen[] = [];
   for (const { name, repository: access } of volumes) {
-    const repository = new Repository(access, { signal, lowerWeight });
+    const repository = new Repository(access, { signal, lowerWeight: deps.lowerWeight });
     const { backup } = chooseVolumeBackup(name, backupsIn(await repository.snapshots()), { writer });
     chosen.push({ name, repository, backup });
   }
+  try {
+    return await tryOut(deps, job, chosen, signal);
+  } catch (error) {
+    // A lack of room says nothing about the backup, and a failed drill would stop retention.
+    const isFull = error instanceof ResticError && error.kind === 'full';
+    if (!isFull && errorCodeOf(error) !== 'resource-exhausted') throw error;
+    for (const { repository, backup } of chosen) await readAll(repository, backup.id);
+    return {
+      result: 'restored',
+      wasOnlyRead: true,
+      detail:
+        'the disk has no room for a copy. To test a restore, use "enxame volume restore --as NAME --node NODE"',
+    };
+  }
+}
+
+/** Restores the backups to scratch space, and starts the service's image on them if its health check can judge them. */
+async function tryOut(
+  { drills, images, staging }: RestoreDependencies,
+  { volumes, revision, isJob, payloads }: DrillJob<RepositoryAccess>,
+  chosen: readonly Chosen[],
+  signal: AbortSignal,
+): Promise<DrillResult> {
   const spec = revision?.taskTemplate.ContainerSpec;
   const isOutput = chosen.some(({ backup }) => backup.kind === 'command');
   if (revision === undefined || spec === undefined || isOutput || isJob) {
     for (const each of chosen) {
       const scratch = `drill-${each.backup.id}`;
-      await staging.fill(scratch, (directory) => restoreInto(directory, each, signal, drillAdvice));
+      await staging.fill(scratch, (directory) => restoreInto(directory, each, signal));
       await staging.discard(scratch);
     }
     if (isOutput) return { result: 'restored', detail: "the backup is a command's output" };
@@ -96,7 +125,7 @@ export async function drill(
       signal,
     },
     async (directoryOf) => {
-      for (const each of chosen) await restoreInto(directoryOf(each.name), each, signal, drillAdvice);
+      for (const each of chosen) await restoreInto(directoryOf(each.name), each, signal);
     },
   );
   return ended.outcome === 'healthy' ? { result: 'healthy' } : { result: 'restored', detail: ended.reason };
@@ -110,9 +139,8 @@ async function restoreInto(
   directory: string,
   { name, repository, backup }: Chosen,
   signal: AbortSignal,
-  roomAdvice?: string,
 ): Promise<void> {
-  await requireSpace(directory, backup.diskBytes, `restore volume ${name}`, roomAdvice);
+  await requireSpace(directory, backup.diskBytes, `restore volume ${name}`);
   if (!backup.isEmpty)
     await repository.restore(backup.id, directory).catch(async (error: unknown) => {
       throw await explainFailedRead(repository, error);

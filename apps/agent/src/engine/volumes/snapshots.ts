@@ -114,7 +114,12 @@ export class Snapshots {
     return this.#inTurn(request, async (work) => {
       for (let attempt = 1; attempt <= viewAttemptsMax; attempt++) {
         const outcome = await this.#useView(work, attempt === viewAttemptsMax, use);
-        if (outcome === 'unavailable') return this.#useCopies(work, use);
+        if (outcome instanceof ViewUnavailable)
+          return this.#useCopies(
+            work,
+            use,
+            `The whole volume must be copied on this node: ${outcome.message}`,
+          );
         if (outcome !== 'outdated') return outcome.result;
       }
       // Even a view with copies of all files is outdated if the clock is set meanwhile. Plain copies are not.
@@ -155,10 +160,10 @@ export class Snapshots {
     });
   }
 
-  async #useCopies<T>(work: Work, use: Use<T>): Promise<T> {
+  async #useCopies<T>(work: Work, use: Use<T>, whyCopied?: string): Promise<T> {
     const { action, trees, scratch } = work;
     await makeEmpty(directoriesOf(work));
-    const { reserveBytes } = await requireSpace(this.#directory, await bytesToCopy(work), action);
+    const { reserveBytes } = await requireSpace(this.#directory, await bytesToCopy(work), action, whyCopied);
     const mirror = TreeMirror.start({ what: `cannot ${action}`, trees, scratch, reserveBytes });
     const times = await this.#capture(mirror, work).finally(() => mirror.close());
     await this.#discard([scratch]);
@@ -170,7 +175,7 @@ export class Snapshots {
     work: Work,
     isLastAttempt: boolean,
     use: Use<T>,
-  ): Promise<{ result: T } | 'outdated' | 'unavailable'> {
+  ): Promise<{ result: T } | 'outdated' | ViewUnavailable> {
     const { action, trees, scratch, signal } = work;
     await makeEmpty(directoriesOf(work));
     const beganMs = this.#deps.nowMs();
@@ -195,7 +200,7 @@ export class Snapshots {
     } catch (error) {
       if (!(error instanceof ViewUnavailable)) throw error;
       this.#deps.log('info', 'copying whole volumes', { volumes: work.volumes, reason: error.message });
-      return 'unavailable';
+      return error;
     } finally {
       await view.close();
     }
