@@ -105,6 +105,8 @@ export async function restrictS3(
 export const s3Policies = {
   readOnly: (method: string): boolean => method === 'GET' || method === 'HEAD',
   appendOnly: (method: string, path: string): boolean => method !== 'DELETE' || path.includes('/locks/'),
+  appendOnlyWithIndex: (method: string, path: string): boolean =>
+    method !== 'DELETE' || /\/(locks|index)\//.test(path),
   noDeleting: (method: string): boolean => method !== 'DELETE',
 };
 

@@ -63,18 +63,35 @@ async function check(repository: Repository, readBytesMax: number): Promise<Dama
   }
 }
 
-/** Takes what is missing or broken out of the index. Until then, restic believes that the target has it, and does not upload it again. */
-export async function prepareReupload(repository: Repository, damage: Damage): Promise<void> {
-  await repair(repository, damage).catch((error: unknown) => {
+/**
+ * Takes what is missing or broken out of the index. Until then, restic believes that the target has it, and does not upload it again.
+ * Returns false if the target refuses that. New backups may then refer to the damage, so each must pass `requireWhole`.
+ */
+export async function prepareReupload(repository: Repository, damage: Damage): Promise<boolean> {
+  try {
+    await repair(repository, damage);
+    return true;
+  } catch (error) {
     const isRefused =
       error instanceof ResticError &&
       (error.kind === 'denied' ||
         (error.kind === 'failed' && /Remove\(|failed to remove/.test(error.message)));
     if (!isRefused) throw error;
+    return false;
+  }
+}
+
+export const refusedRepairAdvice =
+  'Allow deleting in the directories named "index", which hold no data, or set a new, empty target';
+
+/** Throws unless a new snapshot in a repository that could not be repaired can be read completely. */
+export async function requireWhole(repository: Repository, snapshot: string): Promise<void> {
+  await readAll(repository, snapshot).catch((error: unknown) => {
+    if (!(error instanceof ResticError && error.kind === 'damaged')) throw error;
     throw new ResticError(
       'damaged',
       repository.location,
-      `no backup can be made until it is repaired, and the target refused the repair. If it is append-only, allow deleting in this repository until "enxame status" shows no damage, or set a new, empty target. The cause: ${error.message}`,
+      `the new backup needs that data, and the target refused the repair. ${refusedRepairAdvice}`,
     );
   });
 }

@@ -8,7 +8,13 @@ import {
   type Draft,
 } from '#libs/model';
 import { servicesMounting } from '#libs/orchestrator';
-import { clusterRepository, repositoryRecords, stateBackupOf, type RepositoryRecord } from '#libs/restic';
+import {
+  clusterRepository,
+  refusedRepairAdvice,
+  repositoryRecords,
+  stateBackupOf,
+  type RepositoryRecord,
+} from '#libs/restic';
 import { about, advice, problem, type Found, type Identified } from '#libs/status';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { targetOf } from './target-table.js';
@@ -57,8 +63,9 @@ export async function updateRepository(
   });
 }
 
-/** A backup repairs the damage that was known when it `began`. What a check has found since then waits for the next one. */
-export function repairedFields(began: ClusterView, name: string): Fields {
+/** A backup repairs the damage that was known when it `began`. What a check has found since then waits for the next one. `unrepaired` is damage that the backup had to leave. */
+export function repairedFields(began: ClusterView, name: string, unrepaired?: string): Fields {
+  if (unrepaired !== undefined) return { damage: unrepaired };
   return repositoryRecordOf(began, name)?.damage === undefined ? {} : { damage: undefined };
 }
 
@@ -73,15 +80,16 @@ export function stagedFields(view: ClusterView, name: string, backupId: string):
 
 export function repositoryFindings(view: ClusterView): Identified[] {
   const cluster = { type: 'cluster', name: 'cluster' } as const;
+  const isAppendOnly = stateBackupOf(view)?.access === 'append-only';
   const findings = [...repositoryRecords.rows(view).all()].flatMap(({ id }) => {
     const volume = id === clusterRepository ? undefined : id.slice('volumes/'.length);
     const service = volume && servicesMounting(view, volume)[0]?.spec.Name;
-    const found = problemOf(repositoryRecordOf(view, id), volume);
+    const found = problemOf(repositoryRecordOf(view, id), volume, isAppendOnly);
     if (found === undefined) return [];
     if (volume === undefined) return about('backup-repository', cluster, found);
     return service ? about('backup-repository', { type: 'volume', name: volume }, { ...found, service }) : [];
   });
-  if (stateBackupOf(view)?.access !== 'append-only') return findings;
+  if (!isAppendOnly) return findings;
   const appendOnly =
     'The backup target does not allow deleting, so Enxame removes no old backups. Retention is up to you.';
   return [...findings, about('backup-append-only', cluster, advice(appendOnly))];
@@ -90,6 +98,7 @@ export function repositoryFindings(view: ClusterView): Identified[] {
 function problemOf(
   record: Readonly<RepositoryRecord> | undefined,
   volume: string | undefined,
+  isAppendOnly: boolean,
 ): Found | undefined {
   const { damage, lostBackups, checkError } = record ?? {};
   const subject = volume === undefined ? "the cluster's state and images" : `volume ${volume}`;
@@ -99,7 +108,10 @@ function problemOf(
         `The backups of ${subject} are damaged: ${damage}.`,
         `${volume === undefined ? 'enxame backup now' : `enxame volume backup ${volume}`}   # uploads the missing data again`,
       ),
-      details: ['Check that no lifecycle rule expires current objects in the bucket.'],
+      details: [
+        'Check that no lifecycle rule expires current objects in the bucket.',
+        ...(isAppendOnly ? [`An append-only target may refuse the repair. ${refusedRepairAdvice}.`] : []),
+      ],
     };
   if (lostBackups !== undefined)
     return {
@@ -109,6 +121,9 @@ function problemOf(
       ),
       details: [
         'If the bucket keeps old versions, recover the deleted objects and back up again. Otherwise remove the damaged backups. Until then, retention removes nothing.',
+        ...(isAppendOnly
+          ? ['To remove them, allow deleting in the directories named "snapshots" for a moment.']
+          : []),
       ],
     };
   if (checkError === undefined) return undefined;

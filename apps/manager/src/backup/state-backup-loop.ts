@@ -17,6 +17,7 @@ import {
   prepareReupload,
   probeAccess,
   Repository,
+  requireWhole,
   ResticError,
   sharingConnections,
   stateBackupOf,
@@ -41,7 +42,10 @@ import { StateCapture } from './state-file.js';
 import { dueAtMs, fingerprintOf, mayChangeFingerprint } from './state-schedule.js';
 import { backupTargets, repositoryAccess, targetOf } from './target-table.js';
 
-type Outcome = Pick<StateBackup, 'last' | 'failure' | 'prunedAtMs' | 'access'> & { lostBackups?: string[] };
+type Outcome = Pick<StateBackup, 'last' | 'failure' | 'prunedAtMs' | 'access'> & {
+  lostBackups?: string[];
+  unrepaired?: string | undefined;
+};
 
 @Injectable()
 export class StateBackupLoop extends LeaderLoop {
@@ -92,13 +96,15 @@ export class StateBackupLoop extends LeaderLoop {
     if (dueAtMs(state, Infinity, nowMs) > nowMs && fingerprintOf(view) === state.last?.fingerprint)
       return this.wakeAt(dueAtMs(state));
     const { signal } = (this.#running = new AbortController());
-    const { lostBackups, ...outcome } = await sharingConnections(() => this.#backUp(view, state, signal));
+    const { lostBackups, unrepaired, ...outcome } = await sharingConnections(() =>
+      this.#backUp(view, state, signal),
+    );
     if (signal.aborted) return;
     await proposeInSequence(leaderStore, () => {
       const current = stateBackupOf(store.view());
       if (current === undefined || targetOf(store.view())?.version !== targetOf(view)?.version) return [];
       const repaired = {
-        ...repairedFields(view, clusterRepository),
+        ...repairedFields(view, clusterRepository, unrepaired),
         lostBackups: lostBackups?.length ? lostBackups : undefined,
       };
       return [
@@ -118,15 +124,16 @@ export class StateBackupLoop extends LeaderLoop {
       // Another cluster may share the target, so remove only stale locks. This also detects an unreachable target
       // quickly.
       await repository.removeStaleLocks();
-      const { failures, lostBackups } = await this.#store(view, repository, lines, signal);
-      outcome.lostBackups = lostBackups;
+      const { failures, lostBackups, unrepaired } = await this.#store(view, repository, lines, signal);
+      Object.assign(outcome, { lostBackups, unrepaired });
       if (failures.length > 0) throw new Error(failures.slice(0, 3).join('; '));
       outcome.last = { atMs, fingerprint: fingerprintOf(view) };
       if (Math.abs(atMs - (state.prunedAtMs ?? state.createdAtMs)) >= dayMs && lostBackups.length === 0) {
         // The owner may have changed the bucket's policy since the target was set.
         const access = await probeAccess(repository);
         if (access === 'full' || access === 'append-only') outcome.access = access;
-        if (access === 'full') await removeOldBackups(repository, writerOf(requireCluster(view)).id);
+        if (access === 'full' && unrepaired === undefined)
+          await removeOldBackups(repository, writerOf(requireCluster(view)).id);
         if (access !== undefined) outcome.prunedAtMs = atMs;
       }
     } catch (error) {
@@ -145,13 +152,13 @@ export class StateBackupLoop extends LeaderLoop {
     repository: Repository,
     lines: Iterable<Uint8Array>,
     signal: AbortSignal,
-  ): Promise<{ failures: string[]; lostBackups: string[] }> {
+  ): Promise<{ failures: string[]; lostBackups: string[]; unrepaired?: string }> {
     const cluster = requireCluster(view);
     const { id: writer, ancestors, host } = writerOf(cluster, this.config.nodeName);
     const isSuspect = repositoryRecordOf(view, clusterRepository)?.damage !== undefined;
     const damage = await findDamage(repository, isSuspect ? Infinity : 0);
-    if (damage !== undefined) await prepareReupload(repository, damage);
-    const damaged = damage === undefined ? [] : await damagedSnapshots(repository);
+    const isRepaired = damage !== undefined && (await prepareReupload(repository, damage));
+    const damaged = isRepaired ? await damagedSnapshots(repository) : [];
     const { states, images: stored } = clusterSnapshotsOf(await repository.snapshots());
     const common = { clusterId: cluster.id, writer };
     const { images, failures } = await backUpImages({
@@ -173,6 +180,10 @@ export class StateBackupLoop extends LeaderLoop {
     });
     const force = damage !== undefined;
     const { id } = await repository.backup({ stdin: Readable.from(lines), filename: stateFile, tags, force });
+    if (damage !== undefined && !isRepaired) {
+      for (const each of [id, ...images]) await requireWhole(repository, each);
+      return { failures, lostBackups: [], unrepaired: damage.description };
+    }
     const lostBackups = damage === undefined ? [] : await damagedSnapshots(repository);
     if ([id, ...images].some((each) => lostBackups.includes(each.slice(0, 8))))
       throw new ResticError('damaged', repository.location, 'even the new backup cannot be restored');

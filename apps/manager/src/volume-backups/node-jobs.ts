@@ -123,8 +123,12 @@ export class NodeJobs {
       taskId: service && runningTasksWith(view, service, volumes)[0]?.id,
     };
     const results = await this.#post<BackupResult[]>(node, `/${volumes[0]}/backup`, job, signal);
-    for (const { volume, lostBackups } of knowsLines ? results : []) {
-      const fields = { ...repairedFields(view, `volumes/${volume}`), lostBackups, restoredFrom: undefined };
+    for (const { volume, lostBackups, unrepaired } of knowsLines ? results : []) {
+      const fields = {
+        ...repairedFields(view, `volumes/${volume}`, unrepaired),
+        lostBackups,
+        restoredFrom: undefined,
+      };
       await updateRepository(this.store, view, `volumes/${volume}`, fields);
     }
     return results;

@@ -6,6 +6,8 @@ import {
   damagedSnapshots,
   expiredInLine,
   Repository,
+  refusedRepairAdvice,
+  requireWhole,
   ResticError,
   tagsOf,
   type RepositoryAccess,
@@ -121,6 +123,7 @@ async function uploadOutput(
  */
 async function lostBackupsAfter({ source, id }: Upload): Promise<string[]> {
   if (!source.wasDamaged) return [];
+  if (source.unrepaired !== undefined) return requireWhole(source.repository, id).then(() => []);
   const damaged = await damagedSnapshots(source.repository);
   if (damaged.some((start) => id.startsWith(start)))
     throw new ResticError('damaged', source.repository.location, 'even the new backup cannot be restored');
@@ -134,22 +137,25 @@ async function confirmAndCleanUp(
   setId: string,
   damaged: readonly string[],
 ): Promise<BackupResult> {
-  const { name: volume, repository, shouldPrune } = source;
+  const { name: volume, repository, shouldPrune, unrepaired } = source;
   const snapshots = await repository.snapshots();
   const backups = backupsIn(snapshots);
   const made = backups.find(({ set }) => set?.id === setId);
   if (made === undefined) throw refusal(`the target does not list the new backup of volume ${volume}`);
   const lostBackups = damaged.filter((start) => backups.some(({ id }) => id.startsWith(start)));
-  const notice = source.wasDamaged
-    ? 'its repository was damaged, so the missing data was uploaded again'
-    : source.notice;
+  const repair =
+    unrepaired === undefined
+      ? 'its repository was damaged, so the missing data was uploaded again'
+      : `this backup is whole, but older ones are damaged, and the target refused the repair. ${refusedRepairAdvice}`;
+  const notice = source.wasDamaged ? repair : source.notice;
   const result: BackupResult = {
     volume,
     backup: { atMs, kind, sizeBytes, addedBytes, pauseMs, sequence: made.sequence },
     ...(notice && { notice }),
     ...(lostBackups.length > 0 && { lostBackups }),
+    ...(unrepaired && { unrepaired }),
   };
-  if (isAppendOnly) return result;
+  if (isAppendOnly || unrepaired !== undefined) return result;
   const expired = lostBackups.length > 0 ? [] : expiredInLine(backups, made, source);
   const unwanted = [...expired, ...abandonedIn(snapshots, writer?.id)];
   try {
