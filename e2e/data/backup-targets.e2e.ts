@@ -14,16 +14,16 @@ import {
   type Target,
 } from '#libs/restic';
 import { expect } from 'chai';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
+import { PassThrough, Readable } from 'node:stream';
 import { restrictS3, s3Policies, startS3, startSftp } from '../harness/backup-targets.js';
-import { run } from '../harness/cluster.js';
+import { eventually, run } from '../harness/cluster.js';
 
 const accessTo = (target: Target) => ({ target, name: 'volumes/data', password: 'right' });
 const open = (target: Target, options?: ResticOptions): Repository =>
@@ -112,6 +112,28 @@ describe('backup targets', () => {
     expect(await damagedSnapshots(repository)).to.deep.equal([id.slice(0, 8)]);
     await repository.forget([id]);
     expect(await findDamage(repository, Infinity)).to.equal(undefined);
+  });
+
+  it('tells the lock of an upload from an exclusive one', async () => {
+    const repository = open(parseTarget(directory));
+    await repository.run(['init']);
+    const stdin = new PassThrough();
+    const upload = repository.backup({ stdin, filename: 'dump' });
+    await eventually('the lock', 120_000, async () =>
+      readdirSync(join(directory, 'volumes/data/locks')).some((name) => name.length === 64),
+    );
+    expect(await repository.locks()).to.deep.equal([{ isExclusive: false }]);
+    stdin.end('data');
+    await upload;
+    // This command locks the repository, and then waits for a password from the pipe.
+    execFileSync('mkfifo', [join(directory, 'pipe')]);
+    const holder = new AbortController();
+    const held = repository.run(['key', 'passwd', '--new-password-file', join(directory, 'pipe')], {
+      signal: holder.signal,
+      silenceMs: 300_000,
+    });
+    cleanUps.push(() => (holder.abort(), held.catch(() => undefined)));
+    await eventually('the exclusive lock', 120_000, async () => (await repository.locks())[0]?.isExclusive);
   });
 
   it('stores over SFTP, and refuses another host key', async () => {

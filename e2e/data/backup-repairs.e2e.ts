@@ -1,0 +1,214 @@
+/**
+ * The leader's daily check, and the node's backups and drills, with real restic and a real bucket. No cluster is needed:
+ * the store is in memory, and a directory stands in for the volume's snapshot.
+ */
+import { supportedFeatures, type BackupJob, type DrillResult } from '#libs/model';
+import { backupRecords, volumeLocations } from '#libs/orchestrator';
+import {
+  backupsIn,
+  backupTargets,
+  parseTarget,
+  readAll,
+  Repository,
+  stateBackups,
+  targetId,
+  type RepositoryAccess,
+  type Target,
+} from '#libs/restic';
+import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { backUp, type BackupDependencies } from '../../apps/agent/src/engine/volume-backups/back-up.js';
+import { drill, type RestoreDependencies } from '../../apps/agent/src/engine/volume-backups/restore.js';
+import type { SelfNode } from '../../apps/manager/src/api/edge/self-node.js';
+import {
+  MemoryStore,
+  smallCluster,
+  testTimeMs,
+  workerId,
+} from '../../apps/manager/src/api/testing/test-api.js';
+import { dueRepository, RepositoryCheckLoop } from '../../apps/manager/src/backup/repository-checks.js';
+import { repositoryFindings, repositoryRecordOf } from '../../apps/manager/src/backup/repository-records.js';
+import { repositoryAccess } from '../../apps/manager/src/backup/target-table.js';
+import { NodeJobs } from '../../apps/manager/src/volume-backups/node-jobs.js';
+import type { BackupOperation } from '../../apps/manager/src/volume-backups/tables.js';
+import type { NodeVolumes } from '../../apps/manager/src/volumes/node-volumes.js';
+import { makeLoopDisk } from '../../libs/images/src/testing/loop-disk.js';
+import { restrictS3, s3Policies, startS3 } from '../harness/backup-targets.js';
+import { eventually } from '../harness/cluster.js';
+import { itForRelease } from '../harness/release-only.js';
+
+const dayMs = 86_400_000;
+const name = 'volumes/data';
+
+describe('checks and repairs of a repository', function () {
+  this.timeout(900_000);
+  const { signal } = new AbortController();
+  const cleanUps: (() => unknown)[] = [];
+  const clock = { nowMs: () => nowMs };
+  let nowMs: number;
+  let directory: string;
+  let store: MemoryStore;
+  const repository = (): Repository => new Repository(repositoryAccess(store.view(), name));
+  const problems = (): string => JSON.stringify(repositoryFindings(store.view()));
+
+  async function open(target: Target, access: 'full' | 'append-only'): Promise<void> {
+    const cluster = await smallCluster();
+    const features = [...supportedFeatures];
+    const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' }];
+    store = new MemoryStore({
+      ...cluster,
+      nodes: cluster.nodes!.map((node) => ({ ...node, description: { ...node.description, features } })),
+      services: [
+        { id: 'db', spec: { Name: 'db', TaskTemplate: { ContainerSpec: { Image: 'db', Mounts } } } } as never,
+      ],
+    });
+    const node = { id: workerId, hostname: 'node-2' };
+    await store.propose([
+      backupTargets.put({ id: targetId, ...target, recoveryKey: 'key' }),
+      stateBackups.put({ id: targetId, requested: 0, answered: 0, access }),
+      volumeLocations.put({ id: 'data/1/db', volume: 'data', slot: 1, service: 'db', node }),
+    ]);
+  }
+
+  /** Backs up a volume with this one file, as the leader and the node do. */
+  async function backUpFile(content: Buffer) {
+    writeFileSync(join(directory, 'volume/file'), content);
+    const view = {
+      name: 'data',
+      directory: join(directory, 'volume'),
+      files: 1,
+      bytes: content.length,
+      diskBytes: content.length,
+    };
+    const node = {
+      stateDir: directory,
+      nowMs: clock.nowMs,
+      lowerWeight: () => undefined,
+      volumes: { get: () => ({ name: 'data', createdAtMs: 1, labels: {} }) },
+      snapshots: {
+        withView: (_: unknown, use: (snapshot: object) => unknown) =>
+          use({ takenAtMs: nowMs++, pauseMs: 0, volumes: [view] }),
+      },
+    } as unknown as BackupDependencies;
+    const ask = ({ body }: { body: BackupJob<RepositoryAccess> }) => backUp(node, body, signal);
+    const jobs = new NodeJobs({ ask } as unknown as NodeVolumes, {} as SelfNode, store);
+    const operation = { volumes: ['data'], isManual: true } as BackupOperation;
+    return (await jobs.backUp(store.view(), operation, nowMs, signal))[0]!;
+  }
+
+  async function readLatest(): Promise<void> {
+    await readAll(repository(), backupsIn(await repository().snapshots()).at(-1)!.id);
+  }
+
+  async function openDirectory(): Promise<void> {
+    mkdirSync(join(directory, 'cluster'));
+    writeFileSync(join(directory, 'cluster/config'), '');
+    await open(parseTarget(directory), 'full');
+  }
+
+  function spoilLargestFile(): void {
+    const packs = join(directory, name, 'data');
+    const [largest = ''] = readdirSync(packs, { recursive: true, encoding: 'utf8' })
+      .map((each) => join(packs, each))
+      .sort((a, b) => statSync(b).size - statSync(a).size);
+    writeFileSync(largest, randomBytes(1_000), { flag: 'r+' });
+  }
+
+  beforeEach(() => {
+    nowMs = testTimeMs;
+    directory = mkdtempSync(join(tmpdir(), 'enxame-repairs-'));
+    mkdirSync(join(directory, 'volume'));
+  });
+  afterEach(async () => {
+    for (const cleanUp of cleanUps.splice(0).reverse()) await cleanUp();
+    rmSync(directory, { recursive: true });
+  });
+
+  it('finds wrong bytes a day later, and uploads the data again with the next backup', async () => {
+    await openDirectory();
+    const content = randomBytes(200_000);
+    const { backup } = await backUpFile(content);
+    await store.propose([
+      backupRecords.put({ id: 'data', target: directory, lastBackup: { ...backup, durationMs: 1 } }),
+    ]);
+    spoilLargestFile();
+    expect(dueRepository(store.view(), nowMs)).to.equal(undefined);
+    nowMs += dayMs;
+    const loop = new RepositoryCheckLoop(store, clock, () => undefined);
+    loop.start();
+    cleanUps.push(() => loop.stop());
+    await eventually('the check', 300_000, async () => repositoryRecordOf(store.view(), name)?.checkedAtMs);
+    expect(problems()).to.contain(
+      'The backups of volume data are damaged: some files have the wrong contents',
+    );
+    expect((await backUpFile(content)).notice).to.contain('uploaded again');
+    expect(problems()).to.equal('[]');
+    await readLatest();
+  });
+
+  it('verifies a backup in a drill that has no room to restore it', async () => {
+    await openDirectory();
+    await backUpFile(randomBytes(20e6));
+    const disk = makeLoopDisk('ext4', 16);
+    cleanUps.push(() => disk.end());
+    const staging = { fill: (_name: string, write: (path: string) => unknown) => write(disk.directory) };
+    const job = {
+      volumes: [{ name: 'data', repository: repositoryAccess(store.view(), name) }],
+      payloads: [],
+    };
+    const run = (): Promise<DrillResult> => drill({ staging } as unknown as RestoreDependencies, job, signal);
+    expect(await run()).to.include({ result: 'restored', wasOnlyRead: true });
+    spoilLargestFile();
+    expect(await run().catch(String)).to.contain('missing or damaged');
+  });
+
+  itForRelease(
+    'goes on after damage in an append-only bucket, and repairs it if it may delete index files',
+    async () => {
+      const s3 = await startS3();
+      cleanUps.push(s3.stop);
+      let policy = s3Policies.appendOnly;
+      const written: string[] = [];
+      const { address, stop } = await restrictS3(s3, (method, path) => {
+        if (method === 'PUT' && path.includes('/data/data/')) written.push(path);
+        return policy(method, path);
+      });
+      cleanUps.push(stop);
+      const target = parseTarget(address, readFileSync(s3.credentialsFile, 'utf8'));
+      await open(target, 'append-only');
+      const content = randomBytes(200_000);
+      await backUpFile(content);
+      // What a lifecycle rule would do.
+      const { AWS_ACCESS_KEY_ID: user, AWS_SECRET_ACCESS_KEY: password } = target.variables;
+      for (const path of written)
+        execFileSync('curl', [
+          '-sf',
+          '--noproxy',
+          '*',
+          '-X',
+          'DELETE',
+          '--aws-sigv4',
+          'aws:amz:us-east-1:s3',
+          '-H',
+          'x-amz-content-sha256: UNSIGNED-PAYLOAD',
+          '-u',
+          `${user}:${password}`,
+          new URL(path, s3.address.slice('s3:'.length)).href,
+        ]);
+      expect(await backUpFile(content).catch(String)).to.contain(
+        'Allow deleting in the directories named "index"',
+      );
+      expect((await backUpFile(randomBytes(200_000))).notice).to.contain('this backup is whole');
+      expect(problems()).to.contain('are damaged');
+      await readLatest();
+      policy = s3Policies.appendOnlyWithIndex;
+      expect((await backUpFile(content)).notice).to.contain('uploaded again');
+      expect(repositoryRecordOf(store.view(), name)?.damage).to.equal(undefined);
+      await readLatest();
+    },
+  );
+});
