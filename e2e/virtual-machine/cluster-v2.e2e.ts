@@ -68,11 +68,6 @@ const steps: Step[] = [
     '$NODE dist/programs/enxame.js dev down --name v2 > /dev/null; find /sys/fs/cgroup -mindepth 1 -type d; nft list tables',
     /^$/,
   ],
-  [
-    'trusts no ctime in a snapshot once the clock has been set',
-    'modprobe fuse; $NODE dist/libs/images/src/testing/clock-jumps/main.js /var/lib/enxame',
-    /^never: read, same epoch\|before the pause: refused, new epoch\|before a read: refused, new epoch$/,
-  ],
 ];
 
 describe('a cluster on cgroup v2 alone', function () {

@@ -1,5 +1,7 @@
-/** `e2e/virtual-machine/cluster-v2.e2e.ts` tests clock jumps, in its own virtual machine. */
 import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { makeLoopDisk } from '../testing/loop-disk.js';
 import { ClockEpochs } from './clock-epochs.js';
 
 describe('the epochs of the clock', () => {
@@ -12,5 +14,23 @@ describe('the epochs of the clock', () => {
     for (days of [13, 13, 13]) ids.push(await epochs.current());
     await epochs.stop();
     expect(ids.map((id) => ids.indexOf(id))).to.deep.equal([0, 0, 2, 2, 4, 5, 5]);
+  });
+
+  it('end when the clock is set, and views then refuse to be read', function () {
+    this.timeout(120_000);
+    const disk = makeLoopDisk('ext4', 50);
+    try {
+      const script = join(import.meta.dirname, '../testing/clock-jumps/main.js');
+      const output = execFileSync('unshare', ['--mount', process.execPath, script, disk.directory], {
+        encoding: 'utf8',
+      });
+      expect(output.trim().split('\n')).to.deep.equal([
+        'never: read, same epoch',
+        'before the pause: refused, new epoch',
+        'before a read: refused, new epoch',
+      ]);
+    } finally {
+      disk.end();
+    }
   });
 });

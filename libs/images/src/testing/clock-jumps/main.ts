@@ -1,17 +1,50 @@
 /**
- * Prints how views react to clock jumps. It sets the machine's clock, so run it only in an emulated machine. The
- * argument is a directory on ext4.
+ * Prints how views react to clock jumps. The argument is a directory on ext4. Run it in a mount namespace of its own,
+ * where it replaces the copier with one that is told of jumps. No namespace has its own wall clock, so a test cannot set it.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { defaultUnpackProgram } from '../../layers/unpack-program.js';
 import { ClockEpochs } from '../../snapshots/clock-epochs.js';
 import { TreeView } from '../../snapshots/tree-view.js';
 
 const folder = mkdtempSync(join(process.argv[2]!, 'clock-'));
 const sh = (script: string): unknown => execFileSync('sh', ['-ec', script], { cwd: folder });
-const jumpBackAndForth = (): unknown => sh('now=$(date +%s); date -s @$((now - 60)); date -s @$((now + 1))');
+const jump = (): unknown => sh('echo >> jumps');
+
+/** Does what timerfd_create(2) promises when the clock is set, each time that the file `jumps` grows. */
+const library = `#include <errno.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+static int of_wall_clock = -1, cancelled_on_set = -1;
+static off_t seen;
+static off_t jumps(void) { struct stat status; stat("${folder}/jumps", &status); return status.st_size; }
+int timerfd_create(clockid_t clock, int flags) {
+  int timer = syscall(SYS_timerfd_create, clock, flags);
+  if (clock == CLOCK_REALTIME) of_wall_clock = timer;
+  return timer;
+}
+int timerfd_settime(int timer, int flags, const struct itimerspec *value, struct itimerspec *old) {
+  if (timer == of_wall_clock && flags == (TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET)) cancelled_on_set = timer, seen = jumps();
+  return syscall(SYS_timerfd_settime, timer, flags, value, old);
+}
+ssize_t read(int file, void *buffer, size_t size) {
+  if (file != cancelled_on_set || jumps() == seen) return syscall(SYS_read, file, buffer, size);
+  seen = jumps();
+  errno = ECANCELED;
+  return -1;
+}`;
+execFileSync('cc', ['-xc', '-shared', '-fPIC', '-o', join(folder, 'jumps.so'), '-'], { input: library });
+writeFileSync(
+  join(folder, 'wrapper'),
+  `#!/bin/sh\nLD_PRELOAD=${folder}/jumps.so exec ${folder}/copier "$@"\n`,
+  { mode: 0o755 },
+);
+sh(`touch jumps; cp '${defaultUnpackProgram()}' copier; mount --bind wrapper '${defaultUnpackProgram()}'`);
 const epochs = new ClockEpochs();
 
 async function isOutdatedAfterJump(when: 'never' | 'before the pause' | 'before a read'): Promise<boolean> {
@@ -20,10 +53,10 @@ async function isOutdatedAfterJump(when: 'never' | 'before the pause' | 'before 
   const view = new TreeView({ what: 'cannot copy', trees, scratch: join(folder, 'scratch'), ...limits });
   try {
     await view.pass('live');
-    if (when === 'before the pause') jumpBackAndForth();
+    if (when === 'before the pause') jump();
     await view.pass('frozen');
     await view.open(await epochs.current());
-    if (when === 'before a read') jumpBackAndForth();
+    if (when === 'before a read') jump();
     try {
       readFileSync(join(folder, 'view/file'));
       return false;
