@@ -160,6 +160,12 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await shows(/^Restored$/);
     await shows('docker volume rm notes_data');
     await press('Close');
+    await press('Copies: notes_data');
+    await shows(/In use: notes_data on node-\d \(\d/, dialog());
+    await shows(/From before the last restore: notes_data-replaced-\d+ on/, dialog());
+    await shows('enxame volume restore notes_data', dialog());
+    await checkAccessibility(page);
+    await press('Close');
     await hasNotes('first', 'third');
     await isRefused('alerts', 'Test: ops', 'admin');
     await isRefused('alerts', 'Add destination', 'admin');

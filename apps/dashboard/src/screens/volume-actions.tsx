@@ -9,6 +9,7 @@ import { ask, askWhenPlanned, type Question } from '../components/dialog.js';
 import { Badge, Command, type State } from '../components/parts.js';
 import { shownPlan, Warnings } from '../components/plan.js';
 import { bytes, relativeTime } from '../format.js';
+import { copiesOf } from './volume-copies.js';
 
 type Operation = Operations['getVolumeOperation']['response'];
 
@@ -21,6 +22,13 @@ export function VolumeActions({ state, hasTarget }: { state: VolumeBackupState; 
   const shared = { needs: 'deployer', rowName: state.volume, refusal } as const;
   return (
     <>
+      <Action
+        needs="viewer"
+        rowName={state.volume}
+        label="Copies"
+        icon="copy"
+        run={() => ask(copiesOf(state.volume))}
+      />
       <Action
         {...shared}
         label="Back up"
@@ -93,14 +101,14 @@ function chooseBackup(volume: string): Question {
 }
 
 async function reviewRestore(volume: string, id: string, as: string | undefined): Promise<Question> {
-  const { node, nodeId, backups, services, warnings } = await api.call('planVolumeRestore', {
+  const { node, backups, services, warnings } = await api.call('planVolumeRestore', {
     body: { volumes: [volume], as, ...(id && { backupIds: [id] }) },
   });
-  // Restore exactly the backups that the dialog shows, even if a newer backup is made meanwhile.
+  // Restore exactly the backups that the dialog shows, even if a newer backup is made meanwhile. The node
+  // is left open, because the volume may move before the restore starts.
   const body = {
     volumes: backups.map((each) => each.volume),
     as,
-    node: nodeId,
     backupIds: backups.map((each) => each.id),
   };
   return {
@@ -169,7 +177,9 @@ function Progress({ started, node }: { started: Operation; node?: string }) {
           ),
         ]}
       />
-      {replacedVolumes.length > 0 && <p>The previous data is kept. To remove it later, run on {node}:</p>}
+      {replacedVolumes.length > 0 && (
+        <p>The previous data is kept. To remove it later, run on {operation.node ?? node}:</p>
+      )}
       {replacedVolumes.map((name) => (
         <Command key={name} text={`docker volume rm ${name}`} />
       ))}

@@ -37,9 +37,12 @@ function LastBackup({ lastBackup, failure, isLate, protection, running }: Volume
 
 function LastDrill({ lastDrill, running }: VolumeBackupState) {
   if (lastDrill === undefined) return <span class="muted">{running === 'drill' ? 'Running…' : 'Never'}</span>;
-  const { at, result, detail } = lastDrill;
+  const { at, result, wasOnlyRead, detail } = lastDrill;
   return (
-    <TwoLines note={drillResults[result] + (detail ? `: ${detail}` : '')} isBad={result === 'failed'}>
+    <TwoLines
+      note={(wasOnlyRead ? 'Verified, not restored' : drillResults[result]) + (detail ? `: ${detail}` : '')}
+      isBad={result === 'failed'}
+    >
       <Time at={at} />
     </TwoLines>
   );
@@ -106,7 +109,7 @@ export function VolumesScreen() {
     );
     const actions: Column<VolumeBackupState> = {
       title: 'Actions',
-      width: 72,
+      width: 104,
       class: 'row-actions',
       cell: (state) => <VolumeActions state={state} hasTarget={live.data?.hasTarget === true} />,
     };

@@ -1,0 +1,60 @@
+/** Where a volume's data is: its copies on the nodes, and its newest good backup. */
+import type { Operations } from '#libs/api-client';
+import { useEffect, useState } from 'preact/hooks';
+import { api } from '../api/session.js';
+import type { Question } from '../components/dialog.js';
+import { Command, Time } from '../components/parts.js';
+import { Warnings } from '../components/plan.js';
+import { bytes } from '../format.js';
+
+type VolumeData = Operations['getVolumeData']['response'];
+
+const roles: Record<VolumeData['copies'][number]['role'], string> = {
+  current: 'In use',
+  'stand-in': 'Written while a task was away from its data',
+  moved: 'From before a move or restore',
+  replaced: 'From before the last restore',
+};
+
+export function copiesOf(volume: string): Question {
+  return {
+    title: `Copies of ${volume}`,
+    text: 'What the nodes and the backup target have now.',
+    field: <Copies volume={volume} />,
+  };
+}
+
+/** Asks once, because the nodes measure the copies and the target is read for each request. */
+function Copies({ volume }: { volume: string }) {
+  const [data, setData] = useState<VolumeData | Error>();
+  useEffect(
+    () => void api.call('getVolumeData', { params: { name: volume } }).then(setData, setData),
+    [volume],
+  );
+  if (data === undefined) return <p class="muted">Asking the nodes and the backup target…</p>;
+  if (data instanceof Error) return <Warnings of={[data.message]} />;
+  const { copies, backup, targetError } = data;
+  return (
+    <>
+      {copies.length === 0 && <p>No node is known to have a copy.</p>}
+      {copies.map(({ name, node, role, isReachable, sizeBytes }) => (
+        <p key={`${name} ${node}`}>
+          <strong>{roles[role]}:</strong> {name} on {node} (
+          {!isReachable ? 'unreachable' : sizeBytes === undefined ? 'size unknown' : bytes(sizeBytes)})
+        </p>
+      ))}
+      {backup === undefined ? (
+        !targetError && <p>It has no backup.</p>
+      ) : (
+        <>
+          <p>
+            <strong>Newest good backup:</strong> <Time at={backup.at} /> ({bytes(backup.sizeBytes)})
+            {backup.image && `, made by ${backup.image}`}
+          </p>
+          <Command text={backup.command} />
+        </>
+      )}
+      <Warnings of={[targetError && `the backup target could not be read: ${targetError}`]} />
+    </>
+  );
+}
