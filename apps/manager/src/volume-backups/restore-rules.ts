@@ -25,6 +25,7 @@ import {
   type NodeReference,
 } from '#libs/orchestrator';
 import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
+import { knownBackup } from './doubts.js';
 import { canJudge, recordOf, type RestorePlan } from './tables.js';
 
 export { parseLimitMs } from '#libs/orchestrator';
@@ -184,7 +185,8 @@ export function checkForLoss(
   const isDoubted = doubt !== undefined && doubt.kind !== 'vanished' && backup.atMs > doubt.good.atMs;
   const ofWriter = all.filter(({ writer }) => writer?.id === backup.writer?.id);
   // A cluster that has made no backup of the volume has not seen the loss.
-  const good = isDoubted ? doubt.good : lastBackup ? undefined : goodBeforeCollapse(ofWriter, backup);
+  const listed = lastBackup ? undefined : goodBeforeCollapse(ofWriter, backup);
+  const good = isDoubted ? doubt.good : listed && knownBackup(listed);
   if (good === undefined) return [];
   const advice = `may lack data. To restore ${describeBackup(good)} instead: ${restoreCommand(volume, good, true)}`;
   if (isChosen) return [`this backup of ${volume} ${advice}`];

@@ -484,6 +484,8 @@ export interface Drill {
   at: string;
   /** `restored`: the files are right, but nothing was started on them */
   result: 'healthy' | 'restored' | 'failed';
+  /** With `restored`: the files were downloaded and verified, but not stored */
+  wasOnlyRead?: boolean;
   /** Why the drill failed or started nothing */
   detail?: string;
 }
