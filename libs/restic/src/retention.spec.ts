@@ -2,7 +2,7 @@ import type { Retention, VolumeBackup } from '#libs/model';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { backupsIn, incompleteTag, tagsOf } from './volume-snapshots.js';
-import { expiredBackups } from './retention.js';
+import { expiredBackups, expiredInSet, type SetMember } from './retention.js';
 
 const sizes = { files: 1, sizeBytes: 1, diskBytes: 1, addedBytes: 1, pauseMs: 1 };
 const backupAt = (atMs: number, more: Partial<VolumeBackup> = {}): VolumeBackup => ({
@@ -75,5 +75,42 @@ describe('the tags of a backup', () => {
       expect(backupsIn([tags, ...others].map((each) => ({ id: '1', tags: each })))).to.deep.equal([backup]);
     });
     fc.assert(property, { seed: 1 });
+  });
+});
+
+describe('the retention of volumes that are backed up together', () => {
+  function expiredWith(first: Partial<SetMember>, oldest: Partial<VolumeBackup> = {}): number[][] {
+    const member = (more: Partial<VolumeBackup>): SetMember => {
+      const backups = [1, 2, 3].map(
+        (atMs) =>
+          ({
+            atMs,
+            kind: 'files',
+            sizeBytes: 10,
+            set: { id: `${atMs}` },
+            ...(atMs === 1 && more),
+          }) as VolumeBackup,
+      );
+      return { backups, made: backups[2]!, keep: [{ last: 1 }] };
+    };
+    return expiredInSet([{ ...member(oldest), ...first }, member({})]).map((each) =>
+      each.map(({ atMs }) => atMs),
+    );
+  }
+
+  it('removes the same instants of both', () => {
+    expect(expiredWith({})).to.deep.equal([
+      [2, 1],
+      [2, 1],
+    ]);
+  });
+
+  it('removes nothing of either if one has collapsed or has another problem', () => {
+    expect(expiredWith({ keepsAllBelowBytes: 11 })).to.deep.equal([[], []]);
+    expect(expiredWith({ keep: [] })).to.deep.equal([[], []]);
+  });
+
+  it('keeps both halves of a backup that is kept for good', () => {
+    expect(expiredWith({}, { isKept: true })).to.deep.equal([[2], [2]]);
   });
 });

@@ -15,6 +15,34 @@ const periodOf = {
   yearly: (atMs) => new Date(atMs).getUTCFullYear(),
 } satisfies Record<keyof Retention, (atMs: number) => number>;
 
+/** One volume of a set that was just backed up together. `keep` is empty if all of its backups must stay. */
+export interface SetMember {
+  backups: readonly VolumeBackup[];
+  made: VolumeBackup;
+  keep: readonly Retention[];
+  keepsAllBelowBytes?: number;
+}
+
+/**
+ * Returns the expired backups of each volume. A database and its log can only be restored together, so whatever keeps
+ * one volume's backups keeps those of the others too.
+ */
+export function expiredInSet(members: readonly SetMember[]): VolumeBackup[][] {
+  const keepsAll = members.some(
+    ({ made, keep, keepsAllBelowBytes = 0 }) => keep.length === 0 || made.sizeBytes < keepsAllBelowBytes,
+  );
+  const keptSets = members.flatMap(({ backups }) =>
+    backups.flatMap(({ isKept, set }) => (isKept && set ? set.id : [])),
+  );
+  return members.map((member) =>
+    keepsAll
+      ? []
+      : expiredInLine(member.backups, member.made, member).filter(
+          ({ set }) => !keptSets.includes(set?.id ?? ''),
+        ),
+  );
+}
+
 /** Returns the backups that expire because of the new backup `made`. Retention applies to each line separately. */
 export function expiredInLine(
   backups: readonly VolumeBackup[],

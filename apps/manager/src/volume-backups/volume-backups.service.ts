@@ -134,6 +134,11 @@ export class VolumeBackupsService {
       if (as === undefined) warnings.push(...restoreWarnings(view, volume, backup));
       backups.push({ volume, backup });
     }
+    const [{ backup: first }] = backups as [(typeof backups)[number]];
+    if (as === undefined && first.set?.volumes.some((name) => !volumes.includes(name)))
+      warnings.push(
+        `to restore all volumes of that instant: enxame volume restore ${first.set.volumes.join(' ')} --at ${new Date(first.atMs).toISOString()}`,
+      );
     if (new Set(backups.map(({ backup }) => backup.atMs)).size > 1)
       warnings.push('these backups were not taken at the same instant');
     const plan: RestorePlan = {

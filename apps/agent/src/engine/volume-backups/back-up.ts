@@ -1,16 +1,25 @@
 /** Backs up volumes of this node, each to its own repository. */
-import { describeError, dumpFileName, EnxameError, type BackupJob, type BackupResult } from '#libs/model';
+import {
+  describeError,
+  dumpFileName,
+  EnxameError,
+  type BackupJob,
+  type BackupResult,
+  type VolumeBackup,
+} from '#libs/model';
 import {
   abandonedIn,
   backupsIn,
   damagedSnapshots,
-  expiredInLine,
+  expiredInSet,
   Repository,
   refusedRepairAdvice,
   requireWhole,
   ResticError,
   tagsOf,
   type RepositoryAccess,
+  type SetMember,
+  type Snapshot,
 } from '#libs/restic';
 import { containerIdOf } from '#libs/rpc';
 import type { ContainerRuntime, ContainerState, LocalVolume } from '#libs/runtime';
@@ -28,6 +37,9 @@ export interface BackupDependencies extends UploadDependencies {
 }
 
 type Job = BackupJob<RepositoryAccess>;
+
+/** A new backup that the target lists. */
+type Confirmed = SetMember & { source: Source; snapshots: Snapshot[]; result: BackupResult };
 
 const refusal = (message: string): EnxameError => new EnxameError('failed-precondition', message);
 
@@ -71,9 +83,11 @@ export async function backUp(
     const manifest = { ...facts, ...source.place, set, isManual, labels, volumeCreatedAtMs, service, image };
     await source.repository.setTags(id, tagsOf({ ...manifest, isAccepted: source.isAccepted }));
   }
+  const confirmed: Confirmed[] = [];
+  for (const upload of uploads) confirmed.push(await confirm(upload, set.id, lost.get(upload.source)!));
+  const expired = expiredInSet(confirmed);
   const results: BackupResult[] = [];
-  for (const upload of uploads)
-    results.push(await confirmAndCleanUp(upload, job, set.id, lost.get(upload.source)!));
+  for (const [index, each] of confirmed.entries()) results.push(await cleanUp(each, expired[index]!, job));
   return results;
 }
 
@@ -131,13 +145,12 @@ async function lostBackupsAfter({ source, id }: Upload): Promise<string[]> {
 }
 
 /** A backup counts only once the target lists it. */
-async function confirmAndCleanUp(
+async function confirm(
   { source, atMs, kind, sizeBytes, addedBytes, pauseMs }: Upload,
-  { writer, isAppendOnly }: Job,
   setId: string,
   damaged: readonly string[],
-): Promise<BackupResult> {
-  const { name: volume, repository, shouldPrune, unrepaired } = source;
+): Promise<Confirmed> {
+  const { name: volume, repository, keepsAllBelowBytes, unrepaired } = source;
   const snapshots = await repository.snapshots();
   const backups = backupsIn(snapshots);
   const made = backups.find(({ set }) => set?.id === setId);
@@ -155,12 +168,20 @@ async function confirmAndCleanUp(
     ...(lostBackups.length > 0 && { lostBackups }),
     ...(unrepaired && { unrepaired }),
   };
-  if (isAppendOnly || unrepaired !== undefined) return result;
-  const expired = lostBackups.length > 0 ? [] : expiredInLine(backups, made, source);
+  const keep = lostBackups.length > 0 || unrepaired !== undefined ? [] : source.keep;
+  return { source, snapshots, result, backups, made, keep, keepsAllBelowBytes };
+}
+
+async function cleanUp(
+  { source: { repository, shouldPrune }, snapshots, result }: Confirmed,
+  expired: readonly VolumeBackup[],
+  { writer, isAppendOnly }: Job,
+): Promise<BackupResult> {
+  if (isAppendOnly || result.unrepaired !== undefined) return result;
   const unwanted = [...expired, ...abandonedIn(snapshots, writer?.id)];
   try {
     await repository.forget(unwanted.map(({ id }) => id));
-    if (shouldPrune && lostBackups.length === 0) await repository.prune();
+    if (shouldPrune && result.lostBackups === undefined) await repository.prune();
     return result;
   } catch (error) {
     return { ...result, cleanupError: describeError(error) };
