@@ -2,7 +2,7 @@
  * The leader's daily check, and the node's backups and drills, with real restic and a real bucket. No cluster is needed:
  * the store is in memory, and a directory stands in for the volume's snapshot.
  */
-import { supportedFeatures, type BackupJob, type DrillResult } from '#libs/model';
+import { supportedFeatures, writerOf, type BackupJob, type DrillResult } from '#libs/model';
 import { backupRecords, volumeLocations } from '#libs/orchestrator';
 import {
   backupsIn,
@@ -10,7 +10,9 @@ import {
   parseTarget,
   readAll,
   Repository,
+  stateBackupOf,
   stateBackups,
+  stateTags,
   targetId,
   type RepositoryAccess,
   type Target,
@@ -21,6 +23,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { backUp, type BackupDependencies } from '../../apps/agent/src/engine/volume-backups/back-up.js';
 import { drill, type RestoreDependencies } from '../../apps/agent/src/engine/volume-backups/restore.js';
 import type { SelfNode } from '../../apps/manager/src/api/edge/self-node.js';
@@ -30,7 +33,11 @@ import {
   testTimeMs,
   workerId,
 } from '../../apps/manager/src/api/testing/test-api.js';
-import { dueRepository, RepositoryCheckLoop } from '../../apps/manager/src/backup/repository-checks.js';
+import {
+  checkRepository,
+  dueRepository,
+  RepositoryCheckLoop,
+} from '../../apps/manager/src/backup/repository-checks.js';
 import { repositoryFindings, repositoryRecordOf } from '../../apps/manager/src/backup/repository-records.js';
 import { repositoryAccess } from '../../apps/manager/src/backup/target-table.js';
 import { NodeJobs } from '../../apps/manager/src/volume-backups/node-jobs.js';
@@ -148,6 +155,45 @@ describe('checks and repairs of a repository', function () {
     expect((await backUpFile(content)).notice).to.contain('uploaded again');
     expect(problems()).to.equal('[]');
     await readLatest();
+  });
+
+  it('does not pass a repository that has lost its snapshots', async () => {
+    await openDirectory();
+    rmSync(join(directory, 'cluster/config'));
+    const access = { ...repositoryAccess(store.view(), 'cluster'), marker: undefined };
+    await new Repository(access).run(['init']);
+    await repository().run(['init']);
+    const lastBackup = {
+      atMs: nowMs,
+      kind: 'files',
+      sizeBytes: 1,
+      addedBytes: 1,
+      pauseMs: 0,
+      durationMs: 1,
+    } as const;
+    await store.propose([
+      backupRecords.put({ id: 'data', target: directory, lastBackup }),
+      stateBackups.patch(stateBackupOf(store.view())!, { last: { atMs: nowMs, fingerprint: '' } }),
+    ]);
+    for (const each of [name, 'cluster'])
+      expect(await checkRepository(store, each, clock)).to.contain('is missing');
+    expect(backupRecords.rows(store.view()).get('data')?.doubt?.kind).to.equal('vanished');
+    expect(problems()).to.contain("the cluster's state and images are damaged");
+    const tags = stateTags({
+      clusterId: 'c',
+      writer: writerOf(store.view().cluster!).id,
+      sequence: 1,
+      ancestors: [],
+      services: 0,
+      images: [],
+    });
+    await new Repository(access).backup({
+      stdin: Readable.from(['state']),
+      filename: 'state',
+      tags,
+      atMs: nowMs,
+    });
+    expect(await checkRepository(store, 'cluster', clock)).to.equal(undefined);
   });
 
   it('verifies a backup in a drill that has no room to restore it', async () => {

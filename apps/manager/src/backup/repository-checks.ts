@@ -4,23 +4,30 @@ import {
   backupLinesFeature,
   describeError,
   managersWithout,
+  writerOf,
   type ClusterStore,
   type ClusterView,
 } from '#libs/model';
 import { servicesMounting } from '#libs/orchestrator';
 import {
+  backupsIn,
   clusterRepository,
+  clusterSnapshotsOf,
   findDamage,
   isNewDamage,
   Repository,
   sharingConnections,
   stateBackupOf,
   whyReadOnly,
+  type Snapshot,
+  type StateSnapshot,
 } from '#libs/restic';
 import { Inject, Injectable } from '@nestjs/common';
 import { clockToken, leaderStoreToken, logToken } from '../api/edge/providers.js';
 import type { Clock } from '../clock.js';
 import { LeaderLoop } from '../leader-loop.js';
+import { requireCluster } from '../swarm/swarm.presenter.js';
+import { noticeVanished } from '../volume-backups/target-survey.js';
 import { activeOperationsOn, backupRecords, recordOf } from '../volume-backups/tables.js';
 import { dayMs } from './daily-backup.js';
 import { repositoryNameOf, repositoryRecordOf, updateRepository } from './repository-records.js';
@@ -52,13 +59,24 @@ export async function checkRepository(
       lostBackups !== undefined &&
       found !== undefined &&
       !(await sharingConnections(() => isNewDamage(repository, found, lostBackups)));
+    // restic's own check passes on a repository that has lost all of its snapshots.
+    const snapshots = await sharingConnections(() => repository.snapshots());
+    const volume = name === clusterRepository ? undefined : name.slice('volumes/'.length);
+    const backups = backupsIn(snapshots);
+    const hasVanished =
+      volume === undefined
+        ? lacksLastState(view, snapshots)
+        : await noticeVanished(store, view, { volume, backups, nowMs: clock.nowMs() });
+    const loss = hasVanished ? 'a backup that this cluster made is missing' : undefined;
     await updateRepository(store, view, name, {
       checkedAtMs: clock.nowMs(),
       checkError: undefined,
-      damage: isReported ? known : found?.description,
+      // A volume's vanished backups have their own finding.
+      damage: (isReported ? known : found?.description) ?? (volume === undefined ? loss : undefined),
       ...(found === undefined && { lostBackups: undefined }),
     });
-    return found?.description;
+    const isEmpty = (volume === undefined ? clusterSnapshotsOf(snapshots).states : backups).length === 0;
+    return found?.description ?? loss ?? (isEmpty ? 'the target has no complete backup' : undefined);
   } catch (error) {
     if (!signal?.aborted)
       await updateRepository(store, view, name, {
@@ -67,6 +85,15 @@ export async function checkRepository(
       });
     throw error;
   }
+}
+
+/** A snapshot's time is that of its upload, which follows the time on record. Version 0.6.0 named no writer. */
+function lacksLastState(view: ClusterView, snapshots: readonly Snapshot[]): boolean {
+  const { last } = stateBackupOf(view) ?? {};
+  const { id } = writerOf(requireCluster(view));
+  const isLast = ({ writer, sequence, atMs }: StateSnapshot): boolean =>
+    (writer === id || sequence === undefined) && atMs >= last!.atMs - 1_000;
+  return last !== undefined && !clusterSnapshotsOf(snapshots).states.some(isLast);
 }
 
 /** Returns the first repository whose check is due. Pure. */

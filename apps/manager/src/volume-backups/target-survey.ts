@@ -10,6 +10,7 @@ import {
   writerOf,
   type ClusterStore,
   type ClusterView,
+  type VolumeBackup,
 } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
@@ -29,16 +30,48 @@ const listEveryMs = 3_600_000;
 
 export async function readTarget(jobs: NodeJobs, view: ClusterView, volume: string): Promise<Listed> {
   try {
-    const backups = await jobs.list(view, volume);
-    const writer = writerOf(requireCluster(view));
-    return {
-      backups,
-      latest: restoreCandidates(backups, { writer }).at(-1),
-      own: ownBackups(backups, writer),
-    };
+    return listedOf(view, await jobs.list(view, volume));
   } catch (error) {
     return { error: describeError(error) };
   }
+}
+
+function listedOf(view: ClusterView, backups: readonly VolumeBackup[]): Listed {
+  const writer = writerOf(requireCluster(view));
+  return { backups, latest: restoreCandidates(backups, { writer }).at(-1), own: ownBackups(backups, writer) };
+}
+
+/** `before` is the view from before the target was read. */
+function storeListing(
+  store: ClusterStore,
+  before: ClusterView,
+  id: string,
+  listed: Listed,
+  nowMs: number,
+): Promise<void> {
+  return proposeInSequence(store, () => {
+    const view = store.view();
+    const [record, target] = [recordOf(view, id), targetOf(view)?.address];
+    // A backup that has ended meanwhile may be missing from this list.
+    if (target === undefined || target !== targetOf(before)?.address) return [];
+    if (record?.version !== recordOf(before, id)?.version) return [];
+    return [changeRecord(view, { id, target, ...afterListing(record, listed, nowMs) })];
+  });
+}
+
+/**
+ * For a list of backups that was read for another purpose. Returns whether it lacks a backup that the cluster has on
+ * record, and stores that, so that the status does not contradict the list until the next survey.
+ */
+export async function noticeVanished(
+  store: ClusterStore,
+  before: ClusterView,
+  { volume, backups, nowMs }: { volume: string; backups: readonly VolumeBackup[]; nowMs: number },
+): Promise<boolean> {
+  const [record, listed] = [recordOf(before, volume), listedOf(before, backups)];
+  if (afterListing(record, listed, nowMs).doubt?.kind !== 'vanished') return false;
+  if (record?.doubt?.kind !== 'vanished') await storeListing(store, before, volume, listed, nowMs);
+  return true;
 }
 
 @Injectable()
@@ -92,14 +125,6 @@ export class TargetSurvey extends LeaderLoop {
 
   async #survey(id: string): Promise<void> {
     const before = this.store.view();
-    const listed = await readTarget(this.jobs, before, id);
-    await proposeInSequence(this.store, () => {
-      const view = this.store.view();
-      const [record, target] = [recordOf(view, id), targetOf(view)?.address];
-      // A backup that has ended meanwhile may be missing from this list.
-      if (target === undefined || target !== targetOf(before)?.address) return [];
-      if (record?.version !== recordOf(before, id)?.version) return [];
-      return [changeRecord(view, { id, target, ...afterListing(record, listed, this.clock.nowMs()) })];
-    });
+    await storeListing(this.store, before, id, await readTarget(this.jobs, before, id), this.clock.nowMs());
   }
 }

@@ -18,6 +18,7 @@ import { checkName } from '../volumes/volume-access.js';
 import { backupStates } from './backup-states.js';
 import { NodeJobs } from './node-jobs.js';
 import { backupOperations } from './tables.js';
+import { noticeVanished } from './target-survey.js';
 import {
   BackupQueryDto,
   RestorePlanDto,
@@ -66,7 +67,12 @@ export class VolumeBackupsController {
   ): Promise<VolumeBackupListDto> {
     const view = this.store.view();
     requireVisible(view, access, name);
-    return { backups: (await this.jobs.list(view, name)).map((backup) => presentBackup(name, backup)) };
+    const backups = await this.jobs.list(view, name);
+    // The list must be readable without a quorum too.
+    void noticeVanished(this.store, view, { volume: name, backups, nowMs: this.clock.nowMs() }).catch(
+      () => undefined,
+    );
+    return { backups: backups.map((backup) => presentBackup(name, backup)) };
   }
 
   @Get('volumes/:name/data')
