@@ -118,7 +118,7 @@ export interface BackupResult {
   notice?: string;
   /** The IDs of older backups that cannot be restored. The new one can. */
   lostBackups?: string[];
-  /** Damage that stays, because the target refused the repair. The new backup is whole. */
+  /** Damage that only the user can repair. The new backup is whole. */
   unrepaired?: string;
 }
 

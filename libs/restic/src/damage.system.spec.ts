@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -32,5 +32,14 @@ describe('a repository with a lost backup', function () {
     expect(await isNewDamage(repository, (await findDamage(repository))!, lost)).to.equal(false);
     removeLargest();
     expect(await isNewDamage(repository, (await findDamage(repository))!, lost)).to.equal(true);
+  });
+
+  it('names a corrupt snapshot file, and does not count it as repaired', async () => {
+    const repository = new Repository({ target: { address, variables: {} }, name: 'r', password: 'key' });
+    const [id = ''] = readdirSync(join(address, 'r/snapshots'));
+    writeFileSync(join(address, 'r/snapshots', id), 'XXXX', { flag: 'r+' });
+    expect(await prepareReupload(repository, (await findDamage(repository))!)).to.contain(
+      `the file of backup ${id.slice(0, 8)}`,
+    );
   });
 });

@@ -13,6 +13,8 @@ export interface Damage {
   brokenPacks: string[];
   /** The index lists data files that the target lacks. `prepareReupload` ends that. */
   hasMissingPacks: boolean;
+  /** A snapshot's own file is corrupt. restic then neither lists nor removes it. */
+  hasCorruptSnapshot?: true;
 }
 
 interface CheckSummary {
@@ -39,9 +41,11 @@ async function check(repository: Repository, readBytesMax: number): Promise<Dama
     if (message.message_type === 'summary') summary = message;
   };
   let [tail, hasMissingPacks] = ['', false];
+  let corrupt: string | undefined;
   const onStderr = (chunk: string): void => {
     tail = tail.slice(-200) + chunk;
     hasMissingPacks ||= /pack [0-9a-f]+: does not exist/.test(tail);
+    corrupt ??= /failed to load snapshot ([0-9a-f]{8}): .*(invalid data|ciphertext)/.exec(tail)?.[1];
   };
   const reading = Number.isFinite(readBytesMax)
     ? `--read-data-subset=${Math.ceil(readBytesMax / 1024)}K`
@@ -57,6 +61,10 @@ async function check(repository: Repository, readBytesMax: number): Promise<Dama
     // restic also counts downloads that failed because the target went away.
     if (errors === 0 || !(error instanceof ResticError && error.kind === 'failed')) throw error;
     const brokenPacks = broken ?? [];
+    if (corrupt !== undefined) {
+      const description = `the file of backup ${corrupt} in ${repository.location}/snapshots is corrupt. Put a good copy back, or delete it there`;
+      return { description, brokenPacks, hasMissingPacks, hasCorruptSnapshot: true };
+    }
     const description =
       brokenPacks.length > 0 ? 'some files have the wrong contents' : 'some files are missing';
     return { description, brokenPacks, hasMissingPacks };
@@ -65,33 +73,34 @@ async function check(repository: Repository, readBytesMax: number): Promise<Dama
 
 /**
  * Takes what is missing or broken out of the index. Until then, restic believes that the target has it, and does not upload it again.
- * Returns false if the target refuses that. New backups may then refer to the damage, so each must pass `requireWhole`.
+ * Returns a description of the damage that only the user can repair, if any. A new backup must then pass `requireWhole`.
  */
-export async function prepareReupload(repository: Repository, damage: Damage): Promise<boolean> {
+export async function prepareReupload(repository: Repository, damage: Damage): Promise<string | undefined> {
   try {
     await repair(repository, damage);
-    return true;
+    return damage.hasCorruptSnapshot && damage.description;
   } catch (error) {
     const isRefused =
       error instanceof ResticError &&
       (error.kind === 'denied' ||
         (error.kind === 'failed' && /Remove\(|failed to remove/.test(error.message)));
     if (!isRefused) throw error;
-    return false;
+    return `${damage.description}, and the target refused the repair. Allow deleting in the directories named "index", which hold no data, or set a new, empty target`;
   }
 }
 
-export const refusedRepairAdvice =
-  'Allow deleting in the directories named "index", which hold no data, or set a new, empty target';
-
 /** Throws unless a new snapshot in a repository that could not be repaired can be read completely. */
-export async function requireWhole(repository: Repository, snapshot: string): Promise<void> {
+export async function requireWhole(
+  repository: Repository,
+  snapshot: string,
+  unrepaired: string,
+): Promise<void> {
   await readAll(repository, snapshot).catch((error: unknown) => {
     if (!(error instanceof ResticError && error.kind === 'damaged')) throw error;
     throw new ResticError(
       'damaged',
       repository.location,
-      `the new backup needs that data, and the target refused the repair. ${refusedRepairAdvice}`,
+      `even the new backup cannot be restored: ${unrepaired}`,
     );
   });
 }
@@ -121,7 +130,7 @@ export async function isNewDamage(
   damage: Damage,
   lost: readonly string[],
 ): Promise<boolean> {
-  if (damage.hasMissingPacks || damage.brokenPacks.length > 0) return true;
+  if (damage.hasCorruptSnapshot || damage.hasMissingPacks || damage.brokenPacks.length > 0) return true;
   const incomplete = (await repository.snapshots([incompleteTag])).map(({ id }) => id.slice(0, 8));
   return (await damagedSnapshots(repository)).some((id) => !lost.includes(id) && !incomplete.includes(id));
 }

@@ -8,13 +8,7 @@ import {
   type Draft,
 } from '#libs/model';
 import { servicesMounting } from '#libs/orchestrator';
-import {
-  clusterRepository,
-  refusedRepairAdvice,
-  repositoryRecords,
-  stateBackupOf,
-  type RepositoryRecord,
-} from '#libs/restic';
+import { clusterRepository, repositoryRecords, stateBackupOf, type RepositoryRecord } from '#libs/restic';
 import { about, advice, problem, type Found, type Identified } from '#libs/status';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
 import { targetOf } from './target-table.js';
@@ -108,10 +102,7 @@ function problemOf(
         `The backups of ${subject} are damaged: ${damage}.`,
         `${volume === undefined ? 'enxame backup now' : `enxame volume backup ${volume}`}   # uploads the missing data again`,
       ),
-      details: [
-        'Check that no lifecycle rule expires current objects in the bucket.',
-        ...(isAppendOnly ? [`An append-only target may refuse the repair. ${refusedRepairAdvice}.`] : []),
-      ],
+      details: ['Check that no lifecycle rule expires current objects in the bucket.'],
     };
   if (lostBackups !== undefined)
     return {

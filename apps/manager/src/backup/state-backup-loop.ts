@@ -157,8 +157,8 @@ export class StateBackupLoop extends LeaderLoop {
     const { id: writer, ancestors, host } = writerOf(cluster, this.config.nodeName);
     const isSuspect = repositoryRecordOf(view, clusterRepository)?.damage !== undefined;
     const damage = await findDamage(repository, isSuspect ? Infinity : 0);
-    const isRepaired = damage !== undefined && (await prepareReupload(repository, damage));
-    const damaged = isRepaired ? await damagedSnapshots(repository) : [];
+    const unrepaired = damage && (await prepareReupload(repository, damage));
+    const damaged = damage && !unrepaired ? await damagedSnapshots(repository) : [];
     const { states, images: stored } = clusterSnapshotsOf(await repository.snapshots());
     const common = { clusterId: cluster.id, writer };
     const { images, failures } = await backUpImages({
@@ -180,9 +180,9 @@ export class StateBackupLoop extends LeaderLoop {
     });
     const force = damage !== undefined;
     const { id } = await repository.backup({ stdin: Readable.from(lines), filename: stateFile, tags, force });
-    if (damage !== undefined && !isRepaired) {
-      for (const each of [id, ...images]) await requireWhole(repository, each);
-      return { failures, lostBackups: [], unrepaired: damage.description };
+    if (unrepaired !== undefined) {
+      for (const each of [id, ...images]) await requireWhole(repository, each, unrepaired);
+      return { failures, lostBackups: [], unrepaired };
     }
     const lostBackups = damage === undefined ? [] : await damagedSnapshots(repository);
     if ([id, ...images].some((each) => lostBackups.includes(each.slice(0, 8))))

@@ -32,6 +32,7 @@ import {
   withIds,
 } from './restore-rules.js';
 import { retentionOf } from './retention-rule.js';
+import { testTimeMs } from '../api/testing/test-api.js';
 import { planForgottenRecords } from './forgotten-records.js';
 import { changeRepository } from '../backup/repository-records.js';
 import { roomAdvice } from './room-advice.js';
@@ -537,6 +538,8 @@ describe('volume backups with API tokens', () => {
   let api: TokenApi;
   before(async () => {
     api = await new TokenApi().start();
+    // The store dates its rows by the test's time, and the leader deletes old records of volumes that do not exist.
+    api.clockAheadMs = testTimeMs - Date.now();
     const lastDrill = { atMs: 0, result: 'failed', detail: 'exited\nhunter2' } as const;
     await api.local.store.propose([
       putTarget(),

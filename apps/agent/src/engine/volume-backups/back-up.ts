@@ -13,7 +13,6 @@ import {
   damagedSnapshots,
   expiredInSet,
   Repository,
-  refusedRepairAdvice,
   requireWhole,
   ResticError,
   tagsOf,
@@ -137,7 +136,8 @@ async function uploadOutput(
  */
 async function lostBackupsAfter({ source, id }: Upload): Promise<string[]> {
   if (!source.wasDamaged) return [];
-  if (source.unrepaired !== undefined) return requireWhole(source.repository, id).then(() => []);
+  if (source.unrepaired !== undefined)
+    return requireWhole(source.repository, id, source.unrepaired).then(() => []);
   const damaged = await damagedSnapshots(source.repository);
   if (damaged.some((start) => id.startsWith(start)))
     throw new ResticError('damaged', source.repository.location, 'even the new backup cannot be restored');
@@ -159,7 +159,7 @@ async function confirm(
   const repair =
     unrepaired === undefined
       ? 'its repository was damaged, so the missing data was uploaded again'
-      : `this backup is whole, but older ones are damaged, and the target refused the repair. ${refusedRepairAdvice}`;
+      : `this backup is whole, but older ones are damaged: ${unrepaired}`;
   const notice = source.wasDamaged ? repair : source.notice;
   const result: BackupResult = {
     volume,

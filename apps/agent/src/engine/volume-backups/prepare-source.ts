@@ -19,7 +19,7 @@ export type Source = Wanted &
     /** For `repository.backup`. */
     uploadOptions: { tags: string[]; force: boolean };
     wasDamaged: boolean;
-    /** The damage that the target does not allow to be repaired. */
+    /** Damage that only the user can repair. */
     unrepaired: string | undefined;
     isShared: boolean;
   };
@@ -59,7 +59,7 @@ export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Pr
   const hasBrokenLock = await clearLocks(repository, isShared(situation), mayBeLocked);
   // A backup refers to the data of earlier ones, so it is only as good as the repository.
   const damage = await findDamage(repository, isSuspect ? Infinity : 0);
-  const isUnrepaired = damage !== undefined && !(await prepareReupload(repository, damage));
+  const unrepaired = damage && (await prepareReupload(repository, damage));
   const tags = job.writer === undefined ? [incompleteTag] : [incompleteTag, writerTag(writer.id)];
   return {
     ...wanted,
@@ -67,7 +67,7 @@ export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Pr
     notice,
     uploadOptions: { tags, force: damage !== undefined },
     wasDamaged: damage !== undefined,
-    unrepaired: isUnrepaired ? damage.description : undefined,
+    unrepaired,
     isShared: isShared(situation) || hasBrokenLock,
     shouldPrune: wanted.shouldPrune && !hasBrokenLock,
   };
