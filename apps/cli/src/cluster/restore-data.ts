@@ -9,6 +9,8 @@ import { throughOutage } from '../through-outage.js';
 const pollMs = 500;
 const servicesWaitMs = 300_000;
 const failuresMax = 3;
+/** The time for which a rolling update monitors a new task by default. */
+const steadyMs = 5_000;
 
 export async function restoreImage(
   api: ApiClient,
@@ -90,12 +92,37 @@ interface ShownTask {
 /** Returns the IDs of the services that keep failing or are still not running after five minutes. */
 export async function waitForServices(api: ApiClient, isOld: (taskId: string) => boolean): Promise<string[]> {
   const untilMs = performance.now() + servicesWaitMs;
+  const seenRunningMs = new Map<string, number>();
   for (;;) {
     await sleep(2 * pollMs);
     const tasks = await throughOutage(() => api.json<ShownTask[]>('GET', '/tasks'));
-    const { down, isFinal } = judgeServices(tasks.filter(({ ID }) => !isOld(ID)));
+    const { down, isFinal } = judgeServices(
+      onceSteady(
+        tasks.filter(({ ID }) => !isOld(ID)),
+        seenRunningMs,
+        performance.now(),
+      ),
+    );
     if (isFinal || performance.now() > untilMs) return down;
   }
+}
+
+/**
+ * Counts a task as starting until it has run for a while, because a program that cannot read the restored files often
+ * exits a moment later. Adds to `seenRunningMs` when each task was first seen running.
+ */
+export function onceSteady(
+  tasks: readonly ShownTask[],
+  seenRunningMs: Map<string, number>,
+  nowMs: number,
+): ShownTask[] {
+  return tasks.map((task) => {
+    if (task.Status.State !== 'running') return task;
+    if (!seenRunningMs.has(task.ID)) seenRunningMs.set(task.ID, nowMs);
+    return nowMs - seenRunningMs.get(task.ID)! >= steadyMs
+      ? task
+      : { ...task, Status: { State: 'starting' } };
+  });
 }
 
 export function judgeServices(tasks: readonly ShownTask[]): { down: string[]; isFinal: boolean } {

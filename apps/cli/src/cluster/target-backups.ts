@@ -1,6 +1,6 @@
 /** Finds and reads a backup of the cluster at a target, without a cluster. */
 import { formatBytes, type ClusterView, type VolumeBackup } from '#libs/model';
-import { fixedVolumesOf, servicesMounting } from '#libs/orchestrator';
+import { fixedVolumesOf, restoreWarnings, servicesMounting } from '#libs/orchestrator';
 import {
   backupsIn,
   clusterRepository,
@@ -110,7 +110,9 @@ export async function findVolumeBackup(
     ...fixedVolumesOf(spec.TaskTemplate).keys(),
   ]);
   for (const name of set?.volumes ?? mounted) await list(name);
-  return chooseForCluster(volume, listed, choice);
+  const chosen = chooseForCluster(volume, listed, choice);
+  if (chosen?.backup.kind === 'files') chosen.warnings.push(...restoreWarnings(view, volume, chosen.backup));
+  return chosen;
 }
 
 export async function readState(repository: Repository, { id }: StateSnapshot): Promise<Buffer> {

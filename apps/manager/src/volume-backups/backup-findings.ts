@@ -114,7 +114,9 @@ function* ofScheduled(
     yield [
       'backup-pending',
       advice(
-        `Volume ${volume} has no backup yet. The first one is due or running.`,
+        record?.lastRestore && record.lastBackup
+          ? `Volume ${volume} has not been backed up since its restore. A backup is due or running.`
+          : `Volume ${volume} has no backup yet. The first one is due or running.`,
         `enxame volume backups ${volume}`,
       ),
     ];

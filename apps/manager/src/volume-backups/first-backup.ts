@@ -30,7 +30,13 @@ export function unprotectedSinceMs(
   if (dataNodesOf(view, volume).length === 0 || isLostVolume(view, volume)) return undefined;
   const record = recordOf(view, volume);
   const madeAtMs = record?.lastBackup?.atMs;
-  const times = [firstUsedAtMs(view, volume), sinceMs, targetOf(view)?.updatedAtMs ?? 0];
+  // Until the next backup, a restore after a total loss would bring back the data that the user has just replaced.
+  const { atMs: restoredAtMs = 0, isOfLatest } = record?.lastRestore ?? {};
+  const times = [
+    Math.max(firstUsedAtMs(view, volume), isOfLatest ? 0 : restoredAtMs),
+    sinceMs,
+    targetOf(view)?.updatedAtMs ?? 0,
+  ];
   // A time in the future comes from a clock that has been set back since.
   const [usedSinceMs = 0, ...changedAtMs] = times.map((atMs) => (atMs > nowMs ? 0 : atMs));
   const isProtected =

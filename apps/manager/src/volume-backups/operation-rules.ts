@@ -1,6 +1,6 @@
 /** Which operations may start, and what is stored when one starts and ends. Pure. */
 import { isTerminal, type Change, type ClusterView } from '#libs/model';
-import { isLostVolume, lostVolumes, servicesMounting } from '#libs/orchestrator';
+import { isLostVolume, latestOf, lostVolumes, servicesMounting } from '#libs/orchestrator';
 import { dataNodesOf } from './backup-sources.js';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
 import { requireTarget, targetOf } from '../backup/target-table.js';
@@ -214,7 +214,14 @@ export function planRestored(
     if (into !== id) return [];
     const replacedVolume = replacedVolumes.find((name) => name.replace(/-replaced-\d+$/, '') === id);
     const { moment } = recordOf(view, id)?.lastRestore ?? {};
-    const lastRestore = { atMs: nowMs, node, moment, ...(formerNode ? { formerNode } : { replacedVolume }) };
+    const isOfLatest = backup !== undefined && backup.atMs === latestOf(recordOf(view, id))?.atMs;
+    const lastRestore = {
+      atMs: nowMs,
+      node,
+      moment,
+      ...(isOfLatest && { isOfLatest }),
+      ...(formerNode ? { formerNode } : { replacedVolume }),
+    };
     return [
       changeRecord(view, {
         id,

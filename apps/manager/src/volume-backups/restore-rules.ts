@@ -4,7 +4,6 @@ import {
   formatBytes,
   invalidArgument,
   isCommandRun,
-  stackLabel,
   satisfiesConstraints,
   type ClusterView,
   type Node,
@@ -151,27 +150,6 @@ export function withIds(
   );
 }
 
-/** Returns warnings about why this backup may not be what the user wants to restore. */
-export function restoreWarnings(view: ClusterView, volume: string, backup: VolumeBackup): string[] {
-  const made = backup.image?.reference;
-  const services = servicesOf(view, [volume]);
-  const writer = services.find(({ spec }) => spec.Name === backup.service);
-  const others = (writer ? [writer] : services).flatMap(({ spec }) => {
-    const image = spec.TaskTemplate.ContainerSpec?.Image ?? '';
-    if (made === undefined || isSameImage(made, image)) return [];
-    const fix =
-      spec.Labels?.[stackLabel] === undefined
-        ? `docker service update --image ${made} ${spec.Name}`
-        : `set "image: ${made}" in the Compose file, and deploy again`;
-    return `the backup of ${volume} was made by image ${made}, but service ${spec.Name} now runs ${image}. If that cannot read the files, go back to the image: ${fix}`;
-  });
-  if (backup.excluded !== undefined)
-    others.push(
-      `this backup of ${volume} leaves out ${backup.excluded.join(', ')}, so the restored volume will not have that`,
-    );
-  return others;
-}
-
 /**
  * Returns a warning if the backup was made after the volume had lost its data. Throws instead unless the user has chosen
  * that backup, because restoring the loss is no success. `all` are the volume's backups.
@@ -194,16 +172,6 @@ export function checkForLoss(
     `the latest backup of ${volume} (${formatBytes(backup.sizeBytes)}) ${advice}. To restore the latest all the same, add --id ${backup.id.slice(0, 8)}`,
   );
 }
-
-/** Compares the digests if both names have one, and otherwise the names. */
-function isSameImage(a: string, b: string): boolean {
-  const [first, second] = [a, b].map((image) => image.replace(/^[^@]*/, withTag).split('@'));
-  const part = first![1] && second![1] ? 1 : 0;
-  return first![part] === second![part];
-}
-
-const withTag = (name: string): string =>
-  name.replace(/^docker\.io\/(library\/)?/, '') + (/:[^/]+$/.test(name) ? '' : ':latest');
 
 const byHand = (volume: string): string =>
   `"enxame volume ls" lists all earlier data as ${volume}-replaced-TIME, which you can export and import`;

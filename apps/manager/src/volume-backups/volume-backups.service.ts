@@ -12,7 +12,7 @@ import {
   type IdSource,
   type VolumeBackup,
 } from '#libs/model';
-import { operationOn, referenceTo } from '#libs/orchestrator';
+import { operationOn, referenceTo, restoreWarnings } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import type { ActionPlanDto } from '../api/action-plan.dto.js';
 import { proposeInSequence } from '../api/edge/in-sequence.js';
@@ -35,7 +35,6 @@ import {
   parseLimitMs,
   planUndo,
   requireUsable,
-  restoreWarnings,
   withIds,
 } from './restore-rules.js';
 import { activeOperationsOn, backupOperations, type BackupOperation, type RestorePlan } from './tables.js';

@@ -9,7 +9,7 @@ import {
   type ServiceSpec,
   type VolumeBackup,
 } from '#libs/model';
-import { formatInstant, referenceTo, replicaNodes, volumeHomes } from '#libs/orchestrator';
+import { formatInstant, referenceTo, replicaNodes, volumeHomes, restoreWarnings } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
 import { World } from '../leader/testing/world.js';
@@ -21,18 +21,16 @@ import { sourceNodeOf } from './backup-sources.js';
 import { backupStates, protectionOf } from './backup-states.js';
 import { afterListing } from './doubts.js';
 import { exclusionsOf } from './exclusions.js';
-import { planEnd, planStart, startable, type Outcome } from './operation-rules.js';
+import { planEnd, planRestored, planStart, startable, type Outcome } from './operation-rules.js';
 import {
   checkForLoss,
   checkRestore,
   chooseNode,
   parseLimitMs,
   restorePlanAtStart,
-  restoreWarnings,
   withIds,
 } from './restore-rules.js';
 import { retentionOf } from './retention-rule.js';
-import { testTimeMs } from '../api/testing/test-api.js';
 import { planForgottenRecords } from './forgotten-records.js';
 import { changeRepository } from '../backup/repository-records.js';
 import { roomAdvice } from './room-advice.js';
@@ -359,6 +357,27 @@ describe('volume backups on the leader', () => {
     expect([forgottenAfter(89), forgottenAfter(91)]).to.deep.equal([[], ['gone', 'volumes/gone']]);
   });
 
+  it('backs up at once after a restore or an undo, unless the latest backup was restored', () => {
+    deploy({ 'enxame.backup': '@every 24h', 'enxame.backup.drill': 'off' });
+    finish();
+    const latest = recordOf(world.view, 'data')!.lastBackup!;
+    const dueAfter = (choice: object): string[] => {
+      pass(60_000);
+      const backups = [{ volume: 'data', into: 'data', backupId: 'id', at: '', ...choice }];
+      const restore = { node: sourceNodeOf(world.view, ['data']), backups };
+      world.commit(planRestored(world.view, { restore }, {}, { target: '/backups', nowMs: world.nowMs }));
+      pass(60_000);
+      return requested();
+    };
+    expect(dueAfter({ backup: latest })).to.deep.equal([]);
+    expect(dueAfter({ backup: { ...latest, atMs: 1 } })).to.deep.equal(['backup data']);
+    finish();
+    expect(dueAfter({ fromVolume: 'data-replaced-1' })).to.deep.equal(['backup data']);
+    finish();
+    pass(hourMs);
+    expect([requested(), findings()]).to.deep.equal([[], []]);
+  });
+
   it('calls a target that cannot be read a problem, and removes nothing meanwhile', () => {
     deploy(hourly);
     finish();
@@ -538,12 +557,18 @@ describe('volume backups with API tokens', () => {
   let api: TokenApi;
   before(async () => {
     api = await new TokenApi().start();
-    // The store dates its rows by the test's time, and the leader deletes old records of volumes that do not exist.
-    api.clockAheadMs = testTimeMs - Date.now();
     const lastDrill = { atMs: 0, result: 'failed', detail: 'exited\nhunter2' } as const;
     await api.local.store.propose([
       putTarget(),
-      ...['shop_data', 'blog_data'].map((id) => backupRecords.put({ id, target: '/backups', lastDrill })),
+      ...['shop_data', 'blog_data'].flatMap((id) => [
+        backupRecords.put({ id, target: '/backups', lastDrill }),
+        volumeHomes.put({
+          id,
+          pinnedBy: [],
+          hasData: true,
+          node: { id: 'gone' as NodeId, hostname: 'gone' },
+        }),
+      ]),
     ]);
   });
   after(() => api.close());

@@ -51,6 +51,8 @@ export interface BackupRecord extends ObjectMeta {
     node: NodeReference;
     replacedVolume?: string;
     formerNode?: NodeReference;
+    /** It restored the latest backup, so the volume needs no new one. */
+    isOfLatest?: true;
     /** Volumes have the same value if their earlier data is from the same instant. */
     moment?: string;
     /** A swap has begun, and the node has not confirmed it. The other fields may describe the restore before. */

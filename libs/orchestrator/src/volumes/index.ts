@@ -10,6 +10,7 @@ export { isLostVolume, lostVolumes, planFound } from './lost-volumes.js';
 export { planVolumeHomes } from './record-homes.js';
 export { servicesAffectedBy, servicesMounting } from './volume-users.js';
 export { dataMountsOf, fixedVolumesOf, hasTemplatedMounts } from '../task-data.js';
+export { restoreWarnings } from './restore-warnings.js';
 export * from './locks.js';
 export * from './backup-records.js';
 export * from './volume-data.js';
