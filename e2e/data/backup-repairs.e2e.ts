@@ -66,12 +66,12 @@ describe('checks and repairs of a repository', function () {
     const cluster = await smallCluster();
     const features = [...supportedFeatures];
     const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' }];
+    const taskTemplate = { ContainerSpec: { Image: 'db', Mounts } };
     store = new MemoryStore({
       ...cluster,
       nodes: cluster.nodes!.map((node) => ({ ...node, description: { ...node.description, features } })),
-      services: [
-        { id: 'db', spec: { Name: 'db', TaskTemplate: { ContainerSpec: { Image: 'db', Mounts } } } } as never,
-      ],
+      services: [{ id: 'db', revisionId: 'db-1', spec: { Name: 'db', TaskTemplate: taskTemplate } } as never],
+      revisions: [{ id: 'db-1', serviceId: 'db', taskTemplate } as never],
     });
     const node = { id: workerId, hostname: 'node-2' };
     await store.propose([
@@ -145,6 +145,7 @@ describe('checks and repairs of a repository', function () {
     spoilLargestFile();
     expect(dueRepository(store.view(), nowMs)).to.equal(undefined);
     nowMs += dayMs;
+    expect(dueRepository(store.view(), nowMs)).to.equal(name);
     const loop = new RepositoryCheckLoop(store, clock, () => undefined);
     loop.start();
     cleanUps.push(() => loop.stop());
@@ -157,7 +158,7 @@ describe('checks and repairs of a repository', function () {
     await readLatest();
   });
 
-  it('does not pass a repository that has lost its snapshots', async () => {
+  itForRelease('does not pass a repository that has lost its snapshots', async () => {
     await openDirectory();
     rmSync(join(directory, 'cluster/config'));
     const access = { ...repositoryAccess(store.view(), 'cluster'), marker: undefined };

@@ -84,7 +84,10 @@ describe('backups of a volume', function () {
     await cluster.docker(['service', 'rm', 'report']);
   });
 
+  let newestId = '';
+
   it('restores an earlier backup, and keeps the replaced data', async () => {
+    newestId = (await db.backups()).at(-1)!.id;
     const restore = `volume restore data --at ${first.at.replace(/\.\d+/, '')}`;
     expect(await db.refused(restore)).to.contain('--yes');
     const [replaced = ''] = /data-replaced-\d+/.exec(await db.enxame(`${restore} --yes`)) ?? [];
@@ -96,6 +99,8 @@ describe('backups of a volume', function () {
     expect(existsSync(join(await db.pathOf(replaced), 'db/PG_VERSION'))).to.equal(true);
     expect(statSync(await db.pathOf('data')).uid).to.equal(999);
     expect(await python('print(os.getxattr(volume, "user.note"))')).to.equal("b'kept'\n");
+    // This replaces the backup that is now due, which would otherwise run during the next steps.
+    await db.enxame('volume backup data');
   });
 
   it('can be restored with restic alone', async () => {
@@ -110,7 +115,9 @@ describe('backups of a volume', function () {
     await eventually('the offer to restore', 60_000, async () =>
       /restore the backup of .*: enxame volume restore data/.test((await db.tryEnxame('why db')).stdout),
     );
-    expect(await db.enxame('volume restore data --yes')).to.contain('Restored data on node-3');
+    expect(await db.enxame(`volume restore data --id ${newestId} --yes`)).to.contain(
+      'Restored data on node-3',
+    );
     const read = (): Promise<string> =>
       db.clientOn(3).query('select count(*), (select id from later) from rows');
     expect(await eventually('the port', 30_000, () => read().catch(() => undefined))).to.equal(
@@ -122,6 +129,7 @@ describe('backups of a volume', function () {
     const orders = randomBytes(2_000_000);
     const file = async (name: string): Promise<string> => join(await db.pathOf('notes', 3), name);
     let goodId = '';
+    let emptiedId = '';
 
     before(async () => {
       await loadBusybox(cluster, 3);
@@ -154,6 +162,8 @@ describe('backups of a volume', function () {
       expect(backups.map(({ sizeBytes }) => sizeBytes)).to.deep.equal([orders.length + 1, 1]);
       goodId = backups[0]!.id.slice(0, 8);
       expect(await status()).to.contain(`enxame volume restore notes --id ${goodId}`);
+      emptiedId = backups[1]!.id.slice(0, 8);
+      expect(await db.refused('volume restore notes --yes')).to.contain(`add --id ${emptiedId}`);
     });
 
     it('extracts one file from a backup, and keeps a backup permanently', async () => {
@@ -170,18 +180,21 @@ describe('backups of a volume', function () {
     it("gets its data back by the backup's ID, which resolves the problem", async () => {
       await db.enxame(`volume restore notes --id ${goodId} --yes`);
       expect(readFileSync(await file('orders')).equals(orders)).to.equal(true);
+      expect(await db.state('notes')).not.to.have.property('doubt');
+      await db.enxame('volume backup notes');
       expect(await db.state('notes')).to.include({ protection: 'protected' });
     });
 
     it('fails a restore that the service cannot read, and undoes it', async () => {
       writeFileSync(await file('later'), 'in no backup');
-      const error = await db.refused('volume restore notes --yes');
+      const error = await db.refused(`volume restore notes --id ${emptiedId} --yes`);
       expect(error).to.match(
         /a task is not running: .*\b7\b.*To undo the restore: enxame volume restore notes --undo/,
       );
       await db.enxame('volume restore notes --undo --yes');
       expect(readdirSync(await db.pathOf('notes', 3)).sort()).to.deep.equal(['format', 'later', 'orders']);
       expect(statSync(await file('later')).nlink).to.equal(1);
+      await db.enxame('volume backup notes');
     });
 
     it('notices that the target has lost its backups', async () => {
