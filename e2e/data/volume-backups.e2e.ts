@@ -173,6 +173,7 @@ describe('backups of a volume', function () {
       );
       expect(existsSync(saved)).to.equal(false);
       goodId = /Its ID is now (\w+)/.exec(await db.enxame(`volume keep notes ${goodId}`))![1]!;
+      expect(await status()).to.contain(`enxame volume restore notes --id ${goodId}`);
       await db.enxame(`volume get notes orders --id ${goodId} -o ${saved}`);
       expect(readFileSync(saved).equals(orders)).to.equal(true);
     });

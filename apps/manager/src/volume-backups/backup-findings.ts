@@ -149,7 +149,7 @@ export function describeDoubt(
   const good = describeBackup(record.doubt.good);
   return {
     replaced: `Volume ${volume} was created after ${good}, so it may lack that data.`,
-    collapsed: `Volume ${volume} may have lost data: its latest backup has ${formatBytes(record.lastBackup?.sizeBytes ?? 0)}, much less than ${good}.`,
+    collapsed: `Volume ${volume} may have lost data: its latest backup has ${formatBytes((record.lastBackup ?? record.listing?.latest)?.sizeBytes ?? 0)}, much less than ${good}.`,
     vanished: `The backup target has lost backups of volume ${volume}, among them ${good}.`,
   }[record.doubt.kind];
 }

@@ -114,3 +114,19 @@ describe('doubts about the backups of a volume', () => {
     ]);
   });
 });
+
+describe('the first list of backups after the target was set again', () => {
+  function doubtAfter(last: Partial<VolumeBackup>): unknown {
+    const own = [{ sizeBytes: 20e6 }, last].map(
+      (more, atMs) => ({ id: `${atMs}`, atMs, kind: 'files', ...more }) as VolumeBackup,
+    );
+    const { doubt } = afterListing(undefined, { backups: own, own, latest: own[1] }, 2);
+    return doubt && [doubt.kind, doubt.good.id];
+  }
+
+  it('finds a collapse again, unless the user had accepted it', () => {
+    expect(doubtAfter({ sizeBytes: 0 })).to.deep.equal(['collapsed', '0']);
+    expect(doubtAfter({ sizeBytes: 0, isAccepted: true })).to.equal(undefined);
+    expect(doubtAfter({ sizeBytes: 15e6 })).to.equal(undefined);
+  });
+});

@@ -3,7 +3,13 @@
  * record's changed fields. Pure.
  */
 import type { TransferFacts, VolumeBackup } from '#libs/model';
-import { collapseLimitOf, latestOf, type BackupRecord, type KnownBackup } from '#libs/orchestrator';
+import {
+  collapseLimitOf,
+  goodBeforeCollapse,
+  latestOf,
+  type BackupRecord,
+  type KnownBackup,
+} from '#libs/orchestrator';
 
 export { collapseLimitOf };
 
@@ -59,6 +65,11 @@ export function afterListing(record: Knowledge | undefined, listed: Listed, nowM
   if (doubt?.kind === 'vanished') return { listing, doubt: good ? undefined : doubt };
   if (doubt !== undefined)
     return { listing, doubt: good ? { ...doubt, good: knownBackup(good) } : { ...doubt, kind: 'vanished' } };
+  // The record is new, as after the target was set again. Only the backups themselves still show a collapse.
+  const { own = [] } = listed;
+  const isNew = (known ?? record?.lastBackup ?? record?.baseline) === undefined;
+  const larger = isNew && own.length > 0 ? goodBeforeCollapse(own, own.at(-1)!) : undefined;
+  if (larger !== undefined) return { listing, doubt: { kind: 'collapsed', good: knownBackup(larger) } };
   // A known backup may simply have expired, but then a later one exists. Another cluster's backup does not count as a
   // successor to this cluster's.
   const later = known?.atMs === record?.lastBackup?.atMs && listed.own ? listed.own.at(-1) : latest;

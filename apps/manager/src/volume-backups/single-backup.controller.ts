@@ -30,7 +30,8 @@ import { VolumeLocks } from '../volumes/volume-locks.js';
 import { refusal } from './backup-sources.js';
 import { NodeJobs } from './node-jobs.js';
 import { parseLimitMs, withIds } from './restore-rules.js';
-import { activeOperationsOn } from './tables.js';
+import { activeOperationsOn, recordOf } from './tables.js';
+import { readTarget, storeListing } from './target-survey.js';
 import { VolumeBackupDto } from './volume-backups.dto.js';
 import { presentBackup } from './volume-backups.presenter.js';
 
@@ -141,7 +142,12 @@ export class SingleBackupController {
         isKept,
       };
       const call = { node: this.#ownNode(view), method: 'POST', path: `/${name}/keep`, body, signal };
-      return presentBackup(name, await this.nodes.ask<VolumeBackup>(call));
+      const changed = await this.nodes.ask<VolumeBackup>(call);
+      // The status may suggest a restore by the backup's old ID.
+      const now = this.store.view();
+      if (recordOf(now, name)?.doubt !== undefined)
+        await storeListing(this.store, now, name, await readTarget(this.jobs, now, name), this.clock.nowMs());
+      return presentBackup(name, changed);
     });
   }
 

@@ -42,7 +42,7 @@ function listedOf(view: ClusterView, backups: readonly VolumeBackup[]): Listed {
 }
 
 /** `before` is the view from before the target was read. */
-function storeListing(
+export function storeListing(
   store: ClusterStore,
   before: ClusterView,
   id: string,
