@@ -14,6 +14,7 @@ const roles: Record<VolumeData['copies'][number]['role'], string> = {
   'stand-in': 'Written while a task was away from its data',
   moved: 'From before a move or restore',
   replaced: 'From before the last restore',
+  snapshot: 'From before a deployment',
 };
 
 export function copiesOf(volume: string): Question {
