@@ -168,19 +168,20 @@ export async function restoreVolumes(
   console.log(`Restored ${as ?? volumes.join(', ')} on ${operation.node ?? node}.`);
   if (backups[0]?.kind === 'command')
     console.log(`The command's output is the file "${dumpFileName}" in that volume.`);
+  // Nothing suggests removing the previous data until the service is known to work without it.
+  await untilServicesRun(client, operation, undo);
   for (const name of operation.replacedVolumes)
     console.log(
       `The previous data is kept. To remove it, run on ${operation.node ?? node}: docker volume rm ${name}`,
     );
   if (operation.undoCommand) console.log(`To go back to it: ${operation.undoCommand}`);
-  await untilServicesRun(client, operation);
 }
 
 /**
  * Waits until the tasks have run steadily, because a program that cannot read the restored files often starts and then
  * exits a moment later.
  */
-async function untilServicesRun(client: ApiClient, done: Operation): Promise<void> {
+async function untilServicesRun(client: ApiClient, done: Operation, isUndo: boolean): Promise<void> {
   const untilMs = performance.now() + startWaitMs;
   let steady = { sinceMs: performance.now(), failures: 0 };
   for (let operation = done; ; operation = await readAgain(client, operation)) {
@@ -192,8 +193,9 @@ async function untilServicesRun(client: ApiClient, done: Operation): Promise<voi
     const isCrashing = failedTasks.length > failuresMax && waitingTasks.length > 0;
     if (!needsUser && !isCrashing && nowMs < untilMs + (waitingTasks.length === 0 ? steadyMs : 0)) continue;
     const task = (needsUser ? waitingTasks[0] : undefined) ?? failedTasks.at(-1) ?? waitingTasks[0]!;
+    const kept = done.replacedVolumes.map((name) => `\nThe previous data is kept as ${name}.`).join('');
     throw new UserError(
-      `the data was restored, but a task is not running: ${printable(task)}${undoCommand ? `. To undo the restore: ${undoCommand}` : ''}`,
+      `the data was restored, but a task is not running: ${printable(task)}${undoCommand ? `. To ${isUndo ? 'go back to the data from before this undo' : 'undo the restore'}: ${undoCommand}` : ''}${kept}`,
     );
   }
 }

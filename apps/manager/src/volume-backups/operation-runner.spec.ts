@@ -9,7 +9,7 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
 import { NodeJobs } from './node-jobs.js';
 import { OperationRunner } from './operation-runner.js';
-import { planUndo } from './restore-rules.js';
+import { planUndo, undoWarnings } from './restore-rules.js';
 import { backupOperations, recordOf } from './tables.js';
 
 /** A node with the volumes `one` and `two`. */
@@ -142,6 +142,15 @@ describe('a restore of two volumes', () => {
     await restore();
     expect(recordOf(store.view(), 'one')?.lastRestore?.replacedVolume).to.equal('one-replaced-1');
     expect(() => planUndo(store.view(), ['one', 'two'])).to.throw('volume two is not finished');
+  });
+
+  it('warns for a day that another restore would take the earlier data out of reach', async () => {
+    expect(undoWarnings(store.view(), 'one', 0)).to.deep.equal([]);
+    await restore();
+    expect(undoWarnings(store.view(), 'one', 0).join()).to.contain(
+      'no longer reaches one-replaced-1 on node-2',
+    );
+    expect(undoWarnings(store.view(), 'one', 2 * 86_400_000)).to.deep.equal([]);
   });
 
   it('undoes a restore that was finished later', async () => {

@@ -29,6 +29,9 @@ import { canJudge, recordOf, type RestorePlan } from './tables.js';
 
 export { parseLimitMs } from '#libs/orchestrator';
 
+/** After this long, the data that a restore has set aside is taken to be no longer wanted. */
+const recentRestoreMs = 86_400_000;
+
 /** Leaves out the jobs of `enxame run`: they are bound to the data's old node, and end with the restore. */
 function servicesOf(view: ClusterView, volumes: readonly string[]): Readonly<Service>[] {
   return volumes.flatMap((name) => servicesMounting(view, name)).filter(({ spec }) => !isCommandRun(spec));
@@ -171,6 +174,15 @@ export function checkForLoss(
   throw refusal(
     `the latest backup of ${volume} (${formatBytes(backup.sizeBytes)}) ${advice}. To restore the latest all the same, add --id ${backup.id.slice(0, 8)}`,
   );
+}
+
+/** An undo goes back one step only, so a restore that is repeated after a failure hides the original data. */
+export function undoWarnings(view: ClusterView, volume: string, nowMs: number): string[] {
+  const { atMs = 0, replacedVolume, node } = recordOf(view, volume)?.lastRestore ?? {};
+  if (replacedVolume === undefined || nowMs - atMs > recentRestoreMs) return [];
+  return [
+    `after this restore, --undo no longer reaches ${replacedVolume} on ${node!.hostname}, the data from before the last one. If you may want that back, undo first, or export that volume later`,
+  ];
 }
 
 const byHand = (volume: string): string =>

@@ -35,6 +35,7 @@ import {
   parseLimitMs,
   planUndo,
   requireUsable,
+  undoWarnings,
   withIds,
 } from './restore-rules.js';
 import { activeOperationsOn, backupOperations, type BackupOperation, type RestorePlan } from './tables.js';
@@ -130,7 +131,11 @@ export class VolumeBackupsService {
         );
       const isChosen = (at ?? request.backupIds ?? undefined) !== undefined;
       warnings.push(...checkForLoss(view, volume, { backup, all, isChosen }));
-      if (as === undefined) warnings.push(...restoreWarnings(view, volume, backup));
+      if (as === undefined)
+        warnings.push(
+          ...restoreWarnings(view, volume, backup),
+          ...undoWarnings(view, volume, this.clock.nowMs()),
+        );
       backups.push({ volume, backup });
     }
     const [{ backup: first }] = backups as [(typeof backups)[number]];
