@@ -108,12 +108,16 @@ int main(int argc, char **argv) {
   prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
   umask(0);
   bool growing = argc == 4 && strcmp(argv[1], "growing") == 0;
-  /* Closes descriptors inherited from the agent's parent. In `growing` mode, descriptor 3 is the archive. */
-  syscall(SYS_close_range, growing ? 4 : 3, ~0U, 0);
+  bool follows = argc >= 6 && argc % 2 == 0 && strcmp(argv[1], "follow") == 0;
+  /* Closes descriptors inherited from the agent's parent. Descriptor 3 is the archive of `growing`, and takes the answers of `follow`. */
+  syscall(SYS_close_range, growing || follows ? 4 : 3, ~0U, 0);
   if (argc == 4 && strcmp(argv[1], "layer") == 0) return unpack_layer(argv[2], argv[3]);
   if (argc == 4 && strcmp(argv[1], "volume") == 0) return unpack_volume(argv[2], argv[3]);
   if (argc == 3 && strcmp(argv[1], "send") == 0) return transfer_send(argv[2]);
   if (argc == 3 && strcmp(argv[1], "receive") == 0) return transfer_receive(argv[2]);
+  if (argc == 3 && strcmp(argv[1], "describe") == 0) return transfer_describe(argv[2]);
+  if (argc == 3 && strcmp(argv[1], "apply") == 0) return transfer_apply(argv[2]);
+  if (follows) return transfer_follow(argc - 2, argv + 2);
   if (growing) {
     source_grows();
     return unpack_layer(argv[2], argv[3]);
@@ -138,6 +142,7 @@ int main(int argc, char **argv) {
           "layer|growing|volume FOLDER BYTES\n       enxame-unpack tree|lookup LAYER... -- PATH...\n"
           "       enxame-unpack mirror RESERVE SCRATCH SOURCE COPY...\n"
           "       enxame-unpack view RESERVE BUDGET SINCE SCRATCH SOURCE VIEW...\n"
-          "       enxame-unpack measure|send|receive|unmount FOLDER\n       enxame-unpack clock\n");
+          "       enxame-unpack follow RESERVE SCRATCH NAME DIRECTORY...\n"
+          "       enxame-unpack measure|send|receive|describe|apply|unmount FOLDER\n       enxame-unpack clock\n");
   return exit_usage;
 }

@@ -19,8 +19,10 @@ atomic_llong flush_ns;
 bool is_frozen;
 
 void begin_pass(int command) {
+  static int live_niceness;
+  if (!is_frozen) live_niceness = getpriority(PRIO_PROCESS, 0);
   is_frozen = command == 'f';
-  if (is_frozen) setpriority(PRIO_PROCESS, 0, frozen_niceness);
+  setpriority(PRIO_PROCESS, 0, is_frozen ? frozen_niceness : live_niceness);
   flush_ns = 0;
 }
 

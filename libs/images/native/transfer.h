@@ -10,10 +10,25 @@
  * The stream is a series of records: `struct record`, a name, and a payload. Names are entries of the current directory. Large
  * files and files with several names also have a number, under which the receiver keeps a link until the end: so a renamed file
  * is not sent again. Nodes of different versions exchange this stream, so it must not change.
+ *
+ * A standby is a copy of several directories that is brought up to date again and again:
+ *
+ *   enxame-unpack describe FOLDER   writes the names and hashes of FOLDER/_data to stdout
+ *   enxame-unpack follow RESERVE SCRATCH NAME DIRECTORY [NAME DIRECTORY]...
+ *   enxame-unpack apply FOLDER      applies one round from stdin to FOLDER/_data, and syncs it
+ *
+ * `follow` first reads a description from stdin, so it sends only what that copy lacks. It then makes one pass for each byte
+ * on stdin: `l` while the writers are live, and `f` while they are frozen, which ends a round. After each pass it prints on
+ * descriptor 3 how many bytes it has produced in all. A frozen pass goes to a file in SCRATCH first, so that the pause does not
+ * wait for the network. What it has sent is in a file there too, so its memory does not grow with the trees. It fails rather
+ * than leave less than RESERVE bytes free.
+ *
+ * A round that was partly applied can be applied again from its start, so a stored round serves as a journal.
  */
 #ifndef ENXAME_TRANSFER_H
 #define ENXAME_TRANSFER_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "records are little-endian");
@@ -41,6 +56,12 @@ enum record_kind {
   record_mode,
   /* `number` is 1 for the last pass. */
   record_pass_end,
+  /* Only for a standby. Gives the number to the file that has this name, if no file has the number yet. */
+  record_adopt,
+  /* Only in a description. The payload is the key of the hashes. */
+  record_key,
+  /* Only in a description. The payload has the hashes of the open file, from the offset `number` on. */
+  record_hashes,
 };
 
 struct record {
@@ -53,5 +74,35 @@ enum { payload_bytes_max = 1 << 20 };
 
 int transfer_send(const char *directory);
 int transfer_receive(const char *folder);
+int transfer_describe(const char *folder);
+int transfer_follow(int argc, char **argv);
+int transfer_apply(const char *folder);
+
+/* transfer_receive.c: the record that was last read from stdin. Its name and its payload end with a zero byte. */
+struct received {
+  struct record record;
+  const char *name, *payload;
+};
+struct received receive_record(void);
+
+/* transfer_memory.c */
+void keep_memory_in(int folder);
+/* Returns zeroed memory. */
+void *take_memory(size_t bytes);
+void return_memory(void *memory, size_t bytes);
+
+/* A hash table. `struct hashed` is the first field of whatever it holds. */
+struct hashed {
+  struct hashed *next;
+  uint64_t hash;
+};
+struct table {
+  struct hashed **buckets;
+  size_t size, count;
+};
+/* The start of the list that has every member with this hash. */
+struct hashed *table_first(const struct table *table, uint64_t hash);
+void table_add(struct table *table, struct hashed *member);
+void table_remove(struct table *table, struct hashed *member);
 
 #endif

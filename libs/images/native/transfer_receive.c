@@ -17,6 +17,10 @@ static struct record record;
 static char name[NAME_MAX + 1], payload[payload_bytes_max + 1];
 static int numbered_files, file = -1;
 static unsigned depth;
+/* The round of a standby may have been applied before, so any name may already be what a later record makes of it. */
+static bool may_repeat;
+/* The name that the previous record gave to a numbered file, if it did. */
+static char linked_name[NAME_MAX + 1];
 
 static void require(bool condition) {
   if (!condition) fail_archive("the source node sent an invalid record");
@@ -41,6 +45,11 @@ static void read_record(void) {
   require(!strchr(name, '/') && strcmp(name, "..") != 0);
 }
 
+struct received receive_record(void) {
+  read_record();
+  return (struct received){record, name, payload};
+}
+
 /* Zero if there is no such entry. */
 static mode_t entry_type(void) {
   struct stat status;
@@ -53,7 +62,35 @@ static const char *numbered_path(void) {
   return path;
 }
 
+static void remove_name(void) {
+  mode_t type = entry_type();
+  require(strcmp(name, ".") != 0);
+  if (type || !may_repeat) check(type == S_IFDIR ? remove_folder(name) : unlink(name));
+}
+
+static bool is_only_name_of_file(void) {
+  struct stat status;
+  return lstat(name, &status) == 0 && S_ISREG(status.st_mode) && status.st_nlink == 1;
+}
+
+static void link_file(void) {
+  struct stat numbered, named;
+  if (mknod(numbered_path(), S_IFREG | 0600, 0) < 0 && errno != EEXIST) check(-1);
+  check(lstat(numbered_path(), &numbered));
+  if (may_repeat && lstat(name, &named) == 0) {
+    if (named.st_ino == numbered.st_ino) return;
+    remove_name();
+  }
+  check(link(numbered_path(), name));
+}
+
+static void adopt_file(void) {
+  if (is_only_name_of_file() && link(name, numbered_path()) < 0 && errno != EEXIST) check(-1);
+  link_file();
+}
+
 static void enter(void) {
+  if (may_repeat && entry_type() != S_IFDIR) remove_name();
   if (!entry_type()) check(mkdir(name, 0700));
   require(entry_type() == S_IFDIR && strcmp(name, ".") != 0);
   check(chdir(name));
@@ -61,6 +98,7 @@ static void enter(void) {
 }
 
 static void open_file(void) {
+  if (may_repeat && strcmp(name, linked_name) != 0 && !is_only_name_of_file()) remove_name();
   mode_t type = entry_type();
   require(type == 0 || type == S_IFREG);
   if (file >= 0) check(close(file));
@@ -108,7 +146,8 @@ static void set_mode(void) {
 }
 
 static void end_pass(void) {
-  if (record.number) remove_folder("/numbered");
+  if (may_repeat && !record.number) return;
+  if (!may_repeat && record.number) remove_folder("/numbered");
   if (syncfs(numbered_files) < 0) fail_system("cannot write the copy to the disk");
   check(write(STDOUT_FILENO, "\n", 1));
 }
@@ -121,19 +160,22 @@ static void apply(void) {
       require(depth-- > 0);
       return check(chdir(".."));
     case record_remove:
-      return check(entry_type() == S_IFDIR ? remove_folder(name) : unlink(name));
+      return remove_name();
     case record_link:
-      if (mknod(numbered_path(), S_IFREG | 0600, 0) < 0 && errno != EEXIST) check(-1);
-      return check(link(numbered_path(), name));
+      return link_file();
+    case record_adopt:
+      return adopt_file();
     case record_forget:
-      return check(unlink(numbered_path()));
+      return check(unlink(numbered_path()) < 0 && !(may_repeat && errno == ENOENT) ? -1 : 0);
     case record_open:
       return open_file();
     case record_data:
       return write_data();
     case record_symlink:
+      if (may_repeat) remove_name();
       return check(symlink(payload, name));
     case record_special:
+      if (may_repeat) remove_name();
       return check(mknod(name, record.number & S_IFMT, (dev_t)payload_number(0)));
     case record_owner:
       return set_owner();
@@ -151,12 +193,21 @@ static void apply(void) {
 int transfer_receive(const char *folder) {
   static char buffer[256 << 10];
   setvbuf(stdin, buffer, _IOFBF, sizeof buffer);
-  if (chroot(folder) < 0 || chdir("/_data") < 0 || mkdir("/numbered", 0700) < 0 ||
+  if (chroot(folder) < 0 || chdir("/_data") < 0 || (mkdir("/numbered", 0700) < 0 && errno != EEXIST) ||
       (numbered_files = open("/numbered", O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
     fail_system("cannot prepare \"%s\"", folder);
   do {
     read_record();
     apply();
+    strcpy(linked_name, record.kind == record_link ? name : "");
   } while (record.kind != record_pass_end || !record.number);
+  return 0;
+}
+
+int transfer_apply(const char *folder) {
+  may_repeat = true;
+  transfer_receive(folder);
+  /* Waits for the end of the input, because the source's verdict on the round comes with it. */
+  require(getchar() == EOF);
   return 0;
 }

@@ -35,6 +35,8 @@ export const features = {
   // Each volume's backups in the target and its last restore, in the records of `volume-backups`, and the queue of
   // operations on volumes. On a node it means that it can undo a restore.
   'volume-protection': '0.7.0',
+  // Standby copies and their promotions.
+  'volume-standbys': '0.7.0',
   // Locks on volumes, and the fields of a move that copies while its tasks run.
   'volume-transfers': '0.6.0',
   // The snapshots of deployments. On a node it means that it can take and restore them.

@@ -51,4 +51,5 @@ export * from './traffic.js';
 export * from './units.js';
 export * from './traffic-encryption.js';
 export * from './node-volumes.js';
+export * from './standbys.js';
 export * from './volume-backups.js';

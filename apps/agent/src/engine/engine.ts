@@ -52,6 +52,9 @@ import { undoRoutes } from './volumes/undo-routes.js';
 import { backupRoutes } from './volume-backups/backup-routes.js';
 import { archiveRoutes } from './volumes/archive-routes.js';
 import { cloneRoutes } from './volumes/clone-routes.js';
+import { standbyRoutes } from './standbys/standby-routes.js';
+import { StandbySource } from './standbys/standby-source.js';
+import { StandbyStore } from './standbys/standby-store.js';
 import { liveMoveRoutes } from './volumes/live-move-routes.js';
 import { transferRoutes } from './volumes/transfer-routes.js';
 import { VolumeStaging } from './volumes/volume-staging.js';
@@ -236,6 +239,7 @@ export function createEngine(options: EngineOptions): Engine {
     nowMs,
   };
   const staging = new VolumeStaging(volumes);
+  const standbySource = new StandbySource({ volumes, runtime });
   const buildkit = buildkitRoutes(building);
   return {
     routes: [
@@ -260,6 +264,11 @@ export function createEngine(options: EngineOptions): Engine {
       ...archiveRoutes({ ...options, staging, snapshots }),
       ...transferRoutes({ volumes, staging, runtime, log }),
       ...cloneRoutes({ volumes, staging, snapshots, nowMs }),
+      ...standbyRoutes({
+        source: standbySource,
+        store: new StandbyStore({ volumes, runtime }),
+        cluster: options.cluster,
+      }),
       ...singleBackupRoutes(),
       ...undoRoutes({ volumes, staging, runtime, log }),
       ...backupRoutes({
@@ -309,6 +318,7 @@ export function createEngine(options: EngineOptions): Engine {
       logs.stop();
       history.stop();
       void snapshots.stop();
+      standbySource.stop();
       buildkit.close();
       cacheLimits.stop();
       imageCleanup.stop();

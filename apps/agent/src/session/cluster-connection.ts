@@ -9,6 +9,7 @@ import {
   type BuiltImagesItem,
   callReportKind,
   loadReportKind,
+  type DivergedItem,
   type EnxameError,
   type FaultDomains,
   type LoadRequestItem,
@@ -35,6 +36,7 @@ import type { KnownManagers } from './known-managers.js';
 import { PluginWatch } from '../node/plugin-watch.js';
 import { StartHealth } from '../node/start-health.js';
 import type { TaskDependencies } from '../tasks/dependencies.js';
+import { setDivergedAside } from '../tasks/diverged-volumes.js';
 import { ServiceVolumes } from '../tasks/service-volumes.js';
 import { TaskRecords } from '../tasks/task-records.js';
 import { TaskWorker } from '../tasks/task-worker.js';
@@ -190,6 +192,16 @@ export class ClusterConnection {
       log,
     });
     const consumers: Consumer[] = [
+      // First, so that a database that was promoted elsewhere is killed before it can be reached again.
+      {
+        name: 'diverged volumes',
+        kinds: ['volume-standbys/diverged'],
+        apply: (set) =>
+          setDivergedAside(
+            { nodeId, volumes: options.volumes, runtime, log },
+            set.items<DivergedItem>('volume-standbys/diverged').values(),
+          ),
+      },
       kernelNetwork,
       gatewayConsumer(nodeId, async (assignment) => {
         // A task must be reachable before it gets requests. Meanwhile the node may have left the cluster.

@@ -39,7 +39,7 @@ export interface VolumeStore {
   statusOf(volume: LocalVolume): Promise<Pick<PluginVolume, 'Mountpoint' | 'Status'>>;
   /** Returns the size of the volume's files in bytes. */
   sizeOf(name: string): Promise<number>;
-  /** A directory on the volumes' disk for temporary copies. Its user creates it, and clears it after a restart. */
+  /** A directory on the volumes' disk for copies that are not volumes. Its user creates it and cleans it up. */
   scratchOf(use: (typeof scratchUses)[number]): string;
   /** Where a volume of this name is or would be. */
   sourceOf(name: string): string;
@@ -47,9 +47,17 @@ export interface VolumeStore {
   stagingOf(name: string): string;
   /**
    * Durably turns the staged copy into the volume of this name. Call it while no container runs on the volume. An
-   * existing volume with files is renamed, never deleted, and its new name is returned.
+   * existing volume with files is renamed, never deleted, and its new name is returned. `staged` is the parent of the
+   * copy's `_data`, if that is not in the staging directory.
    */
-  adoptStaged(volume: Required<Pick<LocalVolume, 'name' | 'labels' | 'moveId'>>): Promise<string | undefined>;
+  adoptStaged(
+    volume: Required<Pick<LocalVolume, 'name' | 'labels' | 'moveId'>>,
+    staged?: string,
+  ): Promise<string | undefined>;
+  /** Durably renames the volume. Returns false if there is none that was created by that time. */
+  setAside(name: string, keptAs: string, createdByMs: number): Promise<boolean>;
+  /** Removes the volume, but moves its files to `directory`. Call it while no container runs on the volume. */
+  takeOut(name: string, directory: string): Promise<void>;
   /** Throws `not-found`, or `conflict` if a container uses the volume. */
   remove(name: string): Promise<void>;
 }
@@ -57,7 +65,7 @@ export interface VolumeStore {
 const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 /** A name plus a prefix must still fit into a file name. */
 const nameLengthMax = 200;
-const scratchUses = ['snapshots', 'drills'] as const;
+const scratchUses = ['snapshots', 'drills', 'standbys'] as const;
 const recordFile = 'volume.json';
 
 export function createVolumeStore(options: {
@@ -246,36 +254,62 @@ class FolderVolumeStore implements VolumeStore {
     return join(this.#folder, `.incoming-${name}`, '_data');
   }
 
-  async adoptStaged(volume: Parameters<VolumeStore['adoptStaged']>[0]): Promise<string | undefined> {
-    const { name } = volume;
+  adoptStaged(
+    volume: Parameters<VolumeStore['adoptStaged']>[0],
+    staged = dirname(this.stagingOf(volume.name)),
+  ): Promise<string | undefined> {
+    return this.#alone(volume.name, () => this.#adoptStaged(volume, staged));
+  }
+
+  setAside(name: string, keptAs: string, createdByMs: number): Promise<boolean> {
+    return this.#alone(name, async () => {
+      if ((this.#volumes.get(name)?.createdAtMs ?? Infinity) > createdByMs) return false;
+      await this.#rename(name, keptAs);
+      await syncFolder(this.#folder);
+      return true;
+    });
+  }
+
+  takeOut(name: string, directory: string): Promise<void> {
+    return this.#alone(name, async () => {
+      await rename(this.sourceOf(name), directory).catch(unlessMissing);
+      await this.#remove(name);
+    });
+  }
+
+  /** Runs `work` while nothing else creates, changes or removes the volume. */
+  async #alone<T>(name: string, work: () => Promise<T>): Promise<T> {
     while (this.#removing.has(name) || this.#making.has(name))
       await (this.#removing.get(name) ?? this.#making.get(name))?.catch(() => undefined);
-    const adopted = this.#adoptStaged(volume).finally(() => this.#removing.delete(name));
+    const working = work().finally(() => this.#removing.delete(name));
     // `create` waits for it, as for a removal.
     this.#removing.set(
       name,
-      adopted.then(
+      working.then(
         () => undefined,
         () => undefined,
       ),
     );
-    return adopted;
+    return working;
   }
 
-  async #adoptStaged(volume: Parameters<VolumeStore['adoptStaged']>[0]): Promise<string | undefined> {
+  async #rename(name: string, newName: string): Promise<void> {
+    await this.#refuseMounted(name);
+    await rename(join(this.#folder, name), join(this.#folder, newName));
+    this.#volumes.delete(name);
+    await this.#load(newName);
+  }
+
+  async #adoptStaged(
+    volume: Parameters<VolumeStore['adoptStaged']>[0],
+    staged: string,
+  ): Promise<string | undefined> {
     const { name } = volume;
-    const staged = dirname(this.stagingOf(name));
     await replaceDurably(join(staged, recordFile), JSON.stringify({ ...volume, createdAtMs: this.#nowMs() }));
     const files = await readdir(this.sourceOf(name)).catch(unlessMissing);
     const time = new Date(this.#nowMs()).toISOString().replace(/\D/g, '');
     const keptAs = files?.length ? `${name}-replaced-${time}` : undefined;
-    if (keptAs === undefined) await this.#remove(name);
-    else {
-      await this.#refuseMounted(name);
-      await rename(join(this.#folder, name), join(this.#folder, keptAs));
-      this.#volumes.delete(name);
-      await this.#load(keptAs);
-    }
+    await (keptAs === undefined ? this.#remove(name) : this.#rename(name, keptAs));
     await rename(staged, join(this.#folder, name));
     await this.#load(name);
     await syncFolder(this.#folder);

@@ -3,7 +3,7 @@
  * and asks the source for one `pass` after another. If any connection ends, both nodes stop and the target deletes its copy.
  */
 import { connectTo, validateBody, type Route } from '#libs/docker-api';
-import { readText, send } from '#libs/http';
+import { readText, send, type HttpRequest } from '#libs/http';
 import type { ImageStore } from '#libs/images';
 import {
   describeError,
@@ -15,6 +15,7 @@ import {
 } from '#libs/model';
 import { IsBoolean, IsInt, IsObject, IsOptional, IsString } from 'class-validator';
 import { randomUUID } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
@@ -36,7 +37,7 @@ class PassDto {
   @IsBoolean() isLast!: boolean;
 }
 
-class FetchDto {
+export class FetchDto {
   @IsString() ticket!: string;
   @IsString() sourceId!: string;
   @IsString() host!: string;
@@ -117,7 +118,7 @@ function fetchRoute({ staging, cluster }: LiveMoveDependencies): Route {
     path: `${nodeVolumes}/:name/fetch`,
     async handler(request, response) {
       const { params, signal } = request;
-      const { ticket, sourceId, host, port } = validateBody(FetchDto, await request.json());
+      const source = validateBody(FetchDto, await request.json());
       const output = response.stream(200, { 'Content-Type': 'application/x-ndjson' });
       const tell = (line: FetchLine): void => void output.write(`${JSON.stringify(line)}\n`);
       const progress = { bytes: 0, passes: 0 };
@@ -125,17 +126,10 @@ function fetchRoute({ staging, cluster }: LiveMoveDependencies): Route {
       let connection: Socket | undefined;
       let isUnreachable = false;
       const receive = async (directory: string): Promise<string> => {
-        // The request came through the engine port, so the node has an identity.
-        const { rootCertificatePem: ca, certificatePem: cert, keyPem: key } = cluster.identity!;
         isUnreachable = true;
-        connection = await connectTo(
-          { host, port, tls: { ca, cert, key, servername: sourceId } },
-          connectWaitMs,
-        );
+        connection = await connectToSource(cluster, source);
         isUnreachable = false;
-        const input = await send({ connection, path: `${volumeCopies}/${ticket}`, signal });
-        if (input.statusCode !== 200)
-          throw sourceFailure((JSON.parse(await readText(input, refusalBytesMax)) as Error).message);
+        const input = await requestCopy({ connection, path: `${volumeCopies}/${source.ticket}`, signal });
         const verdict = finished(input).then(
           () => input.trailers['error'],
           () => 'the connection was lost',
@@ -161,6 +155,18 @@ function fetchRoute({ staging, cluster }: LiveMoveDependencies): Route {
       output.end();
     },
   };
+}
+
+export function connectToSource(cluster: ClusterAccess, { sourceId, host, port }: FetchDto): Promise<Socket> {
+  // The request came through the engine port, so the node has an identity.
+  const { rootCertificatePem: ca, certificatePem: cert, keyPem: key } = cluster.identity!;
+  return connectTo({ host, port, tls: { ca, cert, key, servername: sourceId } }, connectWaitMs);
+}
+
+export async function requestCopy(request: HttpRequest): Promise<IncomingMessage> {
+  const input = await send(request);
+  if (input.statusCode === 200) return input;
+  throw sourceFailure((JSON.parse(await readText(input, refusalBytesMax)) as Error).message);
 }
 
 function sourceFailure(reason: string): EnxameError {

@@ -318,7 +318,10 @@ async function bytesToCopy({ trees, scratch, signal }: Work): Promise<number> {
 }
 
 /** Repeats live passes while they get clearly shorter. Returns the duration of the shortest. */
-async function copyLive(copier: Copier, signal: AbortSignal): Promise<number> {
+export async function copyLive(
+  copier: { pass(writers: 'live', signal: AbortSignal): Promise<{ workMs: number }> },
+  signal: AbortSignal,
+): Promise<number> {
   await copier.pass('live', signal);
   let lastMs = Infinity;
   for (let count = 1; count < livePassesMax && lastMs > shortPassMs; count++) {

@@ -82,7 +82,9 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
   ];
 }
 
-function describe({ runtime }: TransferDependencies, volume: LocalVolume): NodeVolume {
+type VolumeReader = Pick<TransferDependencies, 'volumes' | 'runtime'>;
+
+function describe({ runtime }: VolumeReader, volume: LocalVolume): NodeVolume {
   const { name, driver, options } = volume;
   const users = runtime
     .list()
@@ -139,7 +141,7 @@ async function readFacts(
   };
 }
 
-export function requireLocal(deps: TransferDependencies, name: string): LocalVolume {
+export function requireLocal(deps: VolumeReader, name: string): LocalVolume {
   const volume = deps.volumes.get(name);
   if (volume === undefined) throw new EnxameError('not-found', `no such volume: ${name}`);
   if (!describe(deps, volume).isLocal)
@@ -147,7 +149,7 @@ export function requireLocal(deps: TransferDependencies, name: string): LocalVol
   return volume;
 }
 
-export function requireIdle(deps: TransferDependencies, name: string): LocalVolume {
+export function requireIdle(deps: VolumeReader, name: string): LocalVolume {
   const volume = requireLocal(deps, name);
   const user = describe(deps, volume).users.find(({ isRunning }) => isRunning);
   if (user !== undefined)

@@ -1,0 +1,130 @@
+/**
+ * Standby copies, on the engine port. For each round the leader gets a ticket from the source (`offer`), hands it to the
+ * standby's node (`fetch`), which reads the changes directly from the source, and then tells that node to `commit` them.
+ */
+import { validateBody, type Route } from '#libs/docker-api';
+import {
+  describeError,
+  EnxameError,
+  errorCodeOf,
+  volumeCopies,
+  type CopiedVolume,
+  type RoundResult,
+  type SlowAnswer,
+} from '#libs/model';
+import { IsArray, IsBoolean, IsInt, IsObject, IsOptional, IsString } from 'class-validator';
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Readable } from 'node:stream';
+import type { ClusterAccess } from '../../node/cluster-access.js';
+import { connectToSource, FetchDto, requestCopy } from '../volumes/live-move-routes.js';
+import { slowRoute } from '../volumes/slow-route.js';
+import type { StandbySource } from './standby-source.js';
+import type { StandbyStore } from './standby-store.js';
+
+export interface StandbyDependencies {
+  source: StandbySource;
+  store: StandbyStore;
+  cluster: ClusterAccess;
+}
+
+class RoundDto {
+  @IsString() roundId!: string;
+}
+
+class OfferDto extends RoundDto {
+  @IsString() targetId!: string;
+  @IsString({ each: true }) volumes!: string[];
+  @IsObject() copiedVolumes!: Record<string, number>;
+  @IsInt() maxPauseMs!: number;
+  @IsInt() keepMs!: number;
+  @IsBoolean() isLast!: boolean;
+}
+
+class RoundFetchDto extends FetchDto {
+  @IsString() roundId!: string;
+  @IsOptional() @IsString() follows?: string;
+  @IsArray() volumes!: CopiedVolume[];
+}
+
+class PromoteDto {
+  @IsString({ each: true }) volumes!: string[];
+}
+
+class TakeOverDto {
+  @IsArray() volumes!: Pick<CopiedVolume, 'name' | 'createdAtMs'>[];
+}
+
+/** Neither side sends anything while it reads unchanged files, so only the kernel can notice a cut link. */
+const keepAliveMs = 10_000;
+
+/** In these paths, `:name` is the standby's ID. */
+export function standbyRoutes({ source, store, cluster }: StandbyDependencies): Route[] {
+  return [
+    slowRoute('POST', '/:name/standby/offer', async (standbyId, request) =>
+      source.offer(Object.assign(validateBody(OfferDto, await request.json()), { standbyId })),
+    ),
+    slowRoute('POST', '/:name/standby/fetch', async (id, request) => {
+      const body = validateBody(RoundFetchDto, await request.json());
+      const { roundId, follows, volumes } = body;
+      let connection: Socket | undefined;
+      const open = async (description: Readable | undefined, signal: AbortSignal) => {
+        connection = (await connectToSource(cluster, body)).setKeepAlive(true, keepAliveMs);
+        const path = `${volumeCopies}/${body.ticket}/round${description ? '?described' : ''}`;
+        const input = await requestCopy({ connection, method: 'POST', path, body: description, signal });
+        return { input, verdict: () => verdictOf(input) };
+      };
+      return store
+        .receive(id, { roundId, follows, volumes, open }, request.signal)
+        .finally(() => connection?.destroy());
+    }),
+    slowRoute('POST', '/:name/standby/commit', async (id, request) => {
+      await store.commit(id, validateBody(RoundDto, await request.json()).roundId);
+      return null;
+    }),
+    slowRoute('POST', '/:name/standby/promote', async (id, request) => {
+      await store.promote(id, validateBody(PromoteDto, await request.json()).volumes);
+      return null;
+    }),
+    slowRoute('POST', '/:name/standby/take-over', async (id, request) => {
+      await store.takeOver(id, validateBody(TakeOverDto, await request.json()).volumes);
+      return null;
+    }),
+    slowRoute('DELETE', '/:name/standby', async (id) => {
+      source.forget(id);
+      await store.discard(id);
+      return null;
+    }),
+    {
+      method: 'POST',
+      path: `${volumeCopies}/:ticket/round`,
+      async handler({ params: { ticket = '' }, query, caller, raw, signal }, response) {
+        const send = source.redeem(ticket, caller.kind === 'node' ? caller.nodeId : undefined);
+        const output = response.stream(200, {
+          'Content-Type': 'application/octet-stream',
+          Trailer: 'Verdict',
+        });
+        const verdict: SlowAnswer<RoundResult> = await send(
+          query.has('described') ? raw : undefined,
+          output,
+          signal,
+        ).then(
+          (result) => ({ result }),
+          (error: unknown) => ({ error: describeError(error), code: errorCodeOf(error) }),
+        );
+        output.addTrailers({ Verdict: encodeURIComponent(JSON.stringify(verdict)) });
+        output.end();
+      },
+    },
+  ];
+}
+
+function verdictOf({ trailers: { verdict } }: IncomingMessage): RoundResult {
+  if (verdict === undefined)
+    throw new EnxameError('unavailable', 'the connection to the source node was lost');
+  const answer = JSON.parse(decodeURIComponent(verdict)) as SlowAnswer<RoundResult>;
+  if ('result' in answer) return answer.result;
+  // The leader waits longer after a pause that reached its limit. Other codes would seem to be about this node.
+  const code = answer.code === 'deadline-exceeded' ? answer.code : 'unavailable';
+  throw new EnxameError(code, `cannot read from the source node: ${answer.error}`);
+}

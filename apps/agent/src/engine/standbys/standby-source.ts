@@ -1,0 +1,192 @@
+/** The part of a volume's own node: it sends rounds, each of which shows all volumes of a standby at one instant. */
+import { makeFolderSync } from '#libs/files';
+import {
+  EnxameError,
+  formatDuration,
+  isEnxameError,
+  serviceLabels,
+  type RoundOffer,
+  type RoundResult,
+} from '#libs/model';
+import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
+import type { Readable, Writable } from 'node:stream';
+import { reserveBytesOf } from '../volumes/disk-space.js';
+import { refuseOldCopy } from '../volumes/old-copy.js';
+import { copyLive } from '../volumes/snapshots.js';
+import { requireIdle, requireLocal } from '../volumes/transfer-routes.js';
+import { TreeFollower } from './tree-follower.js';
+
+export interface SourceDependencies {
+  volumes: VolumeStore;
+  runtime: Pick<ContainerRuntime, 'list' | 'freezeWriters'>;
+}
+
+export interface RoundRequest {
+  standbyId: string;
+  roundId: string;
+  targetId: string;
+  volumes: string[];
+  /** By volume: when the volume that the standby has a copy of was created. */
+  copiedVolumes: Record<string, number>;
+  maxPauseMs: number;
+  /** How long to wait for the next round before the hashes are given up. */
+  keepMs: number;
+  /** The tasks have stopped, and nothing else may use the volumes. */
+  isLast: boolean;
+}
+
+interface Offer extends Omit<RoundRequest, 'volumes'>, RoundOffer {
+  names: string[];
+  offeredAtMs: number;
+}
+
+interface Sender {
+  follower: TreeFollower;
+  names: string[];
+  /** Absent while a round is being sent. */
+  lastRoundId?: string | undefined;
+  expiry?: NodeJS.Timeout;
+}
+
+const ticketLifeMs = 3_600_000;
+
+export class StandbySource {
+  readonly #deps: SourceDependencies;
+  /** Both maps are keyed by the standby's ID. */
+  readonly #offers = new Map<string, Offer>();
+  readonly #senders = new Map<string, Sender>();
+
+  constructor(deps: SourceDependencies) {
+    this.#deps = deps;
+  }
+
+  stop(): void {
+    for (const id of this.#senders.keys()) this.forget(id);
+  }
+
+  forget(standbyId: string): void {
+    const sender = this.#senders.get(standbyId);
+    clearTimeout(sender?.expiry);
+    sender?.follower.close();
+    this.#senders.delete(standbyId);
+    this.#offers.delete(standbyId);
+  }
+
+  async offer(request: RoundRequest): Promise<RoundOffer> {
+    const { standbyId, volumes: names, copiedVolumes, isLast } = request;
+    const volumes = names.map((name) => this.#volumeOf(name, isLast));
+    for (const { name, source, createdAtMs, moveId } of volumes) {
+      const isNew = moveId === undefined && (copiedVolumes[name] ?? createdAtMs) !== createdAtMs;
+      if (isNew && (await readdir(source)).length === 0)
+        throw new EnxameError('not-found', `volume ${name} was removed and is empty now`);
+    }
+    const sender = this.#senders.get(standbyId);
+    const goesOn = sender?.names.join() === names.join() && !sender.follower.isClosed;
+    const follows = goesOn ? sender.lastRoundId : undefined;
+    if (follows === undefined) this.forget(standbyId);
+    const offer: RoundOffer = {
+      ticket: randomUUID(),
+      ...(follows !== undefined && { follows }),
+      volumes: volumes.map(({ name, labels, createdAtMs }) => ({ name, labels, createdAtMs })),
+    };
+    this.#offers.set(standbyId, { ...request, ...offer, names, offeredAtMs: performance.now() });
+    return offer;
+  }
+
+  /** Throws unless the round was offered to this node. Returns the function that sends it. A ticket works once. */
+  redeem(ticket: string, nodeId: string | undefined) {
+    const offer = [...this.#offers.values()].find((each) => each.ticket === ticket);
+    if (
+      offer === undefined ||
+      offer.targetId !== nodeId ||
+      performance.now() - offer.offeredAtMs > ticketLifeMs
+    )
+      throw new EnxameError('forbidden', 'no volume is being copied to this node');
+    this.#offers.delete(offer.standbyId);
+    return (description: Readable | undefined, output: Writable, signal: AbortSignal): Promise<RoundResult> =>
+      this.#send(offer, description, output, signal);
+  }
+
+  async #send(
+    offer: Offer,
+    description: Readable | undefined,
+    output: Writable,
+    signal: AbortSignal,
+  ): Promise<RoundResult> {
+    const { standbyId, follows, roundId, keepMs } = offer;
+    const sender = description === undefined ? this.#senders.get(standbyId) : await this.#start(offer);
+    if (sender === undefined || (description === undefined && sender.lastRoundId !== follows))
+      throw new EnxameError('conflict', 'the copy was interrupted');
+    const { follower } = sender;
+    const close = (): void => {
+      follower.close();
+      if (this.#senders.get(standbyId) === sender) this.#senders.delete(standbyId);
+    };
+    clearTimeout(sender.expiry);
+    sender.lastRoundId = undefined;
+    signal.addEventListener('abort', close);
+    try {
+      signal.throwIfAborted();
+      if (description !== undefined) await follower.readDescription(description);
+      const { result, sentBytes } = await follower.round(output, () =>
+        this.#capture(follower, offer, signal),
+      );
+      sender.lastRoundId = roundId;
+      sender.expiry = setTimeout(close, keepMs).unref();
+      return { ...result, sentBytes };
+    } catch (error) {
+      close();
+      throw error;
+    } finally {
+      signal.removeEventListener('abort', close);
+    }
+  }
+
+  async #start({ standbyId, names }: Offer): Promise<Sender> {
+    const scratch = this.#deps.volumes.scratchOf('standbys');
+    makeFolderSync(scratch);
+    const reserveBytes = await reserveBytesOf(scratch);
+    const volumes = names.map((name) => this.#volumeOf(name, false));
+    this.forget(standbyId);
+    const sender = { follower: new TreeFollower({ volumes, scratch, reserveBytes }), names };
+    this.#senders.set(standbyId, sender);
+    return sender;
+  }
+
+  async #capture(
+    follower: TreeFollower,
+    { volumes, maxPauseMs, isLast, offeredAtMs }: Offer,
+    signal: AbortSignal,
+  ): Promise<Omit<RoundResult, 'sentBytes'>> {
+    const directories = volumes.map(({ name }) => this.#volumeOf(name, isLast).source);
+    if (!isLast) await copyLive(follower, signal);
+    const { result: takenAfterMs, pauseMs } = await this.#deps.runtime
+      .freezeWriters({ directories, maxPauseMs }, async (thawed) => {
+        const afterMs = performance.now() - offeredAtMs;
+        await follower.pass('frozen', thawed);
+        return afterMs;
+      })
+      .catch((error: unknown) => {
+        if (!isEnxameError(error) || error.code !== 'deadline-exceeded') throw error;
+        throw new EnxameError(
+          'deadline-exceeded',
+          `reading the last changes would pause the service for more than ${formatDuration(maxPauseMs)}. Allow a longer pause with the label ${serviceLabels.backup.maxPauseMs.name}`,
+        );
+      });
+    for (const { name, createdAtMs } of volumes)
+      if (this.#volumeOf(name, isLast).createdAtMs !== createdAtMs)
+        throw new EnxameError('conflict', `volume ${name} was replaced while it was copied`);
+    return { takenAfterMs, pauseMs };
+  }
+
+  #volumeOf(name: string, mustBeIdle: boolean): LocalVolume {
+    const volume = (mustBeIdle ? requireIdle : requireLocal)(this.#deps, name);
+    refuseOldCopy(volume);
+    if (!existsSync(volume.source))
+      throw new EnxameError('not-found', `the directory of volume ${name} is missing`);
+    return volume;
+  }
+}

@@ -1,0 +1,258 @@
+/**
+ * The standby copies on this node, in `volumes/.standbys/ID`. They are not volumes, so no container can mount one.
+ *
+ * Once a standby has a complete copy, it always has one. A round is first stored as a journal, and changes nothing
+ * until it is committed. A committed journal is applied again after a crash, before the copy is used for anything.
+ */
+import { Turns } from '#libs/concurrency';
+import { isMissing, makeFolderSync, replaceDurably, syncFolder } from '#libs/files';
+import { defaultUnpackProgram } from '#libs/images';
+import { EnxameError, formatBytes, promotedAlready, type CopiedVolume } from '#libs/model';
+import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
+import { spawn } from 'node:child_process';
+import { createReadStream, createWriteStream, existsSync } from 'node:fs';
+import { readFile, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { PassThrough, type Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { spareBytes } from '../volumes/disk-space.js';
+import { requireIdle } from '../volumes/transfer-routes.js';
+import { finished, syncTree } from '../volumes/tree-archive.js';
+import { removeVolumeTree } from '../volumes/volume-tree.js';
+
+interface State {
+  /** Absent until the first round is complete. */
+  volumes?: CopiedVolume[];
+  /** The round that the copy shows, as long as its sender can go on from there. */
+  roundId?: string | undefined;
+  /** The journal belongs to the copy, and may not have been applied in full. */
+  hasJournal?: true | undefined;
+  /** The copy is becoming the volumes, or has become them. */
+  isPromoted?: true;
+}
+
+export interface IncomingRound<Result> {
+  roundId: string;
+  follows?: string | undefined;
+  volumes: CopiedVolume[];
+  /** Asks the source for the round. `verdict` is called after the last byte, and throws if the round is not valid. */
+  open(
+    description: Readable | undefined,
+    signal: AbortSignal,
+  ): Promise<{ input: Readable; verdict(): Result }>;
+}
+
+const spaceCheckBytes = 8 << 20;
+
+export class StandbyStore {
+  readonly #deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> };
+  /** All three maps are keyed by the standby's ID. */
+  readonly #turns = new Map<string, Turns>();
+  readonly #receiving = new Map<string, AbortController>();
+  readonly #received = new Map<string, State>();
+
+  constructor(deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> }) {
+    this.#deps = deps;
+  }
+
+  /** Stores a round, which counts only once it is committed. */
+  receive<Result extends { sentBytes: number }>(
+    id: string,
+    { roundId, follows, volumes, open }: IncomingRound<Result>,
+    cancelled: AbortSignal,
+  ): Promise<Result> {
+    const superseded = new AbortController();
+    const signal = AbortSignal.any([cancelled, superseded.signal]);
+    const receiving = this.#inTurn(id, async (folder) => {
+      signal.throwIfAborted();
+      this.#received.delete(id);
+      const state = await settle(folder);
+      if (state.isPromoted) throw new EnxameError('failed-precondition', promotedAlready);
+      makeFolderSync(join(folder, '_data'));
+      const goesOn = follows !== undefined && follows === state.roundId;
+      if (!goesOn) await writeState(folder, { ...state, roundId: undefined });
+      const hasJournal = state.volumes !== undefined;
+      try {
+        const { input, verdict } = await open(goesOn ? undefined : describe(folder, signal), signal);
+        const counted = { bytes: 0 };
+        const chunks = withinSpace(folder, input, counted);
+        // Without a complete copy there is nothing to protect, and a journal would need the volumes' space once more.
+        await (hasJournal
+          ? pipeline(chunks, createWriteStream(join(folder, 'journal'), { flush: true }), { signal })
+          : apply(folder, chunks, signal)
+        ).catch((error: unknown) => {
+          // If the source failed first, report its error instead.
+          if (input.readableEnded) verdict();
+          throw error;
+        });
+        const result = verdict();
+        if (result.sentBytes !== counted.bytes)
+          throw new EnxameError('data-damaged', 'the copy was interrupted');
+        if (hasJournal && counted.bytes > (await spareBytes(folder))) throw noSpace(counted.bytes);
+        this.#received.set(id, { volumes, roundId, ...(hasJournal && { hasJournal }) });
+        return result;
+      } catch (error) {
+        await rm(join(folder, 'journal'), { force: true });
+        throw error;
+      }
+    });
+    this.#receiving.set(id, superseded);
+    // This also ends a description that the source did not read.
+    return receiving.finally(() => superseded.abort());
+  }
+
+  commit(id: string, roundId: string): Promise<void> {
+    return this.#inTurn(id, async (folder) => {
+      const state = this.#received.get(id);
+      this.#received.delete(id);
+      if (state?.roundId !== roundId) throw new EnxameError('conflict', 'the copy was interrupted');
+      await syncFolder(folder);
+      await writeState(folder, state);
+      await settle(folder);
+    });
+  }
+
+  /** Turns the copy into the volumes. It can be repeated after a failure at any step. */
+  promote(id: string, names: readonly string[]): Promise<void> {
+    return this.#inTurn(id, async (folder) => {
+      const { volumes } = this.#deps;
+      this.#received.delete(id);
+      const state = await settle(folder);
+      const copies = names.map((name) => {
+        const copy = state.volumes?.find((each) => each.name === name);
+        if (copy === undefined)
+          throw new EnxameError('not-found', `there is no complete copy of volume ${name}`);
+        return copy;
+      });
+      const left = copies.filter(({ name }) => volumes.get(name)?.moveId !== id);
+      for (const { name } of left) if (volumes.get(name) !== undefined) requireIdle(this.#deps, name);
+      await writeState(folder, { ...state, isPromoted: true });
+      await removeVolumeTree(join(folder, 'numbered'));
+      for (const { name, labels } of left) {
+        const staged = join(folder, 'promoted', name);
+        makeFolderSync(staged);
+        if (!existsSync(join(staged, '_data')))
+          await rename(join(folder, '_data', name), join(staged, '_data'));
+        await volumes.adoptStaged({ name, labels, moveId: id }, staged);
+      }
+    });
+  }
+
+  /** Makes volumes that were just handed over the first copy of their new standby. It can be repeated. */
+  takeOver(id: string, originals: readonly Pick<CopiedVolume, 'name' | 'createdAtMs'>[]): Promise<void> {
+    return this.#inTurn(id, async (folder) => {
+      const { volumes } = this.#deps;
+      if ((await readState(folder)).volumes !== undefined) return;
+      const copyOf = (name: string): string => join(folder, '_data', name);
+      const copies = originals.map(({ name, createdAtMs }) => {
+        const isOriginal = volumes.get(name)?.createdAtMs === createdAtMs;
+        if (!isOriginal && !existsSync(copyOf(name)))
+          throw new EnxameError('not-found', `volume ${name} has been removed or replaced`);
+        return {
+          name,
+          createdAtMs,
+          isOriginal,
+          labels: isOriginal ? requireIdle(this.#deps, name).labels : {},
+        };
+      });
+      makeFolderSync(join(folder, '_data'));
+      for (const { name, isOriginal } of copies) if (isOriginal) await volumes.takeOut(name, copyOf(name));
+      // The last writes of the tasks may still be in memory only.
+      await syncTree(folder);
+      await writeState(folder, {
+        volumes: copies.map(({ name, createdAtMs, labels }) => ({ name, createdAtMs, labels })),
+      });
+    });
+  }
+
+  async discard(id: string): Promise<void> {
+    await this.#inTurn(id, async (folder) => {
+      this.#received.delete(id);
+      // A copy that is partly removed must not count as complete.
+      if (existsSync(folder)) await writeState(folder, {});
+      await removeVolumeTree(folder);
+    });
+    this.#receiving.delete(id);
+  }
+
+  /** Ends the round that is being received, because its source may never answer. */
+  #inTurn<T>(id: string, work: (folder: string) => Promise<T>): Promise<T> {
+    if (!/^[\w-]{1,64}$/.test(id)) throw new EnxameError('invalid-argument', 'invalid ID of a standby');
+    this.#receiving.get(id)?.abort();
+    if (!this.#turns.has(id)) this.#turns.set(id, new Turns());
+    return this.#turns.get(id)!.take(() => work(join(this.#deps.volumes.scratchOf('standbys'), id)));
+  }
+}
+
+async function readState(folder: string): Promise<State> {
+  try {
+    return JSON.parse(await readFile(join(folder, 'state.json'), 'utf8')) as State;
+  } catch (error) {
+    if (isMissing(error)) return {};
+    throw error;
+  }
+}
+
+const writeState = (folder: string, state: State): Promise<void> =>
+  replaceDurably(join(folder, 'state.json'), JSON.stringify(state));
+
+/** Applies a committed journal, and deletes any other. */
+async function settle(folder: string): Promise<State> {
+  const { hasJournal, ...state } = await readState(folder);
+  const journal = join(folder, 'journal');
+  if (hasJournal) {
+    await apply(folder, createReadStream(journal), new AbortController().signal);
+    await writeState(folder, state);
+  }
+  await rm(journal, { force: true });
+  return state;
+}
+
+async function apply(folder: string, round: AsyncIterable<Buffer>, signal: AbortSignal): Promise<void> {
+  const program = spawn(defaultUnpackProgram(), ['apply', folder], { env: {} });
+  program.stdout.resume();
+  const ended = finished(program, signal);
+  let readError: unknown;
+  async function* watched(): AsyncGenerator<Buffer> {
+    try {
+      yield* round;
+    } catch (error) {
+      readError = error;
+    }
+  }
+  // If the program exits early, its own message says why.
+  const fed = pipeline(watched(), program.stdin).catch(() => undefined);
+  await ended.catch((error: unknown) => Promise.reject(readError ?? error));
+  await fed;
+}
+
+/** The stream ends only if the description is complete. */
+function describe(folder: string, signal: AbortSignal): Readable {
+  const program = spawn(defaultUnpackProgram(), ['describe', folder], { env: {} });
+  const description = program.stdout.pipe(new PassThrough(), { end: false });
+  description.on('error', () => undefined);
+  finished(program, signal).then(
+    () => description.end(),
+    (error: Error) => description.destroy(error),
+  );
+  return description;
+}
+
+async function* withinSpace(
+  folder: string,
+  input: Readable,
+  counted: { bytes: number },
+): AsyncGenerator<Buffer> {
+  let checkAtBytes = 0;
+  for await (const chunk of input as AsyncIterable<Buffer>) {
+    if (counted.bytes >= checkAtBytes) {
+      if ((await spareBytes(folder)) < spaceCheckBytes) throw noSpace(counted.bytes + spaceCheckBytes);
+      checkAtBytes += spaceCheckBytes;
+    }
+    counted.bytes += chunk.length;
+    yield chunk;
+  }
+}
+
+const noSpace = (bytes: number): EnxameError =>
+  new EnxameError('resource-exhausted', `not enough disk space for ${formatBytes(bytes)} or more of changes`);

@@ -1,0 +1,299 @@
+import { eventually } from '#libs/concurrency/testing';
+import { defaultUnpackProgram } from '#libs/images';
+import type { RoundResult } from '#libs/model';
+import { createVolumeStore, type VolumeStore } from '#libs/runtime';
+import { expect } from 'chai';
+import fc from 'fast-check';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { PassThrough, Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { treeDigest } from '../volumes/tree-digest.js';
+import { StandbySource } from './standby-source.js';
+import { StandbyStore } from './standby-store.js';
+
+const names = ['data', 'files'];
+const { signal } = new AbortController();
+
+/** The offsets at which the records of a round begin. */
+function recordOffsets(round: Buffer): number[] {
+  const offsets: number[] = [];
+  for (let at = 0; at < round.length; at += 16 + round.readUInt16LE(at + 2) + round.readUInt32LE(at + 4))
+    offsets.push(at);
+  return offsets;
+}
+
+describe('a standby', function () {
+  this.timeout(300_000);
+  let root = '';
+  let home: VolumeStore;
+  let there: VolumeStore;
+  let source: StandbySource;
+  let store: StandbyStore;
+  /** What the volumes' writers do until they are paused. */
+  let beforePause: string | (() => Promise<unknown>) = '';
+  const folder = (): string => join(there.scratchOf('standbys'), 'one');
+  const sh = (script: string, cwd = home.sourceOf('data')): string =>
+    execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8', stdio: 'pipe' });
+  const failureOf = (work: Promise<unknown>): Promise<string> => work.then(() => 'no failure', String);
+  const digests = (pathOf: (name: string) => string) =>
+    Promise.all(names.map((name) => treeDigest(pathOf(name), signal)));
+  const original = () => digests((name) => home.sourceOf(name));
+  const copied = (of = folder()) => digests((name) => join(of, '_data', name));
+  const runtime = { list: () => [] };
+
+  function connect(): void {
+    source?.stop();
+    source = new StandbySource({
+      volumes: home,
+      runtime: {
+        ...runtime,
+        async freezeWriters(_request, work) {
+          await (typeof beforePause === 'string' ? sh(beforePause) : beforePause());
+          beforePause = '';
+          return { result: await work(signal), pauseMs: 0 };
+        },
+      },
+    });
+    store = new StandbyStore({ volumes: there, runtime });
+  }
+
+  /** Returns the round's ID and its bytes. `cutAt` gets their number, and returns how many arrive. */
+  async function receive(cutAt = (bytes: number) => bytes): Promise<{ roundId: string; sent: Buffer }> {
+    const roundId = randomUUID();
+    const limits = { maxPauseMs: 60_000, keepMs: 600_000, isLast: false };
+    const request = {
+      standbyId: 'one',
+      roundId,
+      targetId: 'b',
+      volumes: names,
+      copiedVolumes: {},
+      ...limits,
+    };
+    const offer = await source.offer(request);
+    let sent: Buffer = Buffer.alloc(0);
+    const open = async (description: Readable | undefined) => {
+      const wire = new PassThrough();
+      const sending = source.redeem(offer.ticket, 'b')(description, wire, signal);
+      let result: RoundResult;
+      [sent, result] = await Promise.all([buffer(wire), sending.finally(() => wire.end())]);
+      return { input: Readable.from([sent.subarray(0, cutAt(sent.length))]), verdict: () => result };
+    };
+    await store.receive('one', { ...offer, roundId, open }, signal);
+    return { roundId, sent };
+  }
+
+  async function round(): Promise<Buffer> {
+    const { roundId, sent } = await receive();
+    await store.commit('one', roundId);
+    expect(await copied()).to.deep.equal(await original());
+    return sent;
+  }
+
+  /** A line of the sender's /proc/PID/FILE, as a number. */
+  function senderFigure(file: string, key: string): number {
+    const read = (pid: string, name: string): string => {
+      try {
+        return readFileSync(`/proc/${pid}/${name}`, 'utf8');
+      } catch {
+        return '';
+      }
+    };
+    const pid = readdirSync('/proc').find((each) =>
+      read(each, 'cmdline').includes(home.scratchOf('standbys')),
+    );
+    return Number(new RegExp(`${key}:\\s*(\\d+)`).exec(read(pid!, file))![1]);
+  }
+
+  const untilSettled = (file: string) =>
+    eventually(
+      'a ctime that the sender trusts',
+      20_000,
+      async () => Date.now() - statSync(join(home.sourceOf('data'), file)).ctimeMs > 4_100,
+    );
+
+  async function startAfresh(): Promise<void> {
+    const volumesOfNode = async (): Promise<VolumeStore> => {
+      const stateDir = mkdtempSync(join(root, 'node-'));
+      const volumes = createVolumeStore({ stateDir, nowMs: Date.now, usedBy: () => [] });
+      await volumes.start();
+      return volumes;
+    };
+    [home, there] = [await volumesOfNode(), await volumesOfNode()];
+    for (const name of names) await home.create({ name, labels: { of: name } });
+    sh('mkdir -p d/e; head -c 2M /dev/urandom > a; echo b > b; echo photo > ../../files/_data/photo');
+    connect();
+  }
+
+  beforeEach(() => {
+    root = mkdtempSync(join(tmpdir(), 'enxame-standby-'));
+    return startAfresh();
+  });
+
+  afterEach(() => {
+    source.stop();
+    rmSync(root, { recursive: true, force: true });
+  });
+
+  it('is no volume until it is promoted, and then has all volumes as they were at the pause', async () => {
+    sh('ln b link; ln -s /etc absolute; mkfifo pipe; truncate -s 64M sparse; chown 999 . a; chmod 4750 a');
+    beforePause = 'echo last >> b; echo last > ../../files/_data/new';
+    await round();
+    const atPause = await original();
+    sh('echo lost >> b');
+    await there.start();
+    expect(there.list()).to.deep.equal([]);
+    await store.promote('one', names);
+    await store.promote('one', names);
+    expect(await digests((name) => there.sourceOf(name))).to.deep.equal(atPause);
+    expect(there.list().map(({ labels }) => labels)).to.deep.equal([{ of: 'data' }, { of: 'files' }]);
+    expect(sh('stat -c "%h %b" a sparse', there.sourceOf('data'))).to.match(/^1 \d+\n1 0\n$/);
+    expect(await failureOf(receive())).to.contain('promoted already');
+  });
+
+  it('gets only the changed pages, also after a rename, a restart and a change of direction', async () => {
+    const change = 'head -c 8 /dev/urandom | dd of=table bs=1 seek=1000000 conv=notrunc';
+    await round();
+    sh(`mv a table; ${change}`);
+    expect((await round()).length).to.be.within(8_192, 16_000);
+    connect();
+    sh(change);
+    expect((await round()).length).to.be.within(8_192, 16_000);
+
+    await store.promote('one', names);
+    [home, there] = [there, home];
+    connect();
+    await store.takeOver('one', there.list());
+    expect(there.list()).to.deep.equal([]);
+    sh(change);
+    expect((await round()).length).to.be.within(8_192, 16_000);
+  });
+
+  it('reads and sends under 1% of unchanged volumes, and needs no more memory for more files', async () => {
+    await round();
+    const smallKb = senderFigure('status', 'RssAnon');
+    sh('seq 8000 | (cd d; xargs touch); head -c 32M /dev/urandom > large');
+    await untilSettled('large');
+    await store.commit('one', (await receive()).roundId);
+    const readBefore = senderFigure('io', 'rchar');
+    expect((await receive()).sent.length).to.be.below(2_000);
+    expect(senderFigure('io', 'rchar') - readBefore).to.be.below(2_000);
+    expect(senderFigure('status', 'RssAnon') - smallKb).to.be.below(500);
+  });
+
+  it('notices a write through mmap to a page that was dirty during the last pause', async () => {
+    const script =
+      'import mmap; f = open("b", "r+b"); m = mmap.mmap(f.fileno(), 0); m[0] = 1; print(); input(); m[0] = 2';
+    let writer!: ReturnType<typeof spawn>;
+    beforePause = async () => {
+      writer = spawn('python3', ['-uc', script], { cwd: home.sourceOf('data') });
+      await once(writer.stdout!, 'data');
+      await untilSettled('b');
+    };
+    await round();
+    await Promise.all([once(writer, 'exit'), writer.stdin!.end('\n')]);
+    await round();
+  });
+
+  it('cannot be promoted before its first round is committed, and does not send again what has arrived', async () => {
+    expect(await failureOf(receive((bytes) => bytes - 1))).to.contain('interrupted');
+    expect(await failureOf(store.promote('one', names))).to.contain('no complete copy');
+    const { roundId, sent } = await receive();
+    expect(sent.length).to.be.below(16_000);
+    expect(await failureOf(store.promote('one', names))).to.contain('no complete copy');
+    expect(await failureOf(store.commit('one', roundId))).to.contain('interrupted');
+  });
+
+  it('keeps the previous copy if a round is cut at any point, or is never committed', async () => {
+    await round();
+    const before = await copied();
+    sh('echo new > b; rm a; echo new > ../../files/_data/photo');
+    for (const share of [0, 0.01, 0.3, 0.5, 0.8, 0.9999]) {
+      expect(await failureOf(receive((bytes) => Math.floor(bytes * share)))).to.contain('interrupted');
+      expect(await copied()).to.deep.equal(before);
+    }
+    await receive();
+    connect();
+    await store.promote('one', names);
+    expect(await digests((name) => there.sourceOf(name))).to.deep.equal(before);
+  });
+
+  it('finishes a committed round before it is promoted', async () => {
+    await round();
+    sh('echo new > b; mv a d/a; echo new > ../../files/_data/photo');
+    const { sent } = await receive();
+    // The node loses power after the commit, in the middle of the journal.
+    const state = JSON.parse(readFileSync(join(folder(), 'state.json'), 'utf8')) as object;
+    writeFileSync(join(folder(), 'state.json'), JSON.stringify({ ...state, hasJournal: true }));
+    spawnSync(defaultUnpackProgram(), ['apply', folder()], { input: sent.subarray(0, 200) });
+    connect();
+    await store.promote('one', names);
+    expect(await digests((name) => there.sourceOf(name))).to.deep.equal(await original());
+  });
+
+  it('is the same after any changes, wherever its journal is interrupted and applied again', async () => {
+    const path = fc.constantFrom('a', 'b', 'c', 'd', 'd/a', 'd/e', 'd/e/a');
+    const size = fc.constantFrom(0, 5, 9_000, 1_048_576, 1_100_001);
+    const change = fc
+      .tuple(path, path, size)
+      .chain(([one, other, bytes]) =>
+        fc.constantFrom(
+          `head -c ${bytes} /dev/urandom > ${one}`,
+          `echo x | dd of=${one} bs=1 seek=${bytes} conv=notrunc`,
+          `truncate -s ${bytes} ${one}`,
+          `rm -rf ${one}; mkdir -p ${one}`,
+          `rm -rf ${one}; ln -s nowhere ${one}`,
+          `rm -rf ${one}`,
+          `mv ${one} ${other}`,
+          `mv a tmp; mv ${one} a; mv tmp ${one}`,
+          `ln -f ${one} ${other}`,
+          `chown -h ${bytes} ${one}`,
+        ),
+      );
+    const script = fc.array(change, { minLength: 3 }).map((lines) => `set +e; ${lines.join('; ')}; true`);
+    const step = fc.record({ live: script, paused: script, restarts: fc.boolean(), cut: fc.nat() });
+    const property = fc.asyncProperty(fc.array(step, { minLength: 2, maxLength: 3 }), async (steps) => {
+      await startAfresh();
+      await round();
+      for (const { live, paused, restarts, cut } of steps) {
+        if (restarts) connect();
+        sh(live);
+        beforePause = paused;
+        const { roundId, sent } = await receive();
+        const offsets = [...recordOffsets(sent), sent.length];
+        // Half of the journals are applied in full, which leaves the most for the repetition to stumble over.
+        const input = cut % 2 === 0 ? sent : sent.subarray(0, offsets[cut % offsets.length]);
+        spawnSync(defaultUnpackProgram(), ['apply', folder()], { input });
+        await store.commit('one', roundId);
+        expect(await copied()).to.deep.equal(await original());
+      }
+    });
+    await fc.assert(property, {
+      seed: 48,
+      numRuns: Number(process.env['ENXAME_RUNS'] ?? 8),
+      endOnFailure: true,
+    });
+  });
+
+  it('is not overwritten by a volume that was removed and created empty', async () => {
+    await round();
+    const request = {
+      standbyId: 'one',
+      roundId: 'next',
+      targetId: 'b',
+      maxPauseMs: 1,
+      keepMs: 1,
+      isLast: false,
+    };
+    const copiedVolumes = { data: home.get('data')!.createdAtMs };
+    await home.remove('data');
+    await home.create({ name: 'data' });
+    expect(await failureOf(source.offer({ ...request, volumes: names, copiedVolumes }))).to.contain(
+      'is empty now',
+    );
+  });
+});

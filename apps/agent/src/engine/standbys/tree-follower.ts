@@ -1,0 +1,95 @@
+/** Drives the C program that sends the changes of volumes to their standby. See libs/images/native/transfer.h. */
+import { defaultUnpackProgram } from '#libs/images';
+import { EnxameError } from '#libs/model';
+import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
+import { EventEmitter, once } from 'node:events';
+import { createInterface } from 'node:readline';
+import type { Readable, Writable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { finished } from '../volumes/tree-archive.js';
+
+export interface FollowerOptions {
+  volumes: readonly { name: string; source: string }[];
+  /** A directory for the program's files, which have no names. */
+  scratch: string;
+  reserveBytes: number;
+}
+
+/** After any failure, the standby may lack what the program believes it has sent. Close it then. */
+export class TreeFollower {
+  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #closing = new AbortController();
+  readonly #failure: Promise<never>;
+  readonly #events = new EventEmitter();
+  /** Both count from the program's start. */
+  #producedBytes = 0;
+  #sentBytes = 0;
+
+  constructor({ volumes, scratch, reserveBytes }: FollowerOptions) {
+    const trees = volumes.flatMap(({ name, source }) => [name, source]);
+    const child = spawn(defaultUnpackProgram(), ['follow', String(reserveBytes), scratch, ...trees], {
+      env: {},
+      stdio: ['pipe', 'pipe', 'pipe', 'pipe'],
+    });
+    this.#child = child;
+    // If the program exits early, its own message says why.
+    child.stdin.on('error', () => undefined);
+    this.#failure = finished(child, this.#closing.signal).then(() => {
+      throw new EnxameError('internal', 'the copy was interrupted');
+    });
+    this.#failure.catch(() => this.close());
+    createInterface({ input: child.stdio[3] as Readable }).on('line', (line) => {
+      this.#producedBytes = Number(line);
+      this.#events.emit('pass');
+    });
+    child.stdout.pause().on('data', (chunk: Buffer) => {
+      this.#sentBytes += chunk.length;
+      this.#events.emit('sent');
+    });
+  }
+
+  get isClosed(): boolean {
+    return this.#closing.signal.aborted;
+  }
+
+  /** Call once, before the first pass. */
+  async readDescription(description: Readable): Promise<void> {
+    await Promise.race([pipeline(description, this.#child.stdin, { end: false }), this.#failure]);
+  }
+
+  /** Sends the passes that `run` makes to `output`, which is not ended. The last must be frozen. */
+  async round<T>(output: Writable, run: () => Promise<T>): Promise<{ result: T; sentBytes: number }> {
+    const sentBefore = this.#sentBytes;
+    this.#child.stdout.pipe(output, { end: false });
+    try {
+      const result = await run();
+      while (this.#sentBytes < this.#producedBytes) await this.#next('sent');
+      return { result, sentBytes: this.#sentBytes - sentBefore };
+    } finally {
+      this.#child.stdout.unpipe(output);
+    }
+  }
+
+  /** A frozen pass resolves as soon as the volumes have been read, however slow the network is. */
+  async pass(writers: 'live' | 'frozen', signal?: AbortSignal): Promise<{ workMs: number }> {
+    const startMs = performance.now();
+    this.#child.stdin.write(writers.charAt(0));
+    await this.#next('pass', signal);
+    return { workMs: performance.now() - startMs };
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  /** Does not race with `#failure`, because a promise that stays pending keeps every race in memory. */
+  async #next(event: string, signal?: AbortSignal): Promise<void> {
+    const closed = this.#closing.signal;
+    try {
+      await once(this.#events, event, { signal: signal ? AbortSignal.any([signal, closed]) : closed });
+    } catch (error) {
+      if (closed.aborted) await this.#failure;
+      throw error;
+    }
+  }
+}

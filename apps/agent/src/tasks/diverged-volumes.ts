@@ -1,0 +1,43 @@
+/** A node that returns after its volumes were promoted elsewhere must stop writing to them, and keep them under another name. */
+import type { Log } from '#libs/log';
+import type { DivergedItem, NodeId } from '#libs/model';
+import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
+
+export interface DivergedDependencies {
+  nodeId: NodeId;
+  volumes: Pick<VolumeStore, 'get' | 'setAside'>;
+  runtime: Pick<ContainerRuntime, 'list' | 'stop'>;
+  log: Log;
+}
+
+/** Kills the containers without a grace period, because whatever they acknowledge now is lost. */
+export async function setDivergedAside(
+  { nodeId, volumes, runtime, log }: DivergedDependencies,
+  items: Iterable<DivergedItem>,
+): Promise<void> {
+  const diverged = [...items].flatMap((item) =>
+    item.volumes
+      .filter(
+        ({ name }) =>
+          item.nodeId === nodeId && (volumes.get(name)?.createdAtMs ?? Infinity) <= item.createdByMs,
+      )
+      .map((volume) => ({ ...volume, createdByMs: item.createdByMs })),
+  );
+  if (diverged.length === 0) return;
+  const users = runtime
+    .list()
+    .filter(
+      ({ phase, config }) =>
+        phase === 'running' &&
+        config.mounts.some(
+          (mount) => mount.type === 'volume' && diverged.some(({ name }) => name === mount.name),
+        ),
+    );
+  await Promise.all(users.map(({ config }) => runtime.stop(config.id, { signal: 'SIGKILL', graceMs: 0 })));
+  for (const { name, keptAs, createdByMs } of diverged)
+    if (await volumes.setAside(name, keptAs, createdByMs))
+      log('warn', 'a standby of this volume was promoted; keeping its data under another name', {
+        volume: name,
+        keptAs,
+      });
+}
