@@ -96,6 +96,25 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     }
   });
 
+  itAs('admin', 'promote the standby of a volume', async () => {
+    await createService(cluster, 'diary', {
+      labels: { 'enxame.standby': '1h' },
+      script: 'echo entry >> /data/entries; exec sleep 99999',
+      container: { Mounts: [{ Type: 'volume', Source: 'diary', Target: '/data' }] },
+    });
+    const [before] = await cluster.allRunning('diary', 1, waitMs);
+    await visit(page, 'volumes');
+    await press('Promote: diary');
+    await shows('The last changes are sent first, so nothing is lost');
+    await checkAccessibility(page);
+    await press('Promote');
+    await shows(/^Promoted$/);
+    await press('Close');
+    const [after] = await cluster.allRunning('diary', 1, waitMs);
+    expect(after!.NodeID).to.not.equal(before!.NodeID);
+    await cluster.ask(1, 'DELETE', '/services/diary');
+  });
+
   itAs('deployer', 'change a variable, and back up and restore a volume', async () => {
     await createService(cluster, 'notes', {
       stack: 'notes',

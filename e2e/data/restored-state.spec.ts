@@ -7,7 +7,7 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
-import { cronStarts, planFound, runsOf, volumeMoves } from '#libs/orchestrator';
+import { cronStarts, planFound, runsOf, standbys, volumeMoves } from '#libs/orchestrator';
 import { stateBackupOf, stateBackups, targetId } from '#libs/restic';
 import { expect } from 'chai';
 import { planLoss, type Loss } from '../../apps/cli/src/cluster/lost-machines.js';
@@ -19,6 +19,7 @@ import { dueAtMs, fingerprintOf } from '../../apps/manager/src/backup/state-sche
 import { Stage } from '../../apps/manager/src/deployments/testing/stage.js';
 import { World } from '../../apps/manager/src/leader/testing/world.js';
 import { itemsOfTask } from '../../apps/manager/src/sessions/assignment-items.js';
+import { StandbyWorld } from '../../apps/manager/src/standbys/testing/standby-world.js';
 import { tokenTable } from '../../apps/manager/src/tokens/token-table.js';
 import { planForgetting } from '../../apps/manager/src/volumes/home-changes.js';
 
@@ -111,6 +112,26 @@ describe('a restored state', () => {
     });
     commit([]);
     expect(stateOf('files')).to.equal('running on n1');
+  });
+
+  it("leaves a volume to a surviving worker's standby, and forgets the standbys of lost machines", async () => {
+    const cluster = new StandbyWorld(['n1', 'n2', 'n3']);
+    cluster.deploy();
+    await cluster.runFor(30_000);
+    world = cluster.world;
+    expect([cluster.home, cluster.standby]).to.deep.equal(['n1', 'n2']);
+    const before = world.view;
+    expect(planLoss(before, { own, survivors: new Set() }).volumes).to.deep.equal(['rows', 'uploads']);
+    const { volumes, obstacles } = restore('n2');
+    expect([volumes, obstacles.length]).to.deep.equal([[], 2]);
+    expect(stateOf('db')).to.contain('Promote its standby on n2');
+    cluster.promote({ acceptsLoss: true });
+    await cluster.runFor(30_000);
+    expect(stateOf('db')).to.equal('running on n2');
+    const { changes } = planLoss(before, { own, survivors: new Set(['n3']) });
+    expect(changes.filter(({ table }) => table === standbys.name).map(({ op }) => op)).to.deep.equal([
+      'delete',
+    ]);
   });
 
   it('repeats neither a finished job, nor a scheduled run, nor a move', () => {

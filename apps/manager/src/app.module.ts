@@ -25,6 +25,7 @@ import { StatsModule } from './stats/stats.module.js';
 import { SwarmModule } from './swarm/swarm.module.js';
 import { TasksModule } from './tasks/tasks.module.js';
 import { TokensModule } from './tokens/tokens.module.js';
+import { StandbysModule } from './standbys/standbys.module.js';
 import { VolumeBackupsModule } from './volume-backups/volume-backups.module.js';
 import { VolumesModule } from './volumes/volumes.module.js';
 import { WhyModule } from './why/why.module.js';
@@ -56,6 +57,7 @@ import { WhyModule } from './why/why.module.js';
     SwarmModule,
     TasksModule,
     TokensModule,
+    StandbysModule,
     VolumeBackupsModule,
     VolumesModule,
     WhyModule,

@@ -34,6 +34,7 @@ import type { ApiListener } from './api/api-listener.js';
 import type { EngineDirectory } from './api/edge/providers.js';
 import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js';
 import { outsideHostItemKinds } from './networks/outside-host-items.js';
+import { divergedVolumes } from './standbys/diverged-items.js';
 import { volumeItemKinds } from './volumes/volume-items.js';
 import { loadRequests } from './autoscaling/load-requests.js';
 import { certificateItemKinds } from './certificates/certificate-items.js';
@@ -222,6 +223,7 @@ export class Manager {
         ...certificateItemKinds,
         ...volumeItemKinds,
         ...outsideHostItemKinds,
+        divergedVolumes,
       ],
       onStats: (nodeId, report) => this.#stats.receive(nodeId, report),
       reports: this.#reports,
@@ -347,6 +349,7 @@ export class Manager {
         engines: this.#engines(),
         log: this.#log,
         latencies: this.#latencies.all,
+        isLeaving: (taskId) => this.#sessions.isLeaving(taskId),
         loops: () => this.#reconcilers.map((reconciler) => reconciler.report()),
         faults: this.#faults,
         leaderStore: this.#leaderStore,

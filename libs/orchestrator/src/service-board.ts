@@ -28,6 +28,7 @@ import { isOnTrial } from './rollouts/status.js';
 import { isWriter, mayHaveData } from './task-data.js';
 import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive, isLost } from './task-predicates.js';
 import { TemplateComparison } from './template.js';
+import { awaitsHandover } from './volumes/standbys.js';
 import { mustFollowVolume } from './volumes/task-volumes.js';
 
 /** Slot number of a replicated service, node id of a global one. */
@@ -215,7 +216,8 @@ export class ServiceBoard {
   mustLeave(task: Readonly<Task>): boolean {
     if (task.nodeId === undefined) return false;
     const availability = nodeAvailability(this.input.view, task.nodeId);
-    if (availability === 'drained') return true;
+    if (availability === 'drained')
+      return !awaitsHandover(this.input.view, task) || mustFollowVolume(this.input.view, task);
     if (availability !== 'usable') return false;
     if (this.isCutOff(task) || mustFollowVolume(this.input.view, task)) return true;
     if (!this.isCurrent(task)) return false;

@@ -12,6 +12,7 @@ import {
   type Task,
 } from '#libs/model';
 import {
+  completeStandbysOf,
   fixedVolumesOf,
   hostPaths,
   isLostVolume,
@@ -20,6 +21,7 @@ import {
   referenceTo,
   resolveNode,
   servicesMounting,
+  standbys,
   usesAnonymousVolumes,
   volumeHomes,
   volumeLocations,
@@ -148,12 +150,20 @@ function planData(
         volumeLocations.patch(location, { node, standIn: undefined, standInTask: undefined }),
       );
     if (volumeMoves.rows(view).get(volume) !== undefined) loss.changes.push(volumeMoves.delete(volume));
-    if (servicesMounting(view, volume).length > 0) loss.volumes.push(volume);
+    // A restored backup would overwrite the standby, which is probably newer.
+    const standby = completeStandbysOf(view, volume).find((row) => survives(row.node));
+    if (standby !== undefined)
+      loss.obstacles.push(
+        `Volume ${volume} was left out, because it has a standby on ${standby.node.hostname}. To use that, run: enxame volume promote ${volume}`,
+      );
+    else if (servicesMounting(view, volume).length > 0) loss.volumes.push(volume);
     else
       loss.notes.push(
         `No service mounts volume ${volume}, so it was left out. If it has a backup, you can run: enxame volume restore ${volume}`,
       );
   }
+  for (const row of standbys.rows(view).all())
+    if (row.node === undefined || !survives(row.node)) loss.changes.push(standbys.delete(row.id));
   for (const row of hostPaths.rows(view).all()) {
     if (survives(row.node)) continue;
     // The new machine may have the old one's ID or name, but it does not have the files.

@@ -5,6 +5,7 @@ import {
   cronStarts,
   heldServices,
   isActiveMove,
+  promotions,
   volumeLocks,
   volumeMoves,
   volumeTurns,
@@ -59,6 +60,9 @@ export function planOlderState(
   for (const move of volumeMoves.rows(view).all())
     if (isActiveMove(move)) changes.push(volumeMoves.patch(move, { state: 'failed', error: unknownOutcome }));
 
+  for (const promotion of promotions.rows(view).all())
+    if (promotion.state === 'running')
+      changes.push(promotions.patch(promotion, { state: 'failed', error: unknownOutcome }));
   // The leader would go on with it: run its migration, prune, or undo it because its tasks wait for their volumes.
   for (const row of [...view.table(deploymentTable).all()] as Deployment[]) {
     if (row.state !== 'running' && row.state !== 'waiting') continue;

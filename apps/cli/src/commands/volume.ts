@@ -1,4 +1,5 @@
 /** Commands for volumes across nodes. */
+import { promoteVolume } from '../volumes/standbys.js';
 import { cancelMove, forgetVolume, listVolumes, moveVolumes, useVolume } from '../volumes/volumes.js';
 import type { CliCommand } from './command.js';
 import { addVolumeBackupCommands } from './volume-backups.js';
@@ -11,7 +12,7 @@ export function addVolumeCommands(program: CliCommand): void {
 
   volume
     .command('ls')
-    .description('List the volumes on all nodes, with their sizes and what uses them')
+    .description('List the volumes on all nodes, with their sizes, what uses them and their standbys')
     .option('--json', 'Print JSON', false)
     .example('enxame volume ls')
     .action(listVolumes);
@@ -34,6 +35,15 @@ export function addVolumeCommands(program: CliCommand): void {
     .example('enxame volume move shop_db --to node-2')
     .action(moveVolumes);
 
+  volume
+    .command('promote')
+    .description(
+      "Make a volume's standby its home, and move its services there. Says what would be lost, and asks",
+    )
+    .argument('<volume>', 'Volume name')
+    .option('-y, --yes', 'Do not ask. This also confirms that a node that is down is switched off', false)
+    .example('enxame volume promote shop_db')
+    .action(promoteVolume);
   volume
     .command('cancel')
     .description('Cancel the move, backup, drill or restore of a volume')

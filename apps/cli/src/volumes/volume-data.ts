@@ -21,6 +21,7 @@ const roles = {
   current: 'the data in use',
   'stand-in': 'what a task wrote while it was away from its data',
   moved: 'the copy from before a move or restore',
+  diverged: 'the data from before a standby was promoted',
   replaced: 'the data from before the last restore',
   snapshot: 'a snapshot from before a deployment',
 };

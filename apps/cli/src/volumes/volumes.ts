@@ -7,6 +7,7 @@ import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
 import { throughOutage } from '../through-outage.js';
 import { UserError } from '../user-error.js';
+import { readStandbys, standbyCell } from './standbys.js';
 import { cancelOperations } from './volume-backups.js';
 import { askOnTerminal, backupLines, describeCopy, readVolumeData, waitingLine } from './volume-data.js';
 
@@ -16,16 +17,28 @@ const pollMs = 250;
 const startWaitMs = 120_000;
 
 export async function listVolumes({ json }: { json: boolean }): Promise<void> {
-  const list = await apiClient().call('listVolumes');
-  if (json) return printJson(list);
+  const client = apiClient();
+  const list = await client.call('listVolumes');
+  const standbys = await readStandbys(client);
+  if (json) return printJson({ ...list, standbys });
+  const standbyOf = (name: string, node: string): string[] => {
+    const standby = standbys.find(({ volumes, home }) => volumes.includes(name) && (home ?? node) === node);
+    return standbys.length === 0 ? [] : [standby ? standbyCell(standby) : '-'];
+  };
   const rows = list.volumes.map(({ name, node, driver, sizeBytes, usedBy }) => [
     name,
     node,
     driver,
     sizeBytes === undefined ? '-' : formatBytes(sizeBytes),
     usedBy.join(', ') || '-',
+    ...standbyOf(name, node),
   ]);
-  console.log(aligned([['VOLUME', 'NODE', 'DRIVER', 'SIZE', 'USED BY'], ...rows]).join('\n'));
+  console.log(
+    aligned([
+      ['VOLUME', 'NODE', 'DRIVER', 'SIZE', 'USED BY', ...(standbys.length === 0 ? [] : ['STANDBY'])],
+      ...rows,
+    ]).join('\n'),
+  );
   for (const { node, reason } of list.unreachable)
     console.error(`The list of volumes on node ${node} may be incomplete: ${reason}`);
 }

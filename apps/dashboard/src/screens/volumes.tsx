@@ -7,6 +7,7 @@ import { Empty, Filter, Missing, NoMatch, Page, Section, Time } from '../compone
 import { Table, TwoLines, type Column } from '../components/table.js';
 import { bytes, counted, matches } from '../format.js';
 import { href, parameter } from '../shell/router.js';
+import { Standbys } from './standbys.js';
 import { VolumeActions } from './volume-actions.js';
 
 const operations = { backup: 'Backing up…', restore: 'Restoring…', drill: undefined };
@@ -134,6 +135,7 @@ export function VolumesScreen() {
         </Section>
       )}
       {content()}
+      <Standbys />
       {suggestions.length > 0 && (
         <Section title="Suggestions">
           <Findings findings={suggestions} tone="idle" />

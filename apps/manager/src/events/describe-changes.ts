@@ -206,11 +206,12 @@ function ofRun({ before, after: run }: RowChange<CronRun>, view: ClusterView): D
 }
 
 function ofVolumeWork(change: AppliedChange, view: ClusterView): Described[] {
-  return describeVolumeWork(change, view).map(({ volume, service, message, error }) => ({
+  return describeVolumeWork(change, view).map(({ volume, service, message, error, alert }) => ({
     kind: 'volume',
     name: volume,
     ...ownerOf(service, view),
-    ...(error === undefined ? info : bad)(message),
+    ...(error === undefined && alert === undefined ? info : bad)(message),
+    ...(alert && { alert }),
     ...(error && { details: [shortened(error, messageLengthMax)] }),
   }));
 }

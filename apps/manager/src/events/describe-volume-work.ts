@@ -1,6 +1,13 @@
-/** Describes moves, backups, drills and restores of volumes for the event history. Pure. */
+/** Describes moves, promotions, backups, drills and restores of volumes for the event history. Pure. */
 import type { AppliedChange, ClusterView, RowChange } from '#libs/model';
-import { isActiveMove, volumeMoves, type VolumeMove } from '#libs/orchestrator';
+import {
+  isActiveMove,
+  lostSecondsOf,
+  promotions,
+  volumeMoves,
+  type Promotion,
+  type VolumeMove,
+} from '#libs/orchestrator';
 import {
   backupOperations,
   backupRecords,
@@ -14,12 +21,15 @@ export interface VolumeWork {
   message: string;
   /** Set if the work failed. It may name files or the backup target, so it is not part of the message that viewers see. */
   error?: string | undefined;
+  /** Set if the event is sent to alert destinations. */
+  alert?: { key: string; commands: string[] };
 }
 
 export function describeVolumeWork(change: AppliedChange, view: ClusterView): VolumeWork[] {
   const changes = [change];
   return [
     ...volumeMoves.changesIn({ changes }).flatMap(ofMove),
+    ...promotions.changesIn({ changes }).flatMap(ofPromotion),
     ...backupRecords.changesIn({ changes }).flatMap((record) => [...ofRecord(record)]),
     ...backupOperations.changesIn({ changes }).flatMap(ofRestore),
   ].map((work) => ({ ...work, service: work.service ?? serviceWith(view, work.volume) }));
@@ -38,6 +48,19 @@ function ofMove({ before, after }: RowChange<VolumeMove>): VolumeWork[] {
   const subject = `The move of volume ${volume} from ${from.hostname} to ${to.hostname}`;
   if (state === 'failed') return [{ volume, message: `${subject} failed.`, error }];
   return [{ volume, message: `${subject} ${state === 'done' ? 'is complete' : 'started'}.` }];
+}
+
+function ofPromotion({ before, after }: RowChange<Promotion>): VolumeWork[] {
+  if (after === undefined || after.state === before?.state || after.state === 'running') return [];
+  const { volumes, from, to, state, error = '', loss } = after;
+  const volume = volumes[0]!;
+  const subject = `The standby of ${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')} on ${to.hostname}`;
+  if (state === 'failed') return [{ volume, message: `${subject} could not be promoted.`, error }];
+  const promoted = `${subject} has taken over from ${from.hostname}.`;
+  if (loss === undefined) return [{ volume, message: `${promoted} Nothing was lost.` }];
+  const since = new Date(loss.sinceMs).toISOString().replace(/\.\d+/, '');
+  const message = `${promoted} At most ${lostSecondsOf(loss)} seconds of writes were lost, those since ${since}.`;
+  return [{ volume, message, alert: { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] } }];
 }
 
 /** A scheduled operation is deleted when it ends, so only the volume's record shows its outcome. */

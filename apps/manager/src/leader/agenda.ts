@@ -22,6 +22,7 @@ import {
   cronSettings,
   requestCounts,
   servicesAffectedBy,
+  standbys,
   StoppingWriters,
   volumeHomes,
   volumeLocations,
@@ -224,6 +225,10 @@ export class Agenda {
       if (stopsTasks(before) !== stopsTasks(after)) this.#noteAll(view);
     for (const { before, after } of heldServices.changesIn({ changes }))
       this.#changed.add((after ?? before)!.id as ServiceId);
+    for (const { before, after } of standbys.changesIn({ changes }))
+      if (before?.takesOver !== after?.takesOver || before?.volumes.join() !== after?.volumes.join())
+        for (const name of [before, after].flatMap((row) => row?.volumes ?? []))
+          for (const id of servicesAffectedBy(view, name)) this.#changed.add(id);
     if (lostVolumes.changesIn({ changes }).length > 0) this.#noteAll(view);
     for (const { before, after } of volumeLocks.changesIn({ changes }))
       if (before?.stopsTasksOn?.join() !== after?.stopsTasksOn?.join()) this.#noteAll(view);

@@ -259,6 +259,12 @@ export class Dispatcher {
     this.#schedule();
   }
 
+  /** True for a task that must stop, until every node that is up has withdrawn its endpoint. */
+  isLeaving(taskId: TaskId): boolean {
+    const task = this.#store.view().tasks.get(taskId);
+    return task !== undefined && mustLeaveFirst(task) && !this.#gate.isOpen(taskId);
+  }
+
   /** Called when node states have changed or time has passed. */
   checkGates(): void {
     this.#check(this.#gate.waiting());

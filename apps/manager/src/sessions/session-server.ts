@@ -180,6 +180,11 @@ export class SessionServer {
     this.#dispatcher.checkGates();
   }
 
+  /** See `Dispatcher.isLeaving`. */
+  isLeaving(taskId: Parameters<Dispatcher['isLeaving']>[0]): boolean {
+    return this.#dispatcher.isLeaving(taskId);
+  }
+
   /** Called when leadership is lost. Ends all sessions, so that the agents look for the next leader. */
   stop(): void {
     this.#leading = false;

@@ -160,11 +160,12 @@ function ofFault(
   fault: Exclude<Fault, 'drill-failed' | 'damaged'>,
   nowMs: number,
 ): Check {
-  const { copies, backup } = volumeDataOf(view, volume);
+  const { copies, backup, standby } = volumeDataOf(view, volume);
   const causeNode = copies.find(({ role, isReachable }) => role === 'current' && !isReachable)?.node.hostname;
   const [list, backUp] = [`enxame volume backups ${volume}`, `enxame volume backup ${volume}`];
   const good = lastGood(view, volume, nowMs);
-  const restore = causeNode && backup ? [`${backup.command}   # if ${causeNode} does not come back`] : [];
+  const newest = standby ?? backup;
+  const restore = causeNode && newest ? [`${newest.command}   # if ${causeNode} does not come back`] : [];
   const retry = (what: string, ...details: string[]): Found => ({
     ...problem(what, ...restore, list, ...(causeNode ? [] : [backUp])),
     details,

@@ -22,6 +22,7 @@ import {
   restoreCommand,
   goodBeforeCollapse,
   type NodeReference,
+  volumeDataOf,
 } from '#libs/orchestrator';
 import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
 import { knownBackup } from './doubts.js';
@@ -130,6 +131,12 @@ export function checkRestore(view: ClusterView, volumes: readonly string[], node
             `the copy of ${name} on ${hostname} will no longer be used, although it may have newer data`,
         ),
     ),
+    ...volumes.flatMap((name) => {
+      const { standby } = volumeDataOf(view, name);
+      return standby === undefined || (holdersOf(view, [name]).length > 0 && !isLostVolume(view, name))
+        ? []
+        : `the restore overwrites the standby of ${name} on ${standby.node.hostname}, which may have newer data. To use that instead: ${standby.command}`;
+    }),
   ];
 }
 

@@ -1,7 +1,7 @@
 import { backupKinds, drillOutcomes } from '#libs/model';
 import { copyRoles } from '#libs/orchestrator';
 import { Field } from '../api/routing/index.js';
-import { RestorableDto } from '../volumes/volumes.dto.js';
+import { PromotableDto, RestorableDto } from '../volumes/volumes.dto.js';
 import { protections, type Protection } from './protection.js';
 import { operationKinds, operationStates } from './tables.js';
 
@@ -90,7 +90,7 @@ export class DataCopyDto {
   @Field('string', {
     values: copyRoles,
     description:
-      '`stand-in`: a task ran there away from its data. `moved`: left behind by a move. `replaced`: set aside by a restore. `snapshot`: taken before a deployment',
+      '`stand-in`: a task ran there away from its data. `moved`: left behind by a move. `replaced`: set aside by a restore. `snapshot`: taken before a deployment. `diverged`: left behind by a promotion',
   })
   role!: (typeof copyRoles)[number];
   @Field('boolean') isReachable!: boolean;
@@ -106,6 +106,7 @@ export class DataCopyDto {
 
 export class VolumeDataDto {
   @Field([DataCopyDto]) copies!: DataCopyDto[];
+  @Field(PromotableDto, { optional: true }) standby?: PromotableDto;
   @Field(RestorableDto, { optional: true, description: 'The newest good backup' }) backup?: RestorableDto;
   @Field('string', {
     optional: true,

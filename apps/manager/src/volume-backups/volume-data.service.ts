@@ -6,7 +6,7 @@ import { clockToken, storeToken } from '../api/edge/providers.js';
 import { targetOf } from '../backup/target-table.js';
 import type { Clock } from '../clock.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
-import { presentRestorable } from '../volumes/volumes.presenter.js';
+import { presentPromotable, presentRestorable } from '../volumes/volumes.presenter.js';
 import { afterListing } from './doubts.js';
 import { NodeJobs } from './node-jobs.js';
 import { recordOf } from './tables.js';
@@ -41,6 +41,7 @@ export class VolumeDataService {
     });
     return {
       copies: (await Promise.all(copies)).flat(),
+      standby: presentPromotable(data),
       backup: presentRestorable(data),
       targetError: record.listing?.error,
     };

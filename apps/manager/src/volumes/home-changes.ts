@@ -1,6 +1,7 @@
 /** Plans the store changes of `enxame volume forget` and `enxame volume use`. Neither touches any data. Pure. */
-import { EnxameError, serviceLabels, type Change, type ClusterView } from '#libs/model';
+import { EnxameError, serviceLabels, settingsOf, type Change, type ClusterView } from '#libs/model';
 import {
+  completeStandbysOf,
   homeOf,
   isActiveMove,
   isLostVolume,
@@ -25,6 +26,15 @@ export function planForgetting(view: ClusterView, volume: string): Change[] {
     throw new EnxameError(
       'not-found',
       `nothing to forget: the cluster has no record of which node has volume ${volume}`,
+    );
+  const [standby] = completeStandbysOf(view, volume);
+  const isKept = servicesMounting(view, volume).some(
+    ({ spec }) => settingsOf(spec).standby.intervalMs !== undefined,
+  );
+  if (standby !== undefined && isKept)
+    throw new EnxameError(
+      'conflict',
+      `volume ${volume} has a standby on ${standby.node.hostname}, which an empty volume would overwrite. Use it with "enxame volume promote ${volume}", or first set the label ${serviceLabels.standby.intervalMs.name}=off`,
     );
   const changes = [
     ...forgetMove(view, volume),
@@ -69,7 +79,7 @@ function forgetMove(view: ClusterView, volume: string): Change[] {
   const operation = operationOn(view, volume);
   // A backup or an export does not block this: it only reads, and may be waiting for the node that the user is giving
   // up.
-  if (operation === 'restore' || operation === 'import' || operation === 'undo')
+  if (operation === 'restore' || operation === 'import' || operation === 'undo' || operation === 'promotion')
     throw new EnxameError(
       'conflict',
       `volume ${volume} is being ${volumeOperations[operation]}. Try again when the ${operation} has ended`,

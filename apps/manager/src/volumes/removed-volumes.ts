@@ -8,6 +8,7 @@ import {
   isNode,
   locationsOfVolume,
   planCopyRemoved,
+  planDivergedRemoved,
   servicesMounting,
   volumeHomes,
   volumeLocations,
@@ -75,7 +76,7 @@ export class RemovedVolumes extends LeaderLoop {
       // A failed write is not retried, because by then a task may have created the volume again.
       this.#pending.delete(removal);
       const plan = (): Change[] =>
-        [planRemoval, planCopyRemoved].flatMap((each) =>
+        [planRemoval, planCopyRemoved, planDivergedRemoved].flatMap((each) =>
           each(this.store.view(), removal.volume, removal.nodeId),
         );
       if (plan().length > 0) await proposeInSequence(this.store, plan);

@@ -22,7 +22,7 @@ import { inScope, type Access } from '../api/routing/index.js';
 import { whyUnreachable } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 import type { VolumeCopyDto, VolumeFaultDto, VolumeHomeDto } from './volumes.dto.js';
-import { presentRestorable } from './volumes.presenter.js';
+import { presentPromotable, presentRestorable } from './volumes.presenter.js';
 
 /** How long a size is cached. Measuring reads every directory of a volume, and the dashboard polls often. */
 const sizeLifeMs = 60_000;
@@ -51,7 +51,8 @@ export class VolumeHomesService {
       const copies = copiesOf(view, volume, services);
       const node = home === undefined ? (copies[0] ?? locationsOfVolume(view, volume)[0]?.node) : home.node;
       const fault = faultOf(view, volume, services);
-      const backup = presentRestorable(volumeDataOf(view, volume));
+      const data = volumeDataOf(view, volume);
+      const [backup, standby] = [presentRestorable(data), presentPromotable(data)];
       return [
         {
           volume,
@@ -69,6 +70,7 @@ export class VolumeHomesService {
                 ),
           ...(fault && { fault }),
           ...(backup && { backup }),
+          ...(standby && { standby }),
         },
       ];
     });

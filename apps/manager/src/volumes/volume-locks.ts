@@ -68,6 +68,10 @@ export interface HeldLock {
    * are kept as `replacedVolume`. The tasks start again when the lock is released.
    */
   swapIn(swap: Swap): Promise<{ replacedVolume: string | undefined }>;
+  /** Stops the tasks of all locked volumes, on these nodes and their stand-ins, until the lock is released. */
+  stopTasks(nodes: readonly NodeReference[]): Promise<void>;
+  /** Stores the changes, unless the lock has been lost. */
+  finish(plan: () => Change[]): Promise<void>;
 }
 
 function busy({ volume, operation }: { volume: string; operation: VolumeOperation }): EnxameError {
@@ -120,7 +124,23 @@ export class VolumeLocks {
       // Another manager may have started a move just before the rows were stored.
       const moved = volumes.find((name) => operationOn(this.store.view(), name) === 'move');
       if (moved !== undefined && operation !== 'move') throw busy({ volume: moved, operation: 'move' });
-      return await work({ signal, swapIn: (swap) => this.#swapIn(swap, signal) });
+      const write = (fields: Pick<VolumeLock, 'stopsTasksOn'>, plan = (): Change[] => []): Promise<void> =>
+        proposeInSequence(this.store, () => {
+          if (own().length < volumes.length)
+            throw new EnxameError('conflict', 'the volumes are no longer locked');
+          return [...own().map((row) => volumeLocks.patch(row, fields)), ...plan()];
+        });
+      const stopTasks = async (nodes: readonly NodeReference[]): Promise<void> => {
+        const locations = volumes.flatMap((name) => locationsOfVolume(this.store.view(), name));
+        const stopsTasksOn = [...nodes, ...locations.flatMap(({ standIn }) => standIn ?? [])].map(
+          ({ id }) => id,
+        );
+        await write({ stopsTasksOn });
+        while (volumes.some((name) => this.#hasTasksToStop(name, stopsTasksOn)))
+          await sleep(pollMs, undefined, { signal });
+      };
+      const swapIn = (swap: Swap): ReturnType<HeldLock['swapIn']> => this.#swapIn(swap, signal);
+      return await work({ signal, swapIn, stopTasks, finish: (plan) => write({}, plan) });
     } catch (error) {
       throw lost.signal.aborted ? lost.signal.reason : error;
     } finally {

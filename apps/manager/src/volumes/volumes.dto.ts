@@ -76,6 +76,12 @@ export class RestorableDto {
   @Field('string', { description: 'The command that restores it' }) command!: string;
 }
 
+export class PromotableDto {
+  @Field('string') node!: string;
+  @Field('string', { description: 'The instant of the copy' }) at!: string;
+  @Field('string', { description: 'The command that promotes it' }) command!: string;
+}
+
 export class VolumeHomeDto {
   @Field('string') volume!: string;
   @Field('string', {
@@ -93,6 +99,8 @@ export class VolumeHomeDto {
   @Field(VolumeFaultDto, { optional: true }) fault?: VolumeFaultDto;
   @Field(RestorableDto, { optional: true, description: 'The newest good backup that the cluster knows of' })
   backup?: RestorableDto;
+  @Field(PromotableDto, { optional: true, description: 'The standby, if it has a complete copy' })
+  standby?: PromotableDto;
 }
 
 export class VolumeHomeListDto {

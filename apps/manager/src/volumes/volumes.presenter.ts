@@ -20,7 +20,14 @@ import {
   type VolumeMove,
 } from '#libs/orchestrator';
 import { dataWaitOf } from '#libs/scheduler';
-import type { MoveDto, RestorableDto, VolumeDto, VolumeLocationDto, WaitingTaskDto } from './volumes.dto.js';
+import type {
+  MoveDto,
+  PromotableDto,
+  RestorableDto,
+  VolumeDto,
+  VolumeLocationDto,
+  WaitingTaskDto,
+} from './volumes.dto.js';
 
 function wantedTasksOf(view: ClusterView, location: Readonly<VolumeLocation>): Readonly<Task>[] {
   const service = view.serviceByName(location.service);
@@ -116,6 +123,16 @@ export function obstacleOf(
   if (wait?.needsUser) return { error: wait.explanation, needsUser: true };
   const { error, volumeFault } = task.status;
   return { ...(error && { error }), ...(volumeFault && { needsUser: true }) };
+}
+
+export function presentPromotable({ standby }: VolumeData): PromotableDto | undefined {
+  return (
+    standby && {
+      node: standby.node.hostname,
+      at: new Date(standby.atMs).toISOString(),
+      command: standby.command,
+    }
+  );
 }
 
 export function presentRestorable({ backup }: VolumeData): RestorableDto | undefined {

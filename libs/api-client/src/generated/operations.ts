@@ -345,8 +345,8 @@ export interface DataCopy {
   /** The volume's name on that node */
   name: string;
   node: string;
-  /** `stand-in`: a task ran there away from its data. `moved`: left behind by a move. `replaced`: set aside by a restore. `snapshot`: taken before a deployment */
-  role: 'current' | 'stand-in' | 'moved' | 'replaced' | 'snapshot';
+  /** `stand-in`: a task ran there away from its data. `moved`: left behind by a move. `replaced`: set aside by a restore. `snapshot`: taken before a deployment. `diverged`: left behind by a promotion */
+  role: 'current' | 'stand-in' | 'moved' | 'replaced' | 'snapshot' | 'diverged';
   isReachable: boolean;
   /** The time of a snapshot, in RFC 3339 format */
   takenAt?: string;
@@ -906,6 +906,54 @@ export interface PlannedPayload {
   Labels?: Record<string, string>;
 }
 
+export interface Promotable {
+  node: string;
+  /** The instant of the copy */
+  at: string;
+  /** The command that promotes it */
+  command: string;
+}
+
+export interface Promotion {
+  volumes: Array<string>;
+  from: string;
+  to: string;
+  state: 'running' | 'done' | 'failed';
+  /** The operation that must end first */
+  waitsFor?: string;
+  error?: string;
+  /** The writes after this time were lost. Omitted if none were */
+  lostSince?: string;
+  /** At most this many seconds of writes were lost */
+  lostSeconds?: number;
+  /** The names under which the old node keeps its data */
+  divergedVolumes: Array<string>;
+  /** The tasks that use the volumes and are not running yet */
+  waitingTasks: Array<WaitingTask>;
+}
+
+export interface PromotionPlan {
+  volumes: Array<string>;
+  /** The services that move */
+  services: Array<string>;
+  from: string;
+  to: string;
+  copiedAt: string;
+  ageSeconds: number;
+  /** Why the writes since `copiedAt` would be lost. Omitted if the last changes can be sent first */
+  lossReason?: string;
+  /** Whether the old node may still be writing */
+  needsOldNodeOff: boolean;
+  warnings: Array<string>;
+}
+
+export interface PromotionRequest {
+  /** Required if the plan has a `lossReason` */
+  acceptsLoss?: boolean;
+  /** Required if the plan has `needsOldNodeOff` */
+  isOldNodeOff?: boolean;
+}
+
 export interface QuorumAlerts {
   /** This manager has no quorum, or has yet to report that it is back */
   isReporting: boolean;
@@ -1394,6 +1442,33 @@ export interface StackUndoRequest {
   withData?: boolean;
 }
 
+export interface Standby {
+  /** The volumes that are copied as of one instant */
+  volumes: Array<string>;
+  /** The node that has the volumes */
+  home?: string;
+  /** The node that has the standby */
+  node?: string;
+  /** `copying`: the first copy is being made. `needed`: the home is down or has lost the data */
+  condition: 'ready' | 'copying' | 'late' | 'failing' | 'no-node' | 'needed';
+  reason?: string;
+  /** The instant of the complete copy, if there is one */
+  copiedAt?: string;
+  ageSeconds?: number;
+  /** Longer than the label says if the pauses require that */
+  intervalSeconds?: number;
+  /** How long the last round paused the services */
+  pauseMs?: number;
+  /** What the last round sent */
+  sentBytes?: number;
+  /** Grows with each promotion */
+  epoch?: number;
+}
+
+export interface StandbyList {
+  standbys: Array<Standby>;
+}
+
 export interface Stats {
   id: string;
   name: string;
@@ -1726,6 +1801,7 @@ export interface VolumeCopy {
 
 export interface VolumeData {
   copies: Array<DataCopy>;
+  standby?: Promotable;
   /** The newest good backup */
   backup?: Restorable;
   /** Why the target could not be read. `backup` is then the last one known */
@@ -1753,6 +1829,8 @@ export interface VolumeHome {
   fault?: VolumeFault;
   /** The newest good backup that the cluster knows of */
   backup?: Restorable;
+  /** The standby, if it has a complete copy */
+  standby?: Promotable;
 }
 
 export interface VolumeHomeList {
@@ -2657,6 +2735,11 @@ export interface Operations {
     };
     response: VolumeOperation;
   };
+  /** List the standby copies of volumes, with their nodes and ages */
+  listVolumeStandbys: {
+    request: object;
+    response: StandbyList;
+  };
   /** Get a file out of a backup, or a directory as a tar archive. If reading fails, the connection is cut */
   getBackupFile: {
     request: {
@@ -2822,6 +2905,34 @@ export interface Operations {
     };
     response: void;
   };
+  /** Show what promoting a volume's standby would move and lose */
+  planVolumePromotion: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: PromotionPlan;
+  };
+  /** Get the progress of a volume's latest promotion */
+  getVolumePromotion: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: Promotion;
+  };
+  /** Start making a volume's standby its home, with all volumes and services that share it */
+  promoteVolume: {
+    request: {
+      params: {
+        name: string;
+      };
+      body: PromotionRequest;
+    };
+    response: Promotion;
+  };
   /** List the volumes on all nodes */
   listVolumes: {
     request: object;
@@ -2929,6 +3040,7 @@ export const routes = {
   getVolumeOperation: ['GET', '/enxame/v1/volume-operations/{id}'],
   planVolumeRestore: ['POST', '/enxame/v1/volume-restores/plan'],
   restoreVolumes: ['POST', '/enxame/v1/volume-restores'],
+  listVolumeStandbys: ['GET', '/enxame/v1/volume-standbys'],
   getBackupFile: ['POST', '/enxame/v1/volumes/{name}/backup-file'],
   planVolumeBackup: ['GET', '/enxame/v1/volumes/{name}/backup/plan'],
   backUpVolume: ['POST', '/enxame/v1/volumes/{name}/backup'],
@@ -2943,6 +3055,9 @@ export const routes = {
   getVolumeMove: ['GET', '/enxame/v1/volumes/{name}/move'],
   moveVolume: ['POST', '/enxame/v1/volumes/{name}/move'],
   cancelVolumeOperations: ['DELETE', '/enxame/v1/volumes/{name}/operations'],
+  planVolumePromotion: ['GET', '/enxame/v1/volumes/{name}/promotion-plan'],
+  getVolumePromotion: ['GET', '/enxame/v1/volumes/{name}/promotion'],
+  promoteVolume: ['POST', '/enxame/v1/volumes/{name}/promotion'],
   listVolumes: ['GET', '/enxame/v1/volumes'],
   whoami: ['GET', '/enxame/v1/whoami'],
 } as const;

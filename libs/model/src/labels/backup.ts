@@ -84,7 +84,7 @@ export const backup = {
     }),
     maxPauseMs: label({
       name: 'enxame.backup.max-pause',
-      summary: 'Fail a backup that would pause the service for longer than this.',
+      summary: 'Fail a backup, or a round of a standby, that would pause the service for longer than this.',
       parse: duration({ min: '1ms', max: '10m' }),
       default: '10s',
       samples: ['30s'],

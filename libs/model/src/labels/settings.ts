@@ -13,6 +13,7 @@ import { placement } from './placement.js';
 import { ports } from './ports.js';
 import { rollout } from './rollout.js';
 import { scale } from './scale.js';
+import { standby } from './standby.js';
 import { startOrder } from './start-order.js';
 import { volumes } from './volumes.js';
 
@@ -28,6 +29,7 @@ const groups = {
   cron,
   placement,
   volumes,
+  standby,
   backup,
   compose,
 };

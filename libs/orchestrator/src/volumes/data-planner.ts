@@ -254,7 +254,9 @@ function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie
 function howToDoWithoutNode(view: ClusterView, { kind, name }: Tie): string {
   if (kind === 'host path')
     return 'Bring the node back, or start without the data: add the constraint node.hostname==NODE';
-  const { backup } = volumeDataOf(view, name);
+  const { backup, standby } = volumeDataOf(view, name);
+  if (standby !== undefined)
+    return `Bring the node back, or promote the standby on ${standby.node.hostname}: ${standby.command}`;
   return backup === undefined
     ? `Bring the node back, or start without the data: enxame volume forget ${name}`
     : `Bring the node back, or restore ${describeBackup(backup)}: ${backup.command}`;
@@ -266,7 +268,9 @@ function howToRecover(view: ClusterView, volume: string): string {
   const choice = backupId ? `--id ${backupId.slice(0, 8)}` : `--at ${backupAt}`;
   if (isUndo || backupAt)
     return `If the restore has failed, finish it: enxame volume restore ${volume} ${isUndo ? '--undo' : choice}`;
-  const command = volumeDataOf(view, volume).backup?.command ?? `enxame volume restore ${volume}`;
+  const { backup, standby } = volumeDataOf(view, volume);
+  if (standby !== undefined) return `Promote its standby on ${standby.node.hostname}: ${standby.command}`;
+  const command = backup?.command ?? `enxame volume restore ${volume}`;
   return `Restore it with "${command}", or start without the data: enxame volume forget ${volume}`;
 }
 

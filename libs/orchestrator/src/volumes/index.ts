@@ -15,3 +15,4 @@ export * from './locks.js';
 export * from './backup-records.js';
 export * from './volume-data.js';
 export * from './stack-snapshots.js';
+export * from './standbys.js';

@@ -22,6 +22,7 @@ export const volumeOperations = {
   move: 'moved',
   snapshot: 'copied for a deployment',
   undo: 'restored',
+  promotion: 'promoted',
 } as const;
 
 export type VolumeOperation = keyof typeof volumeOperations;

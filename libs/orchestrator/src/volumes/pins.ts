@@ -1,8 +1,11 @@
 /** What a service's spec says about its volumes. */
 import { scaleRangeOf, stackLabel, settingsOf, type Service, type ServiceSpec, type Task } from '#libs/model';
 
+/** A standby is the copy of one directory, so its label pins the volumes too. */
 export function hasPinLabel(spec: Readonly<ServiceSpec> | undefined): boolean {
-  return spec !== undefined && settingsOf(spec).volumes.policy === 'pinned';
+  if (spec === undefined) return false;
+  const { volumes, standby } = settingsOf(spec);
+  return volumes.policy === undefined ? standby.intervalMs !== undefined : volumes.policy === 'pinned';
 }
 
 /** True for a service that wants a separate directory on each node, even of a volume that another service pins. */

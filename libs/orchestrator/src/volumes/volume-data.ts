@@ -6,16 +6,18 @@ import { isPerNode } from './pins.js';
 import { keptSnapshots } from './stack-snapshots.js';
 import {
   homeOf,
+  isSameNode,
   locationsOfVolume,
   referenceTo,
   resolveNode,
   volumeMoves,
   type NodeReference,
 } from './tables.js';
+import { completeStandbysOf, promotions } from './standbys.js';
 import { servicesMounting } from './volume-users.js';
 
-/** `stand-in`: a task ran there away from its data. `moved`: left behind by a move or a restore. `replaced`: set aside by a restore. `snapshot`: taken before a deployment. */
-export const copyRoles = ['current', 'stand-in', 'moved', 'replaced', 'snapshot'] as const;
+/** `stand-in`: a task ran there away from its data. `moved`: left behind by a move or a restore. `replaced`: set aside by a restore. `snapshot`: taken before a deployment. `diverged`: left behind by a promotion. */
+export const copyRoles = ['current', 'stand-in', 'moved', 'replaced', 'snapshot', 'diverged'] as const;
 
 export interface VolumeCopy {
   /** The volume's name on that node. */
@@ -31,6 +33,8 @@ export interface VolumeCopy {
 export interface VolumeData {
   /** The current copies come first. */
   copies: VolumeCopy[];
+  /** The standby that can be promoted, and the command that does it. It is usually newer than any backup. */
+  standby?: { node: NodeReference; atMs: number; command: string };
   /** The newest backup that is not in doubt, and the command that restores it. */
   backup?: KnownBackup & { command: string };
 }
@@ -57,11 +61,22 @@ export function volumeDataOf(
   const { doubt, lastRestore } = record ?? {};
   const latest = latestOf(record);
   const backup = doubt === undefined || doubt.kind === 'vanished' ? latest : doubt.good;
+  const standby = completeStandbysOf(view, volume).find(
+    ({ node }) => copy('current', node).isReachable && !current.some((home) => isSameNode(view, home, node)),
+  );
   return {
+    ...(standby && {
+      standby: { node: standby.node, atMs: standby.copy.atMs, command: `enxame volume promote ${volume}` },
+    }),
     copies: [
       ...current.map((node) => copy('current', node)),
       ...standIns.map((node) => copy('stand-in', node)),
       ...others(move?.state === 'done' ? [move.from] : []).map((node) => copy('moved', node)),
+      ...[...promotions.rows(view).all()].flatMap(({ from, diverged }) =>
+        (diverged?.volumes ?? []).flatMap(({ name, keptAs }) =>
+          name === volume ? copy('diverged', from, keptAs) : [],
+        ),
+      ),
       ...(lastRestore?.replacedVolume
         ? [copy('replaced', lastRestore.node, lastRestore.replacedVolume)]
         : []),

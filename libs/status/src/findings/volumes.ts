@@ -57,7 +57,7 @@ export function displacedVolumes({
 }
 
 export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Identified[] {
-  return volumeHomes.flatMap(({ volume, fault, backup, services: [service] }): Identified[] => {
+  return volumeHomes.flatMap(({ volume, fault, backup, standby, services: [service] }): Identified[] => {
     if (fault === undefined) return [];
     const { node, movedTo } = fault;
     const there = (command: string) =>
@@ -69,9 +69,10 @@ export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Iden
       movedTo === undefined
         ? problem(
             `The data of volume ${volume} is missing on ${node}, so its tasks wait.`,
+            ...(standby ? [`${standby.command}   # use the standby on ${standby.node}`] : []),
             restore,
             'enxame volume ls   # if another node has a copy, choose it with "enxame volume use"',
-            `enxame volume forget ${volume}   # start with an empty volume`,
+            ...(standby ? [] : [`enxame volume forget ${volume}   # start with an empty volume`]),
           )
         : problem(
             `Volume ${volume} was moved to ${movedTo}, but its tasks wait on ${node}, which has only the old copy.`,

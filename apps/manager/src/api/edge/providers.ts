@@ -7,6 +7,7 @@ import type {
   IdSource,
   Node,
   NodeId,
+  TaskId,
   NodeConfig,
   SwarmCounts,
 } from '#libs/model';
@@ -37,6 +38,7 @@ export const enginesToken = Symbol('EngineDirectory');
 export const faultsToken = Symbol('FaultDomains');
 export const latenciesToken = Symbol('Latencies');
 export const loopsToken = Symbol('LoopReports');
+export const leavingToken = Symbol('IsLeaving');
 export const snapshotToken = Symbol('TakeSnapshot');
 
 export type RandomBytes = (length: number) => Uint8Array;
@@ -45,6 +47,8 @@ export type LiveStats = Pick<StatsCollector, 'current' | 'watch' | 'serviceTraff
 export type Latencies = SwarmCounts['latencies'];
 /** Returns the last run of each of the leader's loops. */
 export type LoopReports = () => ReconcilerReport[];
+/** On the leader: true while a node may still send connections to this task, which is no longer wanted. */
+export type IsLeaving = (taskId: TaskId) => boolean;
 /** Returns the whole store at this moment, for a backup. */
 export type TakeSnapshot = () => {
   nodeId: NodeId;
@@ -91,6 +95,7 @@ export interface ApiDependencies {
   log: Log;
   latencies: Latencies;
   loops: LoopReports;
+  isLeaving: IsLeaving;
   /** Runs the modules' leader loops whenever this manager leads. */
   addDuties(duties: readonly Duty[]): void;
   snapshot: TakeSnapshot;

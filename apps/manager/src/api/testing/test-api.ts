@@ -187,6 +187,7 @@ export async function openTestApi(
     },
     log: () => undefined,
     latencies: {},
+    isLeaving: () => false,
     loops: () => [],
     leaderStore: store,
     addDuties: (added) => duties.push(...added),

@@ -9,6 +9,7 @@ import { scaleRouteRule } from '../../autoscaling/label-rules.js';
 import { certificateRule } from '../../certificates/own-certificate.js';
 import { constraintRule } from '../service-rules.js';
 import { siteRule } from '../../gateway/site-rules.js';
+import { standbyRule } from '../../standbys/standby-rule.js';
 import { backupRule } from '../../volume-backups/backup-rule.js';
 import { heldClaimRule } from './held-claims.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
@@ -28,6 +29,7 @@ export const specRules: readonly ServiceRule[] = [
   scaleRouteRule,
   cronRule,
   backupRule,
+  standbyRule,
   placementLabelRule,
   ambiguousNameRule,
 ];

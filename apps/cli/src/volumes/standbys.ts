@@ -1,0 +1,116 @@
+/** The standbys in `enxame volume ls`, and `enxame volume promote`. The leader carries out a promotion. */
+import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
+import { formatShortSpan, formatSpan } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { apiClient } from '../api.js';
+import { askWhetherToGoOn } from '../machines/prompts.js';
+import { printable } from '../output.js';
+import { throughOutage } from '../through-outage.js';
+import { UserError } from '../user-error.js';
+
+export type Standby = Operations['listVolumeStandbys']['response']['standbys'][number];
+type Plan = Operations['planVolumePromotion']['response'];
+
+const pollMs = 250;
+const startWaitMs = 300_000;
+
+/** Empty if the manager is older than 0.7.0. */
+export async function readStandbys(client: ApiClient): Promise<Standby[]> {
+  try {
+    return (await client.call('listVolumeStandbys')).standbys;
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 404) return [];
+    throw error;
+  }
+}
+
+const conditions = {
+  ready: '',
+  copying: 'first copy',
+  late: 'late',
+  failing: 'failing',
+  'no-node': 'needs a node',
+  needed: 'can be promoted',
+} satisfies Record<Standby['condition'], string>;
+
+export function standbyCell({ node, ageSeconds, condition }: Standby): string {
+  const age = ageSeconds === undefined ? '' : `${shortAge(ageSeconds)} old`;
+  return [node, age, conditions[condition]].filter(Boolean).join(', ');
+}
+
+/** Stays exact for long enough to be compared with an interval such as `1m`. */
+const shortAge = (seconds: number): string =>
+  seconds < 300 ? `${seconds} s` : formatShortSpan(seconds * 1_000);
+
+function planLines({
+  volumes,
+  services,
+  from,
+  to,
+  copiedAt,
+  ageSeconds,
+  lossReason,
+  warnings,
+}: Plan): string[] {
+  const copy = `The copy on ${to} is from ${copiedAt.replace(/\.\d+/, '')}, ${formatSpan(ageSeconds * 1_000)} ago.`;
+  return [
+    `${to} becomes the home of ${volumes.join(', ')}, instead of ${from}.`,
+    ...(services.length > 0 ? [`These services restart there: ${services.join(', ')}.`] : []),
+    ...(lossReason === undefined
+      ? [`${copy} The last changes are sent first, so nothing is lost.`]
+      : [
+          `${copy} Everything that was written since then is lost, because ${lossReason}.`,
+          `Whatever ${from} still has is kept there under another name.`,
+        ]),
+    ...warnings.map((warning) => `Warning: ${printable(warning)}`),
+  ];
+}
+
+export async function promoteVolume(name: string, { yes }: { yes: boolean }): Promise<void> {
+  const [client, params] = [apiClient(), { name }];
+  const plan = await client.call('planVolumePromotion', { params });
+  const { from, lossReason, needsOldNodeOff } = plan;
+  console.log(planLines(plan).join('\n'));
+  if (needsOldNodeOff)
+    console.log(
+      `If ${from} is only cut off, it still accepts writes, and those are lost too. Switch it off first.`,
+    );
+  await askWhetherToGoOn(
+    { yes },
+    needsOldNodeOff ? `Is ${from} switched off, and should ${plan.to} take over?` : undefined,
+  );
+
+  const body = { acceptsLoss: lossReason !== undefined, isOldNodeOff: needsOldNodeOff };
+  const read = async () => {
+    await sleep(pollMs);
+    return throughOutage(() => client.call('getVolumePromotion', { params }));
+  };
+  let promotion = await client.call('promoteVolume', { params, body });
+  console.log('The promotion continues if you interrupt this command.');
+  for (let shown: string | undefined; promotion.state === 'running'; promotion = await read())
+    if (promotion.waitsFor !== undefined && promotion.waitsFor !== shown)
+      console.log(`Waiting for a ${(shown = promotion.waitsFor)} of the volume to end`);
+  const { state, error = '', volumes, to, lostSeconds, divergedVolumes } = promotion;
+  if (state === 'failed')
+    throw new UserError(
+      `could not promote the standby of volume ${name}: ${printable(error)}. The home is still ${from}`,
+    );
+  console.log(
+    `${to} is now the home of ${volumes.join(', ')}. ${lostSeconds === undefined ? 'Nothing was lost' : `At most ${lostSeconds} seconds of writes were lost`}.`,
+  );
+  if (divergedVolumes.length > 0) console.log(`${from} will keep its data as ${divergedVolumes.join(', ')}.`);
+
+  for (
+    const untilMs = performance.now() + startWaitMs;
+    promotion.waitingTasks.length > 0;
+    promotion = await read()
+  ) {
+    const [task] = promotion.waitingTasks.toSorted(
+      (a, b) => Number(b.needsUser ?? 0) - Number(a.needsUser ?? 0),
+    );
+    if (performance.now() > untilMs || task!.needsUser)
+      throw new UserError(
+        `the standby was promoted, but task ${task!.name} is not running: ${task!.error ?? `it is ${task!.state}`}`,
+      );
+  }
+}

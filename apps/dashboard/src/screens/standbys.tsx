@@ -1,0 +1,153 @@
+/** The standby copies on the volumes screen, and their promotion. */
+import type { Operations } from '#libs/api-client';
+import { formatSpan } from '#libs/model';
+import { useLive } from '../api/live.js';
+import { api } from '../api/session.js';
+import { Action } from '../components/action.js';
+import { ask, notifyFailure, type Question } from '../components/dialog.js';
+import { Badge, Section, Time, type State } from '../components/parts.js';
+import { Warnings } from '../components/plan.js';
+import { Table, TwoLines, type Column } from '../components/table.js';
+
+type Standby = Operations['listVolumeStandbys']['response']['standbys'][number];
+type Promotion = Operations['getVolumePromotion']['response'];
+
+const conditions = {
+  ready: { tone: 'good', text: 'Ready' },
+  copying: { tone: 'busy', text: 'First copy' },
+  late: { tone: 'bad', text: 'Late' },
+  failing: { tone: 'bad', text: 'Failing' },
+  'no-node': { tone: 'bad', text: 'Needs a node' },
+  needed: { tone: 'bad', text: 'Can take over' },
+} satisfies Record<Standby['condition'], State>;
+
+const columns: Column<Standby>[] = [
+  {
+    title: 'Volumes',
+    cell: ({ volumes, home }) => (
+      <TwoLines note={home && `Home: ${home}`}>
+        <span class="name" title={volumes.join(', ')}>
+          {volumes.join(', ')}
+        </span>
+      </TwoLines>
+    ),
+  },
+  {
+    title: 'Copy',
+    cell: ({ node, copiedAt }) => (
+      <TwoLines note={node && `On ${node}`}>
+        {copiedAt ? <Time at={copiedAt} /> : <span class="muted">None yet</span>}
+      </TwoLines>
+    ),
+  },
+  {
+    title: 'State',
+    class: 'minor',
+    cell: ({ condition, reason }) => (
+      <TwoLines note={reason}>
+        <Badge {...conditions[condition]} />
+      </TwoLines>
+    ),
+  },
+  {
+    title: 'Actions',
+    width: 72,
+    class: 'row-actions',
+    cell: ({ volumes: [name = ''], copiedAt }) => (
+      <Action
+        needs="admin"
+        label="Promote"
+        icon="arrow"
+        rowName={name}
+        refusal={copiedAt === undefined && 'The standby has no complete copy yet.'}
+        run={() => void reviewPromotion(name).then(ask, notifyFailure)}
+      />
+    ),
+  },
+];
+
+export function Standbys() {
+  const standbys = useLive('listVolumeStandbys', {}).data?.standbys ?? [];
+  if (standbys.length === 0) return null;
+  return (
+    <Section title="Standbys">
+      <Table label="Standbys" columns={columns} rows={standbys} keyOf={({ volumes }) => volumes.join()} />
+    </Section>
+  );
+}
+
+async function reviewPromotion(name: string): Promise<Question> {
+  const params = { name };
+  const { volumes, services, from, to, ageSeconds, lossReason, needsOldNodeOff, warnings } = await api.call(
+    'planVolumePromotion',
+    { params },
+  );
+  const copy = `The copy on ${to} is ${formatSpan(ageSeconds * 1_000)} old.`;
+  return {
+    title: `Make ${to} the home of ${volumes.join(', ')}?`,
+    text:
+      lossReason === undefined
+        ? `${copy} The last changes are sent first, so nothing is lost.`
+        : `${copy} Everything that was written since then is lost, because ${lossReason}.`,
+    field: (
+      <>
+        <Warnings
+          of={[services.length > 0 && `${services.join(', ')} will restart on ${to}.`, ...warnings]}
+        />
+        {needsOldNodeOff && (
+          <label class="field">
+            If {from} is only cut off, it still accepts writes. Type its name to confirm that it is switched
+            off
+            <input name="value" required spellcheck={false} autocomplete="off" autocapitalize="off" />
+          </label>
+        )}
+      </>
+    ),
+    confirm: 'Promote',
+    isDestructive: lossReason !== undefined,
+    async run(typed) {
+      const body = { acceptsLoss: lossReason !== undefined, isOldNodeOff: typed.trim() === from };
+      const started = await api.call('promoteVolume', { params, body });
+      return {
+        title: `Promotion of ${volumes.join(', ')}`,
+        text: 'Closing this dialog does not stop it.',
+        field: <Progress name={name} started={started} />,
+      };
+    },
+  };
+}
+
+function stateOf({ state, waitsFor, waitingTasks }: Promotion): State {
+  if (state === 'failed') return { tone: 'bad', text: 'Failed' };
+  if (state === 'running')
+    return { tone: 'busy', text: waitsFor ? `Waiting for a ${waitsFor}` : 'Promoting' };
+  if (waitingTasks.length === 0) return { tone: 'good', text: 'Promoted' };
+  return {
+    tone: waitingTasks.some(({ needsUser }) => needsUser) ? 'bad' : 'busy',
+    text: 'Promoted, but not running yet',
+  };
+}
+
+function Progress({ name, started }: { name: string; started: Promotion }) {
+  const live = useLive('getVolumePromotion', { params: { name } }, { everySeconds: 1 });
+  const promotion = live.data ?? started;
+  const { state, error, from, lostSeconds, divergedVolumes, waitingTasks } = promotion;
+  return (
+    <div class="progress" role="status">
+      <Badge {...stateOf(promotion)} />
+      {lostSeconds !== undefined && <p>At most {lostSeconds} seconds of writes were lost.</p>}
+      {divergedVolumes.length > 0 && (
+        <p>
+          {from} will keep its data as {divergedVolumes.join(', ')}.
+        </p>
+      )}
+      <Warnings
+        of={[
+          error,
+          live.error && `cannot read the progress: ${live.error.message}`,
+          ...waitingTasks.map((task) => state === 'done' && task.needsUser === true && task.error),
+        ]}
+      />
+    </div>
+  );
+}

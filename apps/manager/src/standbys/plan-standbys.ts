@@ -1,0 +1,251 @@
+/**
+ * Decides which standbys should exist, and what each must do next. Pure.
+ *
+ * While the volumes' own node cannot send them, their standby may be the only copy. Nothing is then replaced or
+ * discarded, whatever the labels say. Otherwise a complete copy is discarded only when a newer one is complete.
+ */
+import {
+  managersWithout,
+  standbysFeature,
+  type Change,
+  type ClusterView,
+  type IdSource,
+  type Node,
+} from '#libs/model';
+import {
+  isNode,
+  isSameNode,
+  promotions,
+  referenceTo,
+  resolveNode,
+  standbys,
+  type NodeReference,
+  type Promotion,
+  type Standby,
+} from '#libs/orchestrator';
+import { storePromotion } from './promotion-rules.js';
+import { takesTasks, whyTooOld, whyUnfit } from './standby-nodes.js';
+import { groupsOf, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
+
+/** Work on the nodes, for one standby. */
+export type Job = { standbyId: string; dueAtMs: number } & (
+  | { kind: 'place'; group: VolumeGroup; from: NodeReference }
+  | { kind: 'round' | 'handover'; group: VolumeGroup; from: NodeReference; to: NodeReference }
+  | { kind: 'failover'; from: NodeReference; to: NodeReference }
+  | { kind: 'take-over' | 'discard' | 'check-diverged'; from?: undefined; to: NodeReference }
+);
+
+export interface StandbyPlan {
+  changes: Change[];
+  /** They count only if there are no changes. A running job that `mayGoOn` does not allow must be stopped. */
+  jobs: Job[];
+}
+
+interface Input {
+  view: ClusterView;
+  nowMs: number;
+  newId: IdSource;
+}
+
+const retryMs = 10_000;
+/** The time between two pauses is at least this many times the pause. */
+const pauseFactor = 100;
+/** How long the outcome of a promotion that left nothing behind is kept. */
+const outcomeLifeMs = 3_600_000;
+export const promotionsKeptMax = 100;
+
+export const stretchedIntervalMs = ({ copy }: Readonly<Standby>, { intervalMs }: VolumeGroup): number =>
+  Math.max(intervalMs, pauseFactor * (copy?.pauseMs ?? 0));
+
+/** The next round begins early enough to be complete when the copy reaches the interval's age. */
+export function nextRoundAtMs(
+  { copy, failure }: Readonly<Standby>,
+  group: VolumeGroup,
+  nowMs: number,
+): number {
+  const restMs = pauseFactor * (copy?.pauseMs ?? 0);
+  // A time in the future comes from a leader with another clock, and must not delay the round.
+  const after = (atMs: number, waitMs: number): number => (atMs > nowMs + retryMs ? 0 : atMs + waitMs);
+  // A changed service may allow a longer pause.
+  if (failure?.code === 'deadline-exceeded' && group.owner.updatedAtMs < failure.atMs)
+    return after(failure.atMs, pauseFactor * group.maxPauseMs);
+  if (failure !== undefined) return after(failure.atMs, Math.max(retryMs, restMs));
+  if (copy === undefined) return 0;
+  const isComplete = group.volumes.every((name) => Object.hasOwn(copy.volumes, name));
+  const waitMs = isComplete ? Math.max(group.intervalMs - copy.durationMs, group.intervalMs / 2) : 0;
+  return after(copy.atMs, Math.max(waitMs, restMs + copy.pauseMs));
+}
+
+/** A handover lets the running round finish, because after a cut round both nodes must read everything. */
+export function mayGoOn(running: Job, wanted: Job | undefined): boolean {
+  const isSameKind =
+    wanted?.kind === running.kind || (running.kind === 'round' && wanted?.kind === 'handover');
+  return isSameKind && wanted?.from?.id === running.from?.id;
+}
+
+export function planStandbys(input: Input): StandbyPlan {
+  const { view } = input;
+  const plan: StandbyPlan = { changes: [], jobs: [] };
+  if (managersWithout(view, standbysFeature).length > 0) return plan;
+  const groups = groupsOf(view);
+  const left = new Set(standbys.rows(view).all());
+  const take = (matches: (row: Readonly<Standby>) => boolean): Readonly<Standby>[] =>
+    [...left].filter((row) => matches(row) && left.delete(row));
+
+  for (const row of take(({ isDiscarded }) => isDiscarded === true)) planDiscarded(input, plan, row);
+  const running = [...promotions.rows(view).all()].filter(({ state }) => state === 'running');
+  for (const promotion of running) planRunning(input, plan, promotion, groups);
+  for (const group of groups) {
+    const rows = take((row) => overlap(row, group));
+    if (!running.some((promotion) => overlap(promotion, group))) planGroup(input, plan, group, rows);
+  }
+  for (const row of left) {
+    const { state } = sourceOf(view, row.volumes);
+    const isNeeded = row.copy !== undefined && state !== 'usable' && state !== 'unclear';
+    if (!isNeeded) plan.changes.push(discard(row));
+    else if (row.takesOver) plan.changes.push(standbys.patch(row, { takesOver: undefined }));
+  }
+  for (const { id, from, diverged, isSetAside } of promotions.rows(view).all()) {
+    const node = diverged && !isSetAside ? resolveNode(view, from) : undefined;
+    // A standby has one job at a time, and its discarding comes first.
+    if (isUp(node) && !plan.jobs.some(({ standbyId }) => standbyId === id))
+      plan.jobs.push({ kind: 'check-diverged', standbyId: id, to: referenceTo(node), dueAtMs: 0 });
+  }
+  plan.changes.push(...expiredPromotions(input));
+  return plan;
+}
+
+export const discard = (row: Readonly<Standby>): Change =>
+  standbys.patch(row, { isDiscarded: true, takesOver: undefined, failure: undefined });
+
+const afterFailure = ({ failure }: Readonly<Standby>): number => (failure ? failure.atMs + retryMs : 0);
+
+function planDiscarded({ view }: Input, plan: StandbyPlan, row: Readonly<Standby>): void {
+  const node = row.node && resolveNode(view, row.node);
+  if (node === undefined) plan.changes.push(standbys.delete(row.id, row.version));
+  else if (isUp(node))
+    plan.jobs.push({ kind: 'discard', standbyId: row.id, to: referenceTo(node), dueAtMs: afterFailure(row) });
+}
+
+function planRunning(
+  { view }: Input,
+  plan: StandbyPlan,
+  promotion: Readonly<Promotion>,
+  groups: readonly VolumeGroup[],
+): void {
+  const { id: standbyId, volumes, cause } = promotion;
+  const fail = (error: string): void =>
+    void plan.changes.push(promotions.patch(promotion, { state: 'failed', error }));
+  const row = standbys.rows(view).get(standbyId);
+  const [source, node] = [sourceOf(view, volumes), resolveNode(view, promotion.to)];
+  if (row === undefined || row.isDiscarded) return fail('the standby no longer exists');
+  if (node === undefined || node.status.state === 'down')
+    return fail(`node ${promotion.to.hostname} is down`);
+  if (source.state === 'unclear') return fail(source.reason);
+  if (!isSameNode(view, source.home, promotion.from))
+    return fail(`the volumes are now on ${source.home.hostname}`);
+  if (source.state === 'busy' || !isUp(node)) return;
+  const job = { standbyId, from: source.home, to: referenceTo(node), dueAtMs: 0 };
+  if (cause === 'failover' && (source.state !== 'usable' || promotion.isDataMissing))
+    return void plan.jobs.push({ ...job, kind: 'failover' });
+  if (source.state !== 'usable') return fail(source.reason);
+  // If the old node is back in time, even a failover loses nothing.
+  const group = groups.find((each) => overlap(each, promotion));
+  if (group === undefined) return fail('no service asks for a standby any longer');
+  if (cause === 'drain' && source.node.spec.Availability !== 'drain')
+    return fail(`node ${source.home.hostname} is no longer drained`);
+  if (!takesTasks(node)) return fail(`node ${promotion.to.hostname} takes no tasks`);
+  plan.jobs.push({ ...job, kind: 'handover', group });
+}
+
+/** The standby that is kept up to date: a fit one if there is any, or else the one that waits for a node. */
+export function chooseActive(
+  view: ClusterView,
+  rows: readonly Readonly<Standby>[],
+  context: { group: VolumeGroup; home: Readonly<Node>; nowMs: number },
+): Readonly<Standby> | undefined {
+  return (
+    newestFirst(rows).find((row) => row.node !== undefined && whyUnfit(view, row, context) === undefined) ??
+    rows.find(({ node }) => node === undefined)
+  );
+}
+
+export const newestFirst = (rows: readonly Readonly<Standby>[]): Readonly<Standby>[] =>
+  rows.toSorted((a, b) => ((b.copy ?? b.handedOver)?.atMs ?? 0) - ((a.copy ?? a.handedOver)?.atMs ?? 0));
+
+function planGroup(
+  input: Input,
+  plan: StandbyPlan,
+  group: VolumeGroup,
+  rows: readonly Readonly<Standby>[],
+): void {
+  const { view, nowMs, newId } = input;
+  const { volumes } = group;
+  const source = sourceOf(view, volumes);
+  const reachable = (row: Readonly<Standby>): NodeReference | undefined => {
+    const node = row.node && resolveNode(view, row.node);
+    return isUp(node) ? referenceTo(node) : undefined;
+  };
+  // This does not need the home, and makes a copy that can be promoted.
+  for (const row of rows) {
+    const to = row.handedOver && reachable(row);
+    // The user may have chosen the old volumes again.
+    if (to && source.home !== undefined && source.home.id !== to.id)
+      plan.jobs.push({ kind: 'take-over', standbyId: row.id, to, dueAtMs: afterFailure(row) });
+  }
+  if (source.state !== 'usable' || whyTooOld(source.node) !== undefined) {
+    if (source.state === 'busy') return;
+    for (const row of rows)
+      if (row.takesOver) plan.changes.push(standbys.patch(row, { takesOver: undefined }));
+    return;
+  }
+  const { home: from, node: home } = source;
+  const active = chooseActive(view, rows, { group, home, nowMs });
+  if (active === undefined) {
+    const epoch = Math.max(1, ...rows.map((row) => row.epoch));
+    return void plan.changes.push(standbys.put({ id: newId(), volumes, epoch }));
+  }
+  const isComplete = volumes.every((name) => Object.hasOwn(active.copy?.volumes ?? {}, name));
+  const others = newestFirst(rows.filter((row) => row !== active));
+  for (const row of others)
+    if (isComplete || (row.copy ?? row.handedOver) === undefined) plan.changes.push(discard(row));
+    else if (row.takesOver) plan.changes.push(standbys.patch(row, { takesOver: undefined }));
+
+  const target = active.node && resolveNode(view, active.node);
+  const canTakeOver = active.copy !== undefined && takesTasks(target);
+  const takesOver = (canTakeOver && active.failure === undefined) || undefined;
+  if (takesOver !== active.takesOver || volumes.join() !== active.volumes.join())
+    return void plan.changes.push(standbys.patch(active, { takesOver, volumes }));
+  if (canTakeOver && home.spec.Availability === 'drain') {
+    if (afterFailure(active) > nowMs) return;
+    const request = { id: active.id, volumes, from, to: referenceTo(target), cause: 'drain' } as const;
+    return void plan.changes.push(storePromotion(view, request));
+  }
+  if (active.node === undefined)
+    plan.jobs.push({ kind: 'place', standbyId: active.id, group, from, dueAtMs: afterFailure(active) });
+  // A standby on an unfit node is better than none.
+  const updated = active.node === undefined ? others.find((row) => !isNode(view, row.node, home.id)) : active;
+  const to = updated && reachable(updated);
+  if (to !== undefined && updated !== undefined && updated.handedOver === undefined)
+    plan.jobs.push({
+      kind: 'round',
+      standbyId: updated.id,
+      group,
+      from,
+      to,
+      dueAtMs: nextRoundAtMs(updated, group, nowMs),
+    });
+}
+
+function expiredPromotions({ view, nowMs }: Input): Change[] {
+  return [...promotions.rows(view).all()]
+    .filter(({ state }) => state !== 'running')
+    .sort(
+      (a, b) => Number(b.diverged !== undefined) - Number(a.diverged !== undefined) || b.version - a.version,
+    )
+    .filter(
+      ({ diverged, updatedAtMs }, index) =>
+        index >= promotionsKeptMax || (!diverged && nowMs > updatedAtMs + outcomeLifeMs),
+    )
+    .map(({ id, version }) => promotions.delete(id, version));
+}

@@ -1,0 +1,92 @@
+/** Which nodes can hold a standby: those on which all services of its volumes could run. Pure. */
+import { features, isWanted, standbysFeature, type ClusterView, type Node } from '#libs/model';
+import {
+  hasTemplatedMounts,
+  hostPathClaimsOf,
+  isNode,
+  needsSeveralNodes,
+  resolveNode,
+  type Standby,
+} from '#libs/orchestrator';
+import { whyNodeRefuses } from '#libs/scheduler';
+import { isUp, type VolumeGroup } from './volume-groups.js';
+
+/** A node that reboots is back within this time, and then needs only the changes. */
+export const absenceMsMax = 300_000;
+
+export const takesTasks = (node: Readonly<Node> | undefined): node is Readonly<Node> =>
+  isUp(node) && node.spec.Availability === 'active' && node.status.stopping === undefined;
+
+export const whyTooOld = ({ description }: Readonly<Node>): string | undefined =>
+  description.features?.includes(standbysFeature)
+    ? undefined
+    : `it needs Enxame ${features[standbysFeature]} or newer`;
+
+/** Why the services could not run on the node even if it were up and active. */
+export function whyUnsuitable(
+  view: ClusterView,
+  services: VolumeGroup['services'],
+  node: Readonly<Node>,
+): string | undefined {
+  const ready: Node = {
+    ...node,
+    spec: { ...node.spec, Availability: 'active' },
+    status: {
+      state: 'ready',
+      message: '',
+      address: '',
+      ...(node.status.linkKey && { linkKey: node.status.linkKey }),
+    },
+  };
+  for (const { id: serviceId, revisionId, spec } of services) {
+    // Such a service has its own tasks on other nodes, and does not move.
+    if (needsSeveralNodes(spec)) continue;
+    if (hasTemplatedMounts(spec.TaskTemplate))
+      return `service ${spec.Name} also has a mount with a template in its name, which cannot have a standby`;
+    const refusal = whyNodeRefuses(view, { serviceId, revisionId }, ready);
+    // The service that it must be near may move with it.
+    if (refusal !== undefined && refusal.filter !== 'near') return `${refusal.reason} (service ${spec.Name})`;
+    const claim = view
+      .tasksOfService(serviceId)
+      .filter(isWanted)
+      .flatMap((task) => hostPathClaimsOf(view, task))
+      .find((each) => each.isOwn && !isNode(view, each.node, node.id));
+    if (claim !== undefined)
+      return `it lacks the host path ${claim.path}, to which service ${spec.Name} writes`;
+  }
+  return whyTooOld(node);
+}
+
+/** Why the standby needs another node. It stays until that node has a complete copy. */
+export function whyUnfit(
+  view: ClusterView,
+  { node: reference, copy, handedOver, failure }: Readonly<Standby>,
+  { group, home, nowMs }: { group: VolumeGroup; home: Readonly<Node>; nowMs: number },
+): string | undefined {
+  const node = reference && resolveNode(view, reference);
+  if (node === undefined) return 'it has left the cluster';
+  if (node.id === home.id) return 'it is now the home of the volume';
+  const atMs = (copy ?? handedOver)?.atMs ?? -Infinity;
+  if (node.status.state === 'down' && nowMs > atMs + group.intervalMs + absenceMsMax) return 'it is down';
+  if (home.spec.Availability === 'drain' && !takesTasks(node))
+    return 'it takes no tasks, and the home is drained';
+  return failure?.isFull ? 'its disk is full' : whyUnsuitable(view, group.services, node);
+}
+
+/** Every node other than the home, with the reason if it cannot get a new standby. */
+export function candidatesOf(
+  view: ClusterView,
+  { group, home, others }: { group: VolumeGroup; home: Readonly<Node>; others: readonly Readonly<Standby>[] },
+): { node: Readonly<Node>; refusal: string | undefined }[] {
+  const refusalOf = (node: Readonly<Node>): string | undefined => {
+    if (node.status.state !== 'ready') return `its state is ${node.status.state}`;
+    if (!takesTasks(node)) return 'it takes no tasks';
+    const unsuitable = whyUnsuitable(view, group.services, node);
+    return (
+      unsuitable ?? (others.some((row) => isNode(view, row.node, node.id)) ? 'its disk is full' : undefined)
+    );
+  };
+  return [...view.nodes.all()]
+    .filter(({ id }) => id !== home.id)
+    .map((node) => ({ node, refusal: refusalOf(node) }));
+}

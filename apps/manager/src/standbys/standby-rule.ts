@@ -1,0 +1,51 @@
+/** Rejects a standby label that would copy nothing, and warns about the data that it leaves out. Pure. */
+import {
+  isJob,
+  satisfiesConstraints,
+  serviceLabels,
+  settingsOf,
+  type Objections,
+  type RuleInput,
+} from '#libs/model';
+import {
+  fixedVolumesOf,
+  hasTemplatedMounts,
+  isPerNode,
+  needsSeveralNodes,
+  usesAnonymousVolumes,
+} from '#libs/orchestrator';
+
+const label = serviceLabels.standby.intervalMs;
+
+export function* standbyRule({ view, spec, before }: RuleInput): Objections {
+  if (settingsOf(spec).standby.intervalMs === undefined) {
+    if (
+      !label.isSetOn(spec) &&
+      before !== undefined &&
+      settingsOf(before.spec).standby.intervalMs !== undefined
+    )
+      yield `without the label ${label.name}, service ${spec.Name} no longer keeps a standby of its volumes. If that is intended, set ${label.name}=off`;
+    return;
+  }
+  const { ContainerSpec: container, Placement: placement } = spec.TaskTemplate;
+  const volumes = fixedVolumesOf(spec.TaskTemplate);
+  if (hasTemplatedMounts(spec.TaskTemplate))
+    return yield label.invalid(spec, 'a mount with a template in its name cannot have a standby');
+  if (volumes.size === 0)
+    return yield label.invalid(
+      spec,
+      'the service has no named local volume. Host paths and anonymous, NFS and plugin volumes are not copied',
+    );
+  if (isPerNode(spec) || needsSeveralNodes(spec))
+    return yield label.invalid(
+      spec,
+      'a global or per-node service, or one whose replicas need several nodes, has a separate copy of its volumes on each node',
+    );
+  for (const { Type, Source = '', Target, ReadOnly } of container?.Mounts ?? [])
+    if (Type === 'bind' && !ReadOnly && !Source.endsWith('.sock'))
+      yield `the standby of ${spec.Name} leaves out the host path at ${Target}, which may tie the service to its node. Use a named volume, or mount it read-only`;
+  if (before !== undefined && !isJob(spec) && usesAnonymousVolumes(view, before.id))
+    yield `the standby of ${spec.Name} leaves out its anonymous volumes, such as the image's VOLUME. Mount a named volume there if it holds data`;
+  if ([...view.nodes.all()].filter((node) => satisfiesConstraints(node, placement?.Constraints)).length < 2)
+    yield `service ${spec.Name} gets no standby until a second node can run it`;
+}

@@ -1,0 +1,171 @@
+/** How well each group of volumes is protected, for `enxame volume ls`, the status and the alerts. Pure. */
+import { formatSpan, serviceLabels, type ClusterView } from '#libs/model';
+import { isSameNode, promotions, resolveNode, standbys, type Standby } from '#libs/orchestrator';
+import { about, advice, onNode, problem, type Found, type Identified } from '#libs/status';
+import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
+import { takesTasks, whyTooOld } from './standby-nodes.js';
+import {
+  groupsOf,
+  isUp,
+  labelledServices,
+  localVolumeNames,
+  overlap,
+  sourceOf,
+  usersOf,
+  type Source,
+  type VolumeGroup,
+} from './volume-groups.js';
+
+/** `needed`: the home is down or has lost the data. */
+export const standbyConditions = ['ready', 'copying', 'late', 'failing', 'no-node', 'needed'] as const;
+
+export interface StandbyState {
+  volumes: string[];
+  /** Absent for a standby that is kept without a label, because its home is down. */
+  group?: VolumeGroup;
+  source: Source;
+  /** The one with the newest copy, or else the one that is being filled. */
+  standby?: Readonly<Standby> | undefined;
+  condition: (typeof standbyConditions)[number];
+  reason?: string | undefined;
+}
+
+/** A round may take this much longer than the interval before the copy is late. */
+const graceMsMin = 30_000;
+
+export function standbyStates(view: ClusterView, nowMs: number): StandbyState[] {
+  const rows = newestFirst([...standbys.rows(view).all()].filter(({ isDiscarded }) => !isDiscarded));
+  const groups = groupsOf(view);
+  const ofGroups = groups.map((group): StandbyState => {
+    const source = sourceOf(view, group.volumes);
+    const own = rows.filter(
+      (row) => overlap(row, group) && !(row.node && source.home && isSameNode(view, row.node, source.home)),
+    );
+    const standby = own.find(({ node }) => node !== undefined);
+    const unplaced = own.find(({ node }) => node === undefined);
+    const state = { volumes: group.volumes, group, source, standby };
+    return { ...state, ...judge(view, { ...state, unplaced }, nowMs) };
+  });
+  const unlabelled = rows
+    .filter((row) => row.copy !== undefined && !groups.some((group) => overlap(row, group)))
+    .flatMap((standby): StandbyState[] => {
+      const source = sourceOf(view, standby.volumes);
+      if (source.state !== 'down' && source.state !== 'missing') return [];
+      return [{ volumes: standby.volumes, source, standby, condition: 'needed', reason: source.reason }];
+    });
+  return [...ofGroups, ...unlabelled];
+}
+
+function judge(
+  view: ClusterView,
+  facts: Pick<StandbyState, 'source' | 'standby'> & {
+    group: VolumeGroup;
+    unplaced: Readonly<Standby> | undefined;
+  },
+  nowMs: number,
+): Pick<StandbyState, 'condition' | 'reason'> {
+  const { group, source, standby, unplaced } = facts;
+  if (source.state === 'down' || source.state === 'missing')
+    return { condition: standby?.copy ? 'needed' : 'failing', reason: source.reason };
+  if (source.state === 'unclear') return { condition: 'failing', reason: source.reason };
+  const tooOld = source.state === 'usable' && whyTooOld(source.node);
+  if (tooOld)
+    return { condition: 'failing', reason: `node ${source.home.hostname} cannot send it: ${tooOld}` };
+  if (unplaced?.failure) return { condition: 'no-node', reason: unplaced.failure.error };
+  if (standby?.node === undefined) return { condition: 'copying' };
+  const { hostname } = standby.node;
+  if ((resolveNode(view, standby.node)?.status.state ?? 'down') === 'down')
+    return { condition: 'failing', reason: `node ${hostname} is down` };
+  if (standby.failure) return { condition: 'failing', reason: standby.failure.error };
+  if (standby.copy === undefined) return { condition: 'copying' };
+  const intervalMs = stretchedIntervalMs(standby, group);
+  if (nowMs - standby.copy.atMs > intervalMs + Math.max(intervalMs, graceMsMin))
+    return { condition: 'late', reason: source.state === 'busy' ? source.reason : undefined };
+  if (standby.imageError)
+    return { condition: 'failing', reason: `an image is missing: ${standby.imageError}` };
+  return { condition: 'ready' };
+}
+
+export function standbyFindings(view: ClusterView, nowMs: number): Identified[] {
+  const ofVolumes = standbyStates(view, nowMs).flatMap((state) => {
+    const found = findingOf(view, state, nowMs);
+    const service = (state.group?.owner ?? usersOf(view, state.volumes)[0])?.spec.Name;
+    return found ? about('standby', { type: 'volume', name: state.volumes[0]! }, { ...found, service }) : [];
+  });
+  const idle = labelledServices(view.services)
+    .filter((service) => localVolumeNames(view, service).length === 0)
+    .map(({ spec: { Name: name } }) => {
+      const what = `Service ${name} has the label ${serviceLabels.standby.intervalMs.name}, but no named volume on its node's own disk.`;
+      return about('standby', { type: 'service', name }, { ...problem(what), service: name });
+    });
+  return [...ofVolumes, ...idle, ...divergedFindings(view)];
+}
+
+function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found | undefined {
+  const { volumes, group, source, standby, condition, reason } = state;
+  const subject = `${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')}`;
+  const [hostname, node] = [standby?.node?.hostname, standby?.node && resolveNode(view, standby.node)];
+  const age = standby?.copy && formatSpan(Math.max(0, nowMs - standby.copy.atMs));
+  const details = [age ? `The copy on ${hostname} is ${age} old.` : 'There is no complete copy.'];
+  const list = 'enxame volume ls';
+  const downNode =
+    source.state === 'down' ? source.home.hostname : node?.status.state === 'down' ? hostname : undefined;
+  switch (condition) {
+    case 'needed':
+      return {
+        ...problem(
+          `The standby of ${subject} can take over, because ${reason}.`,
+          `enxame volume promote ${volumes[0]}   # shows what would be lost, and asks`,
+        ),
+        details,
+        causeNode: downNode,
+      };
+    case 'no-node':
+      return {
+        ...problem(`No node can hold the standby of ${subject}: ${reason}.`, 'docker node ls'),
+        details,
+      };
+    case 'failing':
+      return {
+        ...problem(`The standby of ${subject} is not ready: ${reason}.`, list),
+        details,
+        causeNode: downNode,
+      };
+    case 'late':
+      return {
+        ...problem(`The standby of ${subject} is late${reason ? `: ${reason}` : ''}.`, list),
+        details,
+      };
+    case 'copying':
+      return advice(`The first copy for the standby of ${subject} is being made.`, list);
+    case 'ready': {
+      if (isUp(node) && node.spec.Availability !== 'active')
+        return advice(
+          `The standby of ${subject} is on ${hostname}, which takes no tasks, so the services could not start there.`,
+          `docker node update --availability active ${hostname}`,
+        );
+      const intervalMs = stretchedIntervalMs(standby!, group!);
+      if (!takesTasks(node) || intervalMs < 2 * group!.intervalMs) return undefined;
+      return advice(
+        `The standby of ${subject} is updated only every ${formatSpan(intervalMs)}, because each round pauses the services for ${Math.round(standby!.copy!.pauseMs)} ms.`,
+        list,
+      );
+    }
+  }
+}
+
+function divergedFindings(view: ClusterView): Identified[] {
+  return [...promotions.rows(view).all()].flatMap(({ from, diverged, isSetAside }) => {
+    const node = resolveNode(view, from);
+    if (!isUp(node) || !isSetAside) return [];
+    return (diverged?.volumes ?? []).map(({ name, keptAs }) => {
+      const found = advice(
+        `Volume ${keptAs} on ${from.hostname} has the data from before the standby of ${name} was promoted, with the writes that were lost.`,
+        `enxame volume export ${keptAs} -o ${keptAs}.tar`,
+        onNode(node.status, `docker volume rm ${keptAs}   # if you do not need that data`),
+      );
+      const service = usersOf(view, [name])[0]?.spec.Name;
+      return about('diverged', { type: 'volume', name }, { ...found, service }, keptAs);
+    });
+  });
+}

@@ -1,0 +1,126 @@
+/** Which volumes get a standby together, and whether their node can send them now. Pure. */
+import {
+  isCommandRun,
+  isWanted,
+  remembered,
+  settingsOf,
+  type ClusterView,
+  type Node,
+  type Service,
+} from '#libs/model';
+import {
+  dataNodesOf,
+  distinctNodes,
+  fixedVolumesOf,
+  isLostVolume,
+  isPerNode,
+  resolveNode,
+  servicesMounting,
+  volumeLocks,
+  volumeOperations,
+  type NodeReference,
+} from '#libs/orchestrator';
+import { sharedVolumesOf } from '../volume-backups/backup-sources.js';
+
+/** Volumes that must be on one node, because services mount them together. */
+export interface VolumeGroup {
+  /** Sorted. Only those that have held data. */
+  volumes: string[];
+  services: Readonly<Service>[];
+  /** The service with the shortest interval, whose settings count. */
+  owner: Readonly<Service>;
+  intervalMs: number;
+  maxPauseMs: number;
+}
+
+const intervalOf = ({ spec }: Readonly<Service>): number => settingsOf(spec).standby.intervalMs ?? Infinity;
+
+export const labelledServices = remembered((services: ClusterView['services']) =>
+  [...services.all()]
+    .filter(
+      (service) => intervalOf(service) < Infinity && !isPerNode(service.spec) && !isCommandRun(service.spec),
+    )
+    .sort((a, b) => intervalOf(a) - intervalOf(b) || (a.spec.Name < b.spec.Name ? -1 : 1)),
+);
+
+export function localVolumeNames(view: ClusterView, service: Readonly<Service>): string[] {
+  const shared = sharedVolumesOf(view, service);
+  return [...fixedVolumesOf(service.spec.TaskTemplate).keys()].filter((name) => !shared.includes(name));
+}
+
+export const usersOf = (view: ClusterView, volumes: readonly string[]): Readonly<Service>[] =>
+  [...new Set(volumes.flatMap((name) => servicesMounting(view, name)))].filter(
+    ({ spec }) => !isPerNode(spec) && !isCommandRun(spec),
+  );
+
+export function groupsOf(view: ClusterView): VolumeGroup[] {
+  const groups: VolumeGroup[] = [];
+  const seen = new Set<Readonly<Service>>();
+  for (const owner of labelledServices(view.services)) {
+    if (seen.has(owner)) continue;
+    const [services, names] = [new Set([owner]), new Set<string>()];
+    for (const service of services) {
+      seen.add(service);
+      const own = localVolumeNames(view, service);
+      for (const name of own) names.add(name);
+      for (const other of usersOf(view, own)) services.add(other);
+    }
+    const volumes = [...names].filter((name) => dataNodesOf(view, name).length > 0).sort();
+    const { maxPauseMs } = settingsOf(owner.spec).backup;
+    if (volumes.length > 0)
+      groups.push({ volumes, services: [...services], owner, intervalMs: intervalOf(owner), maxPauseMs });
+  }
+  return groups;
+}
+
+export const overlap = (a: { volumes: readonly string[] }, b: { volumes: readonly string[] }): boolean =>
+  a.volumes.some((name) => b.volumes.includes(name));
+
+export const isUp = (node: Readonly<Node> | undefined): node is Readonly<Node> =>
+  node?.status.state === 'ready';
+
+export type Source =
+  | { state: 'usable'; home: NodeReference; node: Readonly<Node> }
+  /** `down`: the node is down or has left. `missing`: it is up, but has lost the data. `busy`: this ends by itself. */
+  | { state: 'down' | 'missing' | 'busy'; home: NodeReference; reason: string }
+  | { state: 'unclear'; home?: undefined; reason: string };
+
+export function sourceOf(view: ClusterView, volumes: readonly string[]): Source {
+  const [home, other] = distinctNodes(
+    view,
+    volumes.flatMap((name) => dataNodesOf(view, name)),
+  );
+  if (home === undefined) return { state: 'unclear', reason: 'the cluster has no record of its node' };
+  if (other !== undefined)
+    return {
+      state: 'unclear',
+      reason: `its services have data on both ${home.hostname} and ${other.hostname}`,
+    };
+  const node = resolveNode(view, home);
+  if (node === undefined || node.status.state === 'down')
+    return {
+      state: 'down',
+      home,
+      reason: `node ${home.hostname} ${node ? 'is down' : 'has left the cluster'}`,
+    };
+  if (node.status.state !== 'ready')
+    return { state: 'busy', home, reason: `node ${home.hostname} is reconnecting` };
+  for (const name of volumes) {
+    const lock = volumeLocks.rows(view).get(name);
+    // The volumes are replaced one by one, so a round could show some old and some new ones.
+    if (lock?.stopsTasksOn !== undefined && lock.operation !== 'promotion')
+      return { state: 'busy', home, reason: `volume ${name} is being ${volumeOperations[lock.operation]}` };
+  }
+  const faults = usersOf(view, volumes)
+    .flatMap(({ id }) => view.tasksOfService(id))
+    .flatMap((task) => (isWanted(task) && task.nodeId === node.id ? (task.status.volumeFault ?? []) : []));
+  const moved = faults.find(({ movedTo }) => movedTo !== undefined);
+  if (moved !== undefined)
+    return { state: 'unclear', reason: `${home.hostname} has only an old copy of volume ${moved.volume}` };
+  const missing = volumes.find(
+    (name) => isLostVolume(view, name) || faults.some(({ volume }) => volume === name),
+  );
+  if (missing !== undefined)
+    return { state: 'missing', home, reason: `the data of volume ${missing} is missing on ${home.hostname}` };
+  return { state: 'usable', home, node };
+}

@@ -1,0 +1,166 @@
+/** PostgreSQL with numbered rows and a standby: a drain loses nothing, and a promotion no more than it says. */
+import type { Operations } from '#libs/api-client';
+import { expect } from 'chai';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { HttpReceiver } from '../harness/alert-receivers.js';
+import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
+import { postgresChanges, postgresRoot, RecordingClient } from '../harness/postgres.js';
+
+const port = 18_548;
+const waitMs = 240_000;
+
+describe('a database with a standby', function () {
+  this.timeout(900_000);
+  const cluster = new TestCluster('e2e-standbys');
+  /** By row: when the database acknowledged it. */
+  const acknowledged = new Map<number, number>();
+  const client = new RecordingClient(`127.0.0.1 port=${port}`, async (program, ...args) => {
+    const result = await run(program, args);
+    const id = /values \((\d+)\)/.exec(args.join(' '))?.[1];
+    if (id !== undefined && result.code === 0) acknowledged.set(Number(id), Date.now());
+    return result;
+  });
+  let directory = '';
+  let alerts: HttpReceiver;
+  let [home, standby, frozenPid] = [0, 0, 0];
+  const docker = (line: string, node = 1) => cluster.docker(line.split(' '), { node });
+  const tryEnxame = (line: string) =>
+    run(process.execPath, [enxameMain, ...line.split(' ')], {
+      env: cluster.dockerEnvironment(),
+      timeoutMs: 400_000,
+    });
+  const fileOn = (node: number, volume: string, file: string): string =>
+    `${cluster.stateDir}/node-${node}/volumes/${volume}/_data/${file}`;
+  const moreRows = (from = client.acknowledged) =>
+    eventually('new rows', waitMs, () => client.acknowledged > from + 5);
+
+  async function enxame(line: string): Promise<string> {
+    const { code, stdout, stderr } = await tryEnxame(line);
+    expect(code, stdout + stderr).to.equal(0);
+    return stdout;
+  }
+
+  /** Waits for a copy from after `sinceMs`, or another condition, and notes both nodes. */
+  async function untilStandby(condition: string, sinceMs = 0): Promise<void> {
+    await eventually(`a standby that is ${condition}`, waitMs, async () => {
+      type List = Operations['listVolumeStandbys']['response'];
+      const [state] = (await cluster.ask<List>(1, 'GET', '/enxame/v1/volume-standbys')).body.standbys;
+      if (state?.condition !== condition || state.volumes.length < 2 || Date.parse(state.copiedAt!) < sinceMs)
+        throw new Error(JSON.stringify(state));
+      [home, standby] = [Number(state.home!.at(-1)), Number(state.node!.at(-1))];
+      return true;
+    });
+  }
+
+  before(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'enxame-standbys-'));
+    writeFileSync(join(directory, 'image.tar'), postgresRoot());
+    alerts = await HttpReceiver.start('127.0.0.1');
+    await cluster.up();
+    const create =
+      'docker service create -d --no-resolve-image --constraint node.role==worker --mount src=data,dst=/data';
+    const script = `docker import ${postgresChanges} ${directory}/image.tar enxame/postgres:1
+      ${create} --name db --label enxame.standby=1s --publish ${port}:5432 --stop-grace-period 5m enxame/postgres:1
+      ${create},readonly --name web --mount src=uploads,dst=/uploads --stop-signal KILL enxame/postgres:1 sleep 9999`;
+    const { code, stderr } = await run('sh', ['-ec', script], {
+      env: cluster.dockerEnvironment(),
+      timeoutMs: waitMs,
+    });
+    expect(code, stderr).to.equal(0);
+    await enxame(`alert add ops --webhook ${alerts.url} --after 1h`);
+    client.start();
+  });
+
+  after(async () => {
+    if (frozenPid > 0) process.kill(frozenPid, 'SIGCONT');
+    await client.stop();
+    await alerts.close();
+    await cluster.end();
+    rmSync(directory, { recursive: true, force: true });
+  });
+
+  it('keeps a copy of both volumes on the other worker, where no container can mount it', async () => {
+    await moreRows();
+    await untilStandby('ready', Date.now());
+    expect([home, standby].sort()).to.deep.equal([2, 3]);
+    expect(await enxame('volume ls')).to.match(
+      new RegExp(`^data +node-${home} .* node-${standby}, \\d+ s old`, 'm'),
+    );
+    expect(await docker('volume ls -q', standby)).to.equal('');
+    await eventually('the image', waitMs, async () => (await docker('image ls -q', standby)) !== '');
+  });
+
+  it('loses nothing in a drain, and reverses the direction', async () => {
+    const old = home;
+    writeFileSync(fileOn(old, 'uploads', 'photo'), 'cat');
+    await docker(`node update --availability drain node-${old}`);
+    await eventually('the new home', waitMs, () => existsSync(fileOn(standby, 'uploads', 'photo')));
+    await moreRows();
+    expect(await client.lost()).to.deep.equal([]);
+    await docker(`node update --availability active node-${old}`);
+    await untilStandby('ready', Date.now());
+    expect([home, standby]).to.deep.equal([5 - old, old]);
+    expect(await docker('volume ls -q', old)).to.equal('');
+  });
+
+  it('is promoted on request when its node is lost, with an unbroken prefix of the rows', async () => {
+    // The container goes on accepting writes, as on a node that is only cut off from the managers.
+    process.kill((frozenPid = cluster.agentPid(home)), 'SIGSTOP');
+    await untilStandby('needed');
+    await client.stop();
+    expect((await tryEnxame('status')).stdout).to.contain('enxame volume promote data');
+    const unconfirmed = await cluster.ask(1, 'POST', '/enxame/v1/volumes/data/promotion', {
+      body: { acceptsLoss: true },
+    });
+    expect(unconfirmed.status).to.equal(409);
+    expect((await tryEnxame('volume promote data')).stderr).to.contain('add --yes');
+
+    const output = await enxame('volume promote data --yes');
+    expect(output).to.contain('These services restart there: db, web');
+    const lost = await eventually('the database', waitMs, () => client.lost());
+    const rows = [...acknowledged.keys()];
+    expect(lost.length).to.be.above(0);
+    expect(lost).to.deep.equal(rows.slice(-lost.length));
+    type Promotion = Operations['getVolumePromotion']['response'];
+    const { lostSince, lostSeconds } = (
+      await cluster.ask<Promotion>(1, 'GET', '/enxame/v1/volumes/data/promotion')
+    ).body;
+    expect(acknowledged.get(lost[0]!)).to.be.at.least(Date.parse(lostSince!));
+    expect(acknowledged.get(lost.at(-1)!)! - acknowledged.get(lost[0]!)!).to.be.at.most(lostSeconds! * 1_000);
+    expect(readFileSync(fileOn(standby, 'uploads', 'photo'), 'utf8')).to.equal('cat');
+    const notice = await eventually('the alert', waitMs, () =>
+      alerts.notices().find(({ type }) => type === 'event'),
+    );
+    expect(notice.message).to.contain(`At most ${lostSeconds} seconds of writes were lost`);
+  });
+
+  it("kills the old node's database when that node returns, keeps its data, and makes it the standby", async () => {
+    const old = home;
+    process.kill(frozenPid, 'SIGCONT');
+    frozenPid = 0;
+    const kept = await eventually(
+      'the diverged volume',
+      waitMs,
+      async () => /data-diverged-\d{14}/.exec(await docker('volume ls -q', old))?.[0],
+    );
+    expect(await docker('ps -q', old)).to.equal('');
+    // PostgreSQL removes this file when it is asked to stop.
+    expect(existsSync(fileOn(old, kept, 'db/postmaster.pid'))).to.equal(true);
+    await untilStandby('ready', Date.now());
+    expect([home, standby]).to.deep.equal([5 - old, old]);
+    await eventually('the advice', waitMs, async () => (await tryEnxame('status')).stdout.includes(kept));
+    expect(alerts.notices().filter(({ key }) => key.startsWith('promoted/'))).to.have.length(1);
+  });
+
+  it('is backed up from its new home, and its standby is deleted with the label', async () => {
+    await enxame(`backup target set ${directory}/target`);
+    await enxame('volume backup data');
+    await docker(
+      'service update -d --no-resolve-image --label-add enxame.standby=off --label-add enxame.volumes=pinned db',
+    );
+    const folder = `${cluster.stateDir}/node-${standby}/volumes/.standbys`;
+    await eventually('no copy', waitMs, () => readdirSync(folder).length === 0);
+  });
+});

@@ -1,0 +1,117 @@
+/** The cluster's records of standby copies and their promotions. `apps/manager/src/standbys` writes them. */
+import {
+  FeatureTable,
+  standbysFeature,
+  type Change,
+  type ClusterView,
+  type ErrorCode,
+  type NodeId,
+  type ObjectMeta,
+  type Task,
+} from '#libs/model';
+import { dataMountsOf } from '../task-data.js';
+import { homeOf, isNode, type NodeReference } from './tables.js';
+
+export interface StandbyCopy {
+  /** The copy has every write from before this time, by the leader's clock. */
+  atMs: number;
+  /** By volume: when the original was created, by its node's clock. */
+  volumes: Record<string, number>;
+  /** These three describe the round that made the copy. */
+  pauseMs: number;
+  durationMs: number;
+  sentBytes: number;
+}
+
+/** One copy, on one node, of the volumes that share a home. A copy on another node is another row. */
+export interface Standby extends ObjectMeta {
+  /** Also names the copy's directory. */
+  id: string;
+  volumes: string[];
+  /** Grows with each promotion of these volumes, so that a former home can be told from the current one. */
+  epoch: number;
+  /** Absent until a node with room has been found. */
+  node?: NodeReference | undefined;
+  /** Absent until the node has committed a complete round. The node's copy is never older than this. */
+  copy?: StandbyCopy | undefined;
+  /** `node` has handed these volumes over, and is yet to make them the first copy. */
+  handedOver?: StandbyCopy | undefined;
+  /** Set until an attempt succeeds. `isFull`: the standby's node has no room. */
+  failure?: { atMs: number; error: string; code?: ErrorCode; isFull?: true } | undefined;
+  /** Why the node lacks an image of the services. */
+  imageError?: string | undefined;
+  /** The standby would take over if the home were drained, so the tasks keep running until it does. */
+  takesOver?: true | undefined;
+  /** The row stays until the node has deleted the copy. */
+  isDiscarded?: true | undefined;
+}
+
+export const standbys = new FeatureTable<Standby>({ name: `${standbysFeature}/standby`, isStatus: true });
+
+export const promotionStates = ['running', 'done', 'failed'] as const;
+
+/** The latest attempt to make a standby the home of its volumes. */
+export interface Promotion extends ObjectMeta {
+  /** The standby's ID. */
+  id: string;
+  volumes: string[];
+  from: NodeReference;
+  to: NodeReference;
+  /** `drain` and `request` lose nothing. With `failover`, the user has agreed to use the copy as it is. */
+  cause: 'drain' | 'request' | 'failover';
+  /** `from` was up, but had lost the data. Only a task shows that, and the promotion stops the tasks. */
+  isDataMissing?: true | undefined;
+  state: (typeof promotionStates)[number];
+  error?: string | undefined;
+  /** Set if the last changes could not be sent. The writes between the two times are lost. */
+  loss?: { sinceMs: number; untilMs: number } | undefined;
+  /** The volumes that `from` keeps under another name once it is back, and that the user has not removed. */
+  diverged?: { createdByMs: number; volumes: { name: string; keptAs: string }[] } | undefined;
+  /** `from` is back, and has renamed the volumes. */
+  isSetAside?: true | undefined;
+}
+
+export const promotions = new FeatureTable<Promotion>({ name: `${standbysFeature}/promotion` });
+
+export const lostSecondsOf = ({ sinceMs, untilMs }: NonNullable<Promotion['loss']>): number =>
+  Math.max(0, Math.ceil((untilMs - sinceMs) / 1_000));
+
+/** Records that the user has removed a volume, if a promotion had set it aside. */
+export function planDivergedRemoved(view: ClusterView, name: string, nodeId: NodeId): Change[] {
+  return [...promotions.rows(view).all()].flatMap((promotion) => {
+    const { from, diverged } = promotion;
+    const volumes = diverged?.volumes.filter(({ keptAs }) => keptAs !== name) ?? [];
+    if (diverged === undefined || volumes.length === diverged.volumes.length || !isNode(view, from, nodeId))
+      return [];
+    return promotions.patch(promotion, {
+      diverged: volumes.length === 0 ? undefined : { ...diverged, volumes },
+    });
+  });
+}
+
+/** The standbys with a complete copy of the volume, the newest first. */
+export function completeStandbysOf(
+  view: ClusterView,
+  volume: string,
+): (Readonly<Standby> & { node: NodeReference; copy: StandbyCopy })[] {
+  return [...standbys.rows(view).all()]
+    .flatMap(({ node, copy, ...row }) =>
+      node && copy && !row.isDiscarded && Object.hasOwn(copy.volumes, volume) ? { ...row, node, copy } : [],
+    )
+    .sort((a, b) => b.copy.atMs - a.copy.atMs);
+}
+
+/** True if a task on a drained node keeps running until a standby has caught up with its volumes. */
+export function awaitsHandover(view: ClusterView, task: Readonly<Task>): boolean {
+  const rows = standbys.rows(view);
+  if (rows.size === 0 || view.nodes.get(task.nodeId ?? '')?.status.stopping !== undefined) return false;
+  const mounted = dataMountsOf(view, task)
+    .flatMap(({ localVolume }) => localVolume ?? [])
+    .filter((name) => isNode(view, homeOf(view, name)?.node, task.nodeId));
+  return (
+    mounted.length > 0 &&
+    [...rows.all()].some(
+      ({ takesOver, volumes }) => takesOver && volumes.some((name) => mounted.includes(name)),
+    )
+  );
+}
