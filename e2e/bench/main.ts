@@ -27,6 +27,7 @@ import { benchRestart } from './restart.js';
 import { benchRollout } from './rollout.js';
 import { benchScale } from './scale/scale.js';
 import { benchSoak } from './soak.js';
+import { benchStandby } from './standby.js';
 import { benchStart } from './start.js';
 
 const isQuick = process.argv.includes('--quick');
@@ -54,6 +55,7 @@ const benches: Record<string, () => Promise<void>> = {
   restart: benchRestart,
   deploy: () => benchDeploy(isQuick),
   data: () => benchData(isQuick),
+  standby: () => benchStandby(isQuick),
   soak: () => benchSoak(isQuick),
   gateway: () => benchGatewayChanges(isQuick).then(() => benchGatewaySpeed(isQuick)),
   'gateway-changes': () => benchGatewayChanges(isQuick),

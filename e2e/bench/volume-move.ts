@@ -11,7 +11,7 @@ const tools = fileURLToPath(new URL('../../../build/tools/psql', import.meta.url
 const timeoutMs = 600_000;
 const aimSeconds = 5;
 
-function pgbench(host: string, options: string): Promise<CommandResult> {
+export function pgbench(host: string, options: string): Promise<CommandResult> {
   const [version] = readdirSync(`${tools}/usr/lib/postgresql`);
   const env = {
     LD_LIBRARY_PATH: `${tools}/usr/lib/x86_64-linux-gnu`,
@@ -22,7 +22,7 @@ function pgbench(host: string, options: string): Promise<CommandResult> {
   return run(`${tools}/usr/lib/postgresql/${version}/bin/pgbench`, options.split(' '), { env, timeoutMs });
 }
 
-function check({ code, stderr }: CommandResult): void {
+export function check({ code, stderr }: CommandResult): void {
   if (code !== 0) throw new Error(stderr);
 }
 
@@ -58,7 +58,11 @@ export async function benchVolumeMove(isQuick: boolean): Promise<void> {
   }
 }
 
-async function startDatabase(cluster: TestCluster, client: RecordingClient, scale: number): Promise<void> {
+export async function startDatabase(
+  cluster: TestCluster,
+  client: RecordingClient,
+  scale: number,
+): Promise<void> {
   const image = `${cluster.stateDir}/postgres.tar`;
   writeFileSync(image, postgresRoot());
   const script = `docker import ${postgresChanges} ${image} enxame/postgres:1
@@ -71,8 +75,11 @@ async function startDatabase(cluster: TestCluster, client: RecordingClient, scal
   await client.query('checkpoint');
 }
 
-/** Returns the longest time without an acknowledged row, in seconds. */
-async function measureMove(cluster: TestCluster, client: RecordingClient, node: number): Promise<number> {
+/** Returns the longest time without an acknowledged row during `work`, and until rows are written again. */
+export async function longestGapSeconds(
+  client: RecordingClient,
+  work: () => Promise<unknown>,
+): Promise<number> {
   const untilNewRows = (from = client.acknowledged) =>
     eventually('new rows', 120_000, async () => client.acknowledged > from + 20);
   await untilNewRows();
@@ -81,11 +88,19 @@ async function measureMove(cluster: TestCluster, client: RecordingClient, node: 
     gapMs = Math.max(gapMs, performance.now() - lastMs);
     if (client.acknowledged > count) [count, lastMs] = [client.acknowledged, performance.now()];
   }, 20).unref();
-  const move = [enxameMain, 'volume', 'move', 'rows', '--to', `node-${node}`];
-  check(await run(process.execPath, move, { env: cluster.dockerEnvironment(), timeoutMs }));
+  await work();
   await untilNewRows();
   clearInterval(timer);
+  return gapMs / 1_000;
+}
+
+async function measureMove(cluster: TestCluster, client: RecordingClient, node: number): Promise<number> {
+  const move = [enxameMain, 'volume', 'move', 'rows', '--to', `node-${node}`];
+  const env = cluster.dockerEnvironment();
+  const seconds = await longestGapSeconds(client, () =>
+    run(process.execPath, move, { env, timeoutMs }).then(check),
+  );
   for (const command of ['container prune -f', 'volume rm rows'])
     await cluster.docker(command.split(' '), { node: 5 - node });
-  return gapMs / 1_000;
+  return seconds;
 }

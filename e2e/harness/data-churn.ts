@@ -71,6 +71,13 @@ class DataChurn {
       this.#kill(this.cluster.managerPid(await eventually(() => this.cluster.leader(nodes)))),
   };
 
+  /** With every node up, a promotion must lose nothing. */
+  useStandbys(): void {
+    this.project.standby = '5s';
+    this.steps['promote'] = () =>
+      this.enxame('volume', 'promote', `${stack}_${this.pick(['rows', 'uploads'])}`, '--yes');
+  }
+
   enxame(...args: string[]): Promise<CommandResult> {
     return run(process.execPath, [enxameMain, ...args], {
       env: this.cluster.dockerEnvironment(),
@@ -133,13 +140,15 @@ class DataChurn {
   }
 }
 
-/** Every ten steps contain each kind of step once. After every five, the project must recover. */
+/** No kind of step comes again until all have come. After every five, the project must recover. */
 export async function churnData(
   seed: number,
   steps: number,
   log: (line: string) => void,
+  { withStandbys = false } = {},
 ): Promise<DataOutcome> {
   const churn = new DataChurn(seed);
+  if (withStandbys) churn.useStandbys();
   const { cluster, project } = churn;
   let refused = 0;
   try {

@@ -39,6 +39,8 @@ export class DataProject {
   readonly rows = new RecordingClient(`127.0.0.1 port=${ports.db}`, (program, ...args) =>
     delay(pauseMs).then(() => run(program, args)),
   );
+  /** The interval of the standbys of both volumes. */
+  standby: string | undefined;
   readonly uploads: number[] = [];
   #uploading: Promise<void> | undefined;
   #isStopped = false;
@@ -75,7 +77,13 @@ export class DataProject {
       worker: { ...app, command: '/work' },
     };
     const services = Object.entries(this.services).map(([role, { name, release, replicas }]) => {
-      const deploy = { replicas, restart_policy: { delay: '1s' }, update_config: { monitor: '500ms' } };
+      const labels = this.standby && role !== 'worker' ? { labels: [`enxame.standby=${this.standby}`] } : {};
+      const deploy = {
+        replicas,
+        ...labels,
+        restart_policy: { delay: '1s' },
+        update_config: { monitor: '500ms' },
+      };
       return [name, { ...fixed[role as Role], environment: [`RELEASE=${release}`], deploy }];
     });
     const file = {
