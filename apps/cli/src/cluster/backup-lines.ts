@@ -2,7 +2,7 @@
 import { formatBytes } from '#libs/model/units';
 import { apiClient } from '../api.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
-import { aligned, printable } from '../output.js';
+import { aligned, printable, warn } from '../output.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
 import { ageOf } from './backup-target.js';
@@ -35,13 +35,14 @@ export async function removeBackups(
   { volume, yes }: { volume?: string; yes: boolean },
 ): Promise<void> {
   const api = apiClient(undefined, answerWaitMs);
-  const { backups } = await api.call('removeBackups', { body: { volume, ids, dryRun: true } });
+  const { backups, warnings = [] } = await api.call('removeBackups', { body: { volume, ids, dryRun: true } });
   if (backups.length === 0) return console.log('Nothing to remove: these backups are kept for good.');
   console.log(`These backups of ${subjectOf(volume)} will be deleted, and cannot be restored afterwards:`);
   for (const { id, line, at, sizeBytes } of backups)
     console.log(
       `  ${id.slice(0, 8)} in line ${printable(line)}: ${formatBytes(sizeBytes)}, from ${ageOf(at)}`,
     );
+  for (const warning of warnings) warn(printable(warning));
   await askWhetherToGoOn({ yes });
   await api.call('removeBackups', { body: { volume, ids: backups.map(({ id }) => id) } });
   console.log('Deleted. The space is freed by the daily cleanup that follows a backup.');

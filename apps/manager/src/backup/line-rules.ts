@@ -2,7 +2,7 @@
  * Lists the backup lines in one repository, for either the cluster's state or a volume, and selects backups for
  * removal. Pure.
  */
-import { currentLine, EnxameError, lineOf, type Writer } from '#libs/model';
+import { currentLine, EnxameError, lineOf, writerGoneAfterMs, type Writer } from '#libs/model';
 import { backupsIn, clusterSnapshotsOf, type Snapshot } from '#libs/restic';
 
 export interface Entry {
@@ -12,6 +12,7 @@ export interface Entry {
   sizeBytes: number;
   host?: string | undefined;
   isKept?: boolean | undefined;
+  writerId?: string | undefined;
 }
 
 export interface Listing {
@@ -25,12 +26,22 @@ export interface Listing {
 export function listingOf(snapshots: readonly Snapshot[], writer: Writer, isVolume: boolean): Listing {
   if (isVolume) {
     const backups = backupsIn(snapshots);
-    const entries = backups.map((each) => ({ ...each, line: lineOf(each), host: each.writer?.host }));
+    const entries = backups.map((each) => ({
+      ...each,
+      line: lineOf(each),
+      host: each.writer?.host,
+      writerId: each.writer?.id,
+    }));
     return { entries, images: [], current: currentLine(backups, writer).map(lineOf)[0] };
   }
   const { states, images } = clusterSnapshotsOf(snapshots);
   return {
-    entries: states.map((state) => ({ ...state, line: state.writer, sizeBytes: state.bytes })),
+    entries: states.map((state) => ({
+      ...state,
+      line: state.writer,
+      writerId: state.writer,
+      sizeBytes: state.bytes,
+    })),
     images: images.map(({ id, writer: line }) => {
       const { atMs, bytes } = snapshots.find((each) => each.id === id)!;
       return { id, line, atMs, sizeBytes: bytes };
@@ -53,4 +64,24 @@ export function selectForRemoval({ entries, images, current }: Listing, ids: rea
     return found;
   });
   return [...new Set(selected)];
+}
+
+/** Warns about each selected line that another cluster may still be writing. */
+export function removalWarnings(
+  { entries }: Listing,
+  selected: readonly Entry[],
+  writer: Pick<Writer, 'id'>,
+  nowMs: number,
+): string[] {
+  return [...new Set(selected.map(({ line }) => line))].flatMap((line) => {
+    const latest = entries.findLast((entry) => entry.line === line);
+    // Version 0.6.0 recorded neither a host nor a writer.
+    if (
+      latest?.host === undefined ||
+      latest.writerId === writer.id ||
+      nowMs - latest.atMs >= writerGoneAfterMs
+    )
+      return [];
+    return `another cluster, on ${latest.host}, has written line ${line} recently, and may still depend on it`;
+  });
 }

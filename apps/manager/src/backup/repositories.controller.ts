@@ -7,7 +7,7 @@ import type { Clock } from '../clock.js';
 import { requireCluster } from '../swarm/swarm.presenter.js';
 import { activeOperationsOn } from '../volume-backups/tables.js';
 import { checkName } from '../volumes/volume-access.js';
-import { listingOf, selectForRemoval, type Listing } from './line-rules.js';
+import { listingOf, removalWarnings, selectForRemoval, type Listing } from './line-rules.js';
 import { checkRepository } from './repository-checks.js';
 import { repositoryNameOf, repositoryRecordOf, updateRepository } from './repository-records.js';
 import { repositoryAccess, requireWritable } from './target-table.js';
@@ -63,7 +63,8 @@ export class RepositoriesController {
     access.audit.object = `backups in ${name}`;
     requireWritable(view);
     return sharingConnections(async () => {
-      const selected = selectForRemoval(await list(view, body), body.ids);
+      const listing = await list(view, body);
+      const selected = selectForRemoval(listing, body.ids);
       if (!body.dryRun) {
         if (body.volume && activeOperationsOn(this.store.view(), [body.volume]).length > 0)
           throw new EnxameError(
@@ -77,6 +78,7 @@ export class RepositoriesController {
         );
       }
       return {
+        warnings: removalWarnings(listing, selected, writerOf(requireCluster(view)), this.clock.nowMs()),
         backups: selected.map(({ id, line, atMs, sizeBytes }) => ({
           id,
           line,

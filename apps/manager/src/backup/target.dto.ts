@@ -101,6 +101,7 @@ export class RemovedBackupDto {
 
 export class RemovedBackupListDto {
   @Field([RemovedBackupDto]) backups!: RemovedBackupDto[];
+  @Field(['string'], { optional: true }) warnings?: string[];
 }
 
 export class RepositoryCheckDto {

@@ -1032,6 +1032,7 @@ export interface RemovedBackup {
 
 export interface RemovedBackupList {
   backups: Array<RemovedBackup>;
+  warnings?: Array<string>;
 }
 
 export interface Repository {
