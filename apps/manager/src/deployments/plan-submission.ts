@@ -49,6 +49,7 @@ import {
   servicesOf,
 } from './stack-content.js';
 import { Transaction } from './transaction.js';
+import { withSiteOrder } from './undo-order.js';
 
 export interface Submission {
   record: NewDeployment;
@@ -89,7 +90,13 @@ export function planSubmission(
   const removals = (request.remove ?? []).flatMap((removal) => stepToRemove(view, stack, removal, sent));
   const stepsFor = (services: readonly DeployedService[]): Step[] => [
     ...removals.filter(({ stage }) => stage === 'make-way'),
-    ...inOrder(services.map((service) => serviceStep(view, stack, service))),
+    ...inOrder(
+      withSiteOrder(
+        view,
+        services.map((service) => serviceStep(view, stack, service)),
+        services,
+      ),
+    ),
     ...removals.filter(({ stage, kind }) => stage === 'prune' && kind === 'service'),
     ...removals.filter(({ kind }) => kind !== 'service'),
   ];

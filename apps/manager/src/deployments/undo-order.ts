@@ -4,7 +4,7 @@
  * order. Pure.
  */
 import { takesOver } from '#libs/compose/changes';
-import type { ClusterView } from '#libs/model';
+import { settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
 import type { DeployedService, Dependency, Step } from './deployment-table.js';
 import { isUp } from './judge-service.js';
 
@@ -46,9 +46,38 @@ export function withUndoOrder(
   order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
   // A service cannot start without its dependencies, so restore the dependencies that are down first.
   order((first, second) => down.has(first) && needs.get(second.name)!.has(first.name), false);
+  order((taker, giver) => takesSite(changeOf(taker), changeOf(giver)), false);
   // Recreate pruned services early: the old versions may need them without declaring a dependency.
   order((first, second) => first.action === 'create' && !down.has(second), false);
   order((first, second) => needs.get(first.name)!.has(second.name), false);
+  return steps.map((step) => ({ ...step, after: after.get(step.name) }));
+}
+
+type SpecChange = Parameters<typeof takesOver>[0];
+
+/** True if one service gets a route that the other one gives up. */
+function takesSite(taker: SpecChange, giver: SpecChange): boolean {
+  const sitesOf = (spec: ServiceSpec | undefined): string[] =>
+    (spec && settingsOf(spec).http.sites)?.map(({ host, path }) => host + path) ?? [];
+  return sitesOf(giver.before).some(
+    (site) => !sitesOf(giver.after).includes(site) && sitesOf(taker.after).includes(site),
+  );
+}
+
+/** In a deployment, a service keeps a route until the service that takes it over is up, unless that one must wait for it. */
+export function withSiteOrder(
+  view: ClusterView,
+  steps: readonly Step[],
+  wanted: readonly DeployedService[],
+): Step[] {
+  const after = new Map(steps.map((step) => [step.name, [...(step.after ?? [])]]));
+  const changes = wanted.map(({ spec }) => ({ before: view.serviceByName(spec.Name)?.spec, after: spec }));
+  for (const giver of changes)
+    for (const taker of changes) {
+      const [first, second] = [taker.after.Name, giver.after.Name];
+      if (takesSite(taker, giver) && !takesOver(taker, giver) && !reachedFrom(first, after).has(second))
+        after.get(second)!.push({ name: first, isRequired: true });
+    }
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
 }
 

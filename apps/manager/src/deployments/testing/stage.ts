@@ -49,6 +49,7 @@ function serviceOf(text: string): ServiceRequestDto {
       }),
       ...(has('volume') && { 'enxame.volumes': 'pinned' }),
       ...(has('snapshot') && { 'enxame.snapshot': 'true' }),
+      ...(has('site') && { 'enxame.http': 'shop.example.com', 'enxame.http.port': '80' }),
       ...(has('needs') && { 'enxame.depends-on': values('needs').join() }),
     },
     TaskTemplate: {
