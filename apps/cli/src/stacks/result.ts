@@ -50,9 +50,11 @@ export async function printFailure(
   for (const { name, state, text } of steps) {
     if (state === 'refused') terminal.print('', inComposeTerms(text));
     if (!['failing', 'failed', 'rolled-back', 'running'].includes(state)) continue;
+    // Advice about a service would race with the automatic undo.
+    const shown = (cause: Cause): Cause =>
+      deployment.undoneBy === undefined ? withComposeAdvice(cause) : { ...cause, suggestions: [] };
     const lines = await api.call('explainService', { params: { id: name } }).then(
-      (answer) =>
-        answer.asDeclared ? [] : whyLines({ ...answer, causes: answer.causes.map(withComposeAdvice) }),
+      (answer) => (answer.asDeclared ? [] : whyLines({ ...answer, causes: answer.causes.map(shown) })),
       (error: unknown) => [`No details: ${describeError(error)}`],
     );
     terminal.print(

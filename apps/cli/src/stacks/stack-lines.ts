@@ -20,8 +20,10 @@ export function progressText(stack: string, { state, text }: Step): string {
   return state === 'queued' || state === 'skipped' ? text.replaceAll(` ${stack}_`, ' ') : text;
 }
 
-const stateText = ({ state }: Pick<Deployment, 'state'>): string =>
-  state === 'waiting' ? 'waiting for promotion' : state;
+function stateText({ state, causedBy }: Pick<Deployment, 'state' | 'causedBy'>): string {
+  const text = state === 'waiting' ? 'waiting for promotion' : state;
+  return causedBy === undefined ? text : `${text} (undo after ${causedBy} failed)`;
+}
 
 export function stackListLines(stacks: readonly Stack[]): string[] {
   return aligned([

@@ -78,7 +78,11 @@ export async function cancel(stack: string, { stopJobs }: { stopJobs: boolean })
   terminal.print(
     deployment.state === 'running'
       ? `A job is running, and nothing else will start. To stop the job too, run: enxame stack cancel ${stack} --stop-jobs`
-      : `Services that were already updated stay updated. To take them back, run: enxame stack undo ${stack}`,
+      : deployment.steps.some(
+            ({ kind, action, state }) => kind !== 'volume' && action !== 'keep' && state === 'done',
+          )
+        ? `Services that were already updated stay updated. To take them back, run: enxame stack undo ${stack}`
+        : 'No update had finished.',
   );
 }
 

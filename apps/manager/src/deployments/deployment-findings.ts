@@ -5,7 +5,7 @@ import { about, problem, type Identified } from '#libs/status';
 import { finishCommand } from './data-undo.js';
 import { historyOf, latestDeployments } from './deployment-table.js';
 import { failureOf } from './describe-deployment.js';
-import { servicesOf } from './stack-content.js';
+import { isSameContent, servicesOf } from './stack-content.js';
 
 /** A failed deployment is a problem until somebody deploys or undoes the stack, or updates one of its services by other means. */
 export function deploymentFindings(view: ClusterView): Identified[] {
@@ -22,11 +22,19 @@ export function deploymentFindings(view: ClusterView): Identified[] {
       const details = ['The data may be partly restored, so the tasks that mount it stay stopped.'];
       return about('deployment', { type: 'stack', name: stack }, { ...found, details, stack });
     }
-    const canUndo = historyOf(view, stack).some(({ state }) => state === 'succeeded');
+    // If the version that an undo restored has failed itself, repeating that undo cannot help.
+    const failedTarget = steps.some(({ hasWritten }) => hasWritten) ? row.restores : undefined;
+    const history = historyOf(view, stack);
+    const failedContent = history.find(({ number }) => number === failedTarget)?.content;
+    const other = history.findLast(
+      ({ state, content }) =>
+        state === 'succeeded' && !(failedContent && isSameContent(view, content, failedContent)),
+    );
+    const undo = `enxame stack undo ${stack}${failedContent ? ` --to ${other?.number}` : ''}`;
     const found = problem(
       failureOf(row),
       `enxame stack status ${stack}`,
-      ...(canUndo ? [`enxame stack undo ${stack}   # to return to the last version that succeeded`] : []),
+      ...(other ? [`${undo}   # to return to the last version that succeeded`] : []),
     );
     const changed = steps.filter(({ state, hasWritten }) => state === 'done' && hasWritten);
     const details =

@@ -11,7 +11,7 @@ import { accessOfToken } from '../tokens/policy/token-policy.js';
 import { planHolds } from './data-undo.js';
 import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
 import { closed } from './history.js';
-import { hasCompletedTask, isRunningJob, judgeService } from './judge-service.js';
+import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { planUndo } from './plan-undo.js';
 import { plainly } from './service-steps.js';
 import { checkAfterCrash, checkAgain, haltJob, startStep, stopAwaitedJob, withdraw } from './step-writes.js';
@@ -158,6 +158,15 @@ function cancel(transaction: Transaction, deployment: Readonly<Deployment>, step
         state: 'running',
         text: 'running; the deployment ends when this job does',
       };
+    const hasRun = step.isJob && step.hasWritten && job && hasCompletedTask(transaction.view, job);
+    // The job has ended, and its rollout is about to say how.
+    if (
+      hasRun &&
+      step.state === 'running' &&
+      !mayRunAgain(transaction.view, job) &&
+      !deployment.cancel?.stopsJobs
+    )
+      return step;
     return withdraw(transaction, deployment, { ...step, text: 'cancelled' }, 'cancelled');
   });
 }

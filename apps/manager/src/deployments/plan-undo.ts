@@ -152,10 +152,11 @@ function migrationNotes(
   const jobs = since
     .slice(restored + 1)
     .flatMap(({ steps }) => steps)
-    .filter(({ isJob, hasWritten }) => isJob && hasWritten)
-    .map(({ name }) => name);
-  const notes = [...new Set(jobs)].map(
-    (name) => `Job ${name} has run since then. The data stays migrated: an undo does not change it.`,
+    .filter(({ isJob, hasWritten }) => isJob && hasWritten);
+  const notes = [...new Set(jobs.map(({ name }) => name))].map((name) =>
+    jobs.some((step) => step.name === name && step.state === 'done')
+      ? `Job ${name} has run since then. The data stays migrated: an undo does not change it.`
+      : `Job ${name} was started since then, but did not complete. Whatever it changed in the data stays.`,
   );
   if (notes.length > 0 && snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), number))
     notes.push(`To bring the data back too, run: ${finishCommand({ stack, restores: number })}`);
