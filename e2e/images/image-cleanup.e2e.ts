@@ -35,7 +35,7 @@ describe('cleaning up images', function () {
       });
     await build(9, 2);
     await cluster.docker(['create', '--name', 'source', 'enxame/demo:1']);
-    const options = ['--detach', '--no-resolve-image'];
+    const options = ['--detach', '--no-resolve-image', '--update-monitor', '500ms'];
     for (const version of [1, 2, 3]) {
       await cluster.docker(['commit', '--change', `LABEL version=${version}`, 'source', nameOf(version)]);
       const create = [
@@ -52,6 +52,12 @@ describe('cleaning up images', function () {
       await eventually(`version ${version}`, 60_000, async () =>
         (await cluster.docker(['ps', '--format', '{{.Image}}'], { node: 2 })).includes(nameOf(version)),
       );
+      // A rollback skips a version that never succeeded, and would then need the image before it.
+      await eventually(`the success of version ${version}`, 60_000, async () => {
+        const history = '/enxame/v1/services/shop/history';
+        const { body } = await cluster.ask<{ entries: { outcome: string }[] }>(1, 'GET', history);
+        return body.entries[version - 1]?.outcome === 'succeeded';
+      });
     }
     await eventually('the first version to go', 150_000, async () => !(await imagesOn(2)).includes('1'));
     expect([await imagesOn(1), await imagesOn(2)]).to.deep.equal([
