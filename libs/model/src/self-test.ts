@@ -60,6 +60,8 @@ export interface SelfTestReach {
 export interface ClusterSelfTest {
   /** A large cluster tests a sample. */
   nodesReady: number;
+  /** The nodes that could not be tested, because they are not ready. Absent before 0.7.0, and if there are none. */
+  nodesNotReady?: number;
   nodes: TestedNode[];
 }
 

@@ -22,6 +22,11 @@ describe('the report of a cluster self-test', () => {
     ]);
   });
 
+  it('counts the nodes that are down as not tested', () => {
+    const { summary } = reportOf({ nodes: [node(1)], nodesReady: 1, nodesNotReady: 2 }, 'root');
+    expect(summary).to.include('Not tested: 2 nodes that the leader cannot reach.');
+  });
+
   it('counts what passed, and names the step, the cause and the node of a failure', () => {
     const suspects = [{ reason: 'IP forwarding is off', command: 'sysctl -w net.ipv4.ip_forward=1' }];
     const nodes = [

@@ -94,7 +94,10 @@ export async function testCluster(endpoint: Endpoint, login: string): Promise<Se
   return result === undefined ? { summary: [tooOld], findings: [], nodesPassed: 0 } : reportOf(result, login);
 }
 
-export function reportOf({ nodes, nodesReady }: ClusterSelfTest, login: string): SelfTestReport {
+export function reportOf(
+  { nodes, nodesReady, nodesNotReady }: ClusterSelfTest,
+  login: string,
+): SelfTestReport {
   const passed = nodes.filter(
     ({ failures, error, isTooOld }) => failures.length === 0 && !error && !isTooOld,
   );
@@ -103,6 +106,7 @@ export function reportOf({ nodes, nodesReady }: ClusterSelfTest, login: string):
   const sample = nodes.length < nodesReady ? ` (sampled at random from ${nodesReady} ready nodes)` : '';
   const summary = [
     `Self-test passed on ${passed.length} of ${counted(nodes.length, 'node')}${sample}. The test covers container startup, DNS, outgoing traffic and published ports.`,
+    ...(nodesNotReady ? [`Not tested: ${counted(nodesNotReady, 'node')} that the leader cannot reach.`] : []),
     ...untestedLines(nodes.filter(({ error, isTooOld }) => !error && !isTooOld)),
     ...(reached.length > 0
       ? [`The published test port on ${counted(reached.length, 'node')} was reachable from another node.`]

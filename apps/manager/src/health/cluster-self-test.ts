@@ -42,7 +42,12 @@ export async function testCluster(
   await Promise.allSettled(
     ring.map(({ node, kept }) => post(client, node, selfTestFinish, { id: kept?.id })),
   );
-  return { nodesReady: ready.length, nodes: started.map(({ result }) => result) };
+  const nodesNotReady = nodes.length - ready.length;
+  return {
+    nodesReady: ready.length,
+    ...(nodesNotReady > 0 && { nodesNotReady }),
+    nodes: started.map(({ result }) => result),
+  };
 }
 
 async function start(node: Readonly<Node>, client: Client): Promise<Started> {
