@@ -10,7 +10,8 @@ import {
   type NewDeployment,
   type Step,
 } from './deployment-table.js';
-import { isRemoved, isSameContent } from './stack-content.js';
+import { isUp } from './judge-service.js';
+import { isRemoved, isSameContent, isSameSpec, runsOnce } from './stack-content.js';
 import type { Transaction } from './transaction.js';
 
 const recordsMax = 10;
@@ -147,7 +148,10 @@ export function undoTarget(view: ClusterView, stack: string, to?: number): Reado
   const history = historyOf(view, stack);
   const latest = history.at(-1);
   if (latest === undefined) throw noDeployment(stack);
-  const number = to ?? latest.restores ?? lastOtherSuccess(view, history, latest)?.number;
+  const number =
+    to ??
+    latest.restores ??
+    (isBrokenSince(view, latest) ? latest : lastOtherSuccess(view, history, latest))?.number;
   const target = history.find((row) => row.number === number);
   if (target?.state === 'succeeded') return target;
   const hint = `See "enxame stack history ${stack}"`;
@@ -159,6 +163,19 @@ export function undoTarget(view: ClusterView, stack: string, to?: number): Reado
   throw target === undefined
     ? new EnxameError('not-found', `stack ${stack} has no deployment ${number} in its history. ${hint}`)
     : new EnxameError('failed-precondition', `deployment ${number} of ${stack} did not succeed. ${hint}`);
+}
+
+/** True if the deployment succeeded, and a later change by other means has left one of its services down. */
+function isBrokenSince(view: ClusterView, { state, content }: Readonly<Deployment>): boolean {
+  return (
+    state === 'succeeded' &&
+    content.services.some(({ spec }) => {
+      const live = view.serviceByName(spec.Name);
+      return (
+        live !== undefined && !runsOnce(view, spec) && !isUp(view, live) && !isSameSpec(view, live.spec, spec)
+      );
+    })
+  );
 }
 
 export function noDeployment(stack: string): EnxameError {

@@ -220,6 +220,8 @@ export function withdraw(
       }
       // The step stays open until the job's last task has ended.
       if (isOpenJob) return haltJob(draft, step);
+      if (isNew && !step.isJob)
+        return ended(`it has started, and stays. To remove it, run: docker service rm ${step.name}`);
       if (step.isJob || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
       const target = (rollout.state === 'running' ? abortTarget : rollbackTarget)(view, service);
       accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled' }));
