@@ -8,7 +8,8 @@ export function dataLines(data: readonly DataPlan[]): string[] {
     : ['Data:', ...columns(data.map((each) => [each.name, describe(each) + offer(each)]))];
 }
 
-function offer({ backup }: DataPlan): string {
+function offer({ backup, standby }: DataPlan): string {
+  if (standby) return `. To use its standby on ${standby.node}: ${standby.command}`;
   return backup ? `. To restore ${backup.description}: ${backup.command}` : '';
 }
 

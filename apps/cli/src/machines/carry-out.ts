@@ -1,5 +1,5 @@
 /** Runs one step of a plan, either in a shell on the machine or through a manager's API. */
-import type { DockerNode } from '#libs/api-client';
+import type { DockerNode, Operations } from '#libs/api-client';
 import type { TrafficEncryption } from '#libs/model';
 import { disconnect } from '../ssh.js';
 import { UserError, readFileOf } from '../user-error.js';
@@ -117,7 +117,8 @@ export async function carryOut(step: Step, reach: Reach): Promise<void> {
       return untilNode(reach.manager(), step.nodeId, 'the demotion', ({ ManagerStatus }) => !ManagerStatus);
     case 'drain':
       await changeNode(reach.manager(), step.nodeId, { Availability: 'drain' });
-      return untilEmpty(reach.manager(), step.nodeId);
+      await untilEmpty(reach.manager(), step.nodeId);
+      return untilHandedOver(reach.manager(), step.nodeId);
     case 'leave':
       await callNode(reach.machine(step.host), 'POST', '/swarm/leave?force=1');
       return;
@@ -197,6 +198,22 @@ async function untilNode(
 ): Promise<void> {
   await waitFor(what, roleWaitMs, async () =>
     isSo(await callNode<DockerNode>(manager, 'GET', `/nodes/${id}`)) ? true : undefined,
+  );
+}
+
+/** The last changes of a volume go to its standby after the tasks have stopped, and would be lost if the node left now. */
+async function untilHandedOver(manager: Machine, nodeId: string): Promise<void> {
+  type List = Operations['listVolumeStandbys']['response'];
+  const list = (): Promise<List> => callNode(manager, 'GET', '/enxame/v1/volume-standbys');
+  // Managers before 0.7.0 do not have the route.
+  if (!(await list().catch(() => undefined))?.standbys.length) return;
+  const { Description } = await callNode<DockerNode>(manager, 'GET', `/nodes/${nodeId}`);
+  await waitFor("the standbys to take over the node's volumes", drainWaitMs, async () =>
+    (await list()).standbys.some(
+      ({ home, node, condition }) => home === Description.Hostname && node && condition !== 'needed',
+    )
+      ? undefined
+      : true,
   );
 }
 

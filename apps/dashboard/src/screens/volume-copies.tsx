@@ -14,6 +14,7 @@ const roles: Record<VolumeData['copies'][number]['role'], string> = {
   'stand-in': 'Written while a task was away from its data',
   moved: 'From before a move or restore',
   replaced: 'From before the last restore',
+  diverged: 'From before a standby was promoted',
   snapshot: 'From before a deployment',
 };
 
@@ -34,7 +35,7 @@ function Copies({ volume }: { volume: string }) {
   );
   if (data === undefined) return <p class="muted">Asking the nodes and the backup target…</p>;
   if (data instanceof Error) return <Warnings of={[data.message]} />;
-  const { copies, backup, targetError } = data;
+  const { copies, standby, backup, targetError } = data;
   return (
     <>
       {copies.length === 0 && <p>No node is known to have a copy.</p>}
@@ -44,6 +45,11 @@ function Copies({ volume }: { volume: string }) {
           {!isReachable ? 'unreachable' : sizeBytes === undefined ? 'size unknown' : bytes(sizeBytes)})
         </p>
       ))}
+      {standby && (
+        <p>
+          <strong>Standby:</strong> <Time at={standby.at} /> on {standby.node}
+        </p>
+      )}
       {backup === undefined ? (
         !targetError && <p>It has no backup.</p>
       ) : (

@@ -24,6 +24,8 @@ export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
   isUnchecked?: boolean;
   /** For a volume without its data: a backup that has the data, and the command that restores it. */
   backup?: { description: string; command: string };
+  /** For a volume without its data: the node of its standby, and the command that promotes it. */
+  standby?: { node: string; command: string };
   /** Host names, where they are known. */
   nodes: string[];
   /** Tasks on different nodes see different files. */
