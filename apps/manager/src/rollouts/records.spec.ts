@@ -6,7 +6,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { findRollout, latestRollout, planArchiveTrim, stableVersion } from '#libs/orchestrator';
+import { findRollout, latestRollout, planArchiveTrim, specHistory, stableVersion } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { rootAccess } from '../api/routing/access.js';
 import { versionToRun } from '../commands/run-spec.js';
@@ -75,6 +75,17 @@ describe('rollout records', () => {
     expect(planArchiveTrim(world.view, world.nowMs + 6 * dayMs)).to.deep.equal([]);
     world.commit(planArchiveTrim(world.view, world.nowMs + 8 * dayMs));
     expect(findRollout(world.view, ids[0]!)).to.equal(undefined);
+  });
+
+  it('keep a failed version failed in the history when it is scaled to 0', () => {
+    const paused = { UpdateConfig: { FailureAction: 'pause' } } as const;
+    send(specOf('demo:1', paused), 30);
+    send(specOf('demo:crash', paused), 30);
+    send(specOf('demo:crash', { ...paused, Mode: { Replicated: { Replicas: 0 } } }), 30);
+    expect(latest().state).to.equal('untried');
+    const { outcome, reason } = specHistory(world.view, world.service(web)).at(-1)!;
+    expect(outcome).to.equal('failed');
+    expect(reason).to.include('failure or early termination');
   });
 
   it('refuse a promotion that names a rollout which was replaced', () => {

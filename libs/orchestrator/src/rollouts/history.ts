@@ -68,7 +68,12 @@ function pastSpecsOf(view: ClusterView, id: ServiceId): Readonly<PastSpec>[] {
 function currentEntry(view: ClusterView, stored: Readonly<Service>): HistoryEntry {
   const service = withRollouts(view, stored);
   const { release, spec, revisionId, createdAtMs, updateStatus } = service;
-  const { state, stage, reason } = latestOf(service);
+  // Scaling a failed version to 0 is no reason to forget its failure: an undo may go to an untried version.
+  const tried = service.rollouts!.findLast(
+    (each) => each.state !== 'untried' || each.to.revisionId !== revisionId,
+  );
+  const hasFailed = tried?.state === 'failed' && tried.to.revisionId === revisionId;
+  const { state, stage, reason } = hasFailed ? tried : latestOf(service);
   // Scaling a proven version, or checking it again, does not revoke its success.
   const hasSucceeded = isProven(service) && (stage === 'watching' || stage === 'replaced');
   const outcome = hasSucceeded ? 'succeeded' : state === 'running' ? 'in-progress' : state;
@@ -76,7 +81,7 @@ function currentEntry(view: ClusterView, stored: Readonly<Service>): HistoryEntr
     ...(release ?? { number: 1, atMs: view.revisions.get(revisionId)?.createdAtMs ?? createdAtMs }),
     spec,
     outcome,
-    ...(outcome === 'failed' && { reason: stage === 'paused' ? updateStatus?.message : reason }),
+    ...(outcome === 'failed' && { reason: stage === 'paused' ? (updateStatus?.message ?? reason) : reason }),
   };
 }
 
