@@ -145,7 +145,13 @@ describe('a new leader of a large cluster', () => {
 
   it("computes its nodes' needs in steps of at most one service", async () => {
     const store = new CountingStore(view);
-    const dispatcher = new Dispatcher({ store, clock, log: () => undefined, gateWaitMsMax: () => 0 });
+    const dispatcher = new Dispatcher({
+      store,
+      clock,
+      log: () => undefined,
+      isAgentAway: () => false,
+      gateWaitMsMax: () => 0,
+    });
     const { signal, runs } = observedLeadership(store);
     await dispatcher.start(1, signal);
     dispatcher.stop();

@@ -158,14 +158,20 @@ async function newCluster(topicEntriesMax: number, featureKinds = [notes]) {
   await store.propose(firstChanges);
   for (const index of nodes.keys()) await store.propose(step(store.view(), [0, index, 0, 0]));
   let term = 0;
+  const awayAgents = new Set<NodeId>();
   const lead = async (): Promise<Dispatcher> => {
-    const options = { store, clock: { nowMs: () => 1 }, log: () => undefined };
+    const options = {
+      store,
+      clock: { nowMs: () => 1 },
+      log: () => undefined,
+      isAgentAway: (id: NodeId) => awayAgents.has(id),
+    };
     const limits = { reach, topicEntriesMax };
     const leader = new Dispatcher({ ...options, gateWaitMsMax: () => 1e9, limits, featureKinds });
     await leader.start(++term, new AbortController().signal);
     return leader;
   };
-  return { store, lead };
+  return { store, lead, awayAgents };
 }
 
 describe('the dispatcher', () => {
@@ -249,6 +255,40 @@ describe('the dispatcher', () => {
       await settled(store, followers);
       const told = followers.map(({ changes }, index) => changes - before[index]!);
       expect(told).to.deep.equal([1, 0, 1, 0, 1, 0, 1, 0]);
+    } finally {
+      leader.stop();
+    }
+  });
+
+  it('holds a stop for a node that is down while its agent is expected back', async () => {
+    const { store, lead, awayAgents } = await newCluster(1_000);
+    const leader = await lead();
+    const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
+    const [host, away] = [followers[0]!, followers[2]!];
+    const told = () => host.items.find((item) => item.kind === 'task');
+    try {
+      for (const follower of followers) follower.connect();
+      await store.propose(step(store.view(), [1, 0, 0, 0]));
+      for (const index of [0, 1, 2]) {
+        const task = plainTask(`t${index}`, `n${index}`, 'running', 'running');
+        const networks = [{ networkId: 'front' as never, address: `10.0.0.${index + 1}` }];
+        const object = { ...task, serviceId: 'web' as never, networks };
+        await store.propose([{ op: 'put', table: 'tasks', object }]);
+      }
+      await settled(store, followers);
+      away.disconnect();
+      awayAgents.add(away.nodeId);
+      const status = { ...store.view().nodes.get(away.nodeId)!.status, state: 'down' as const };
+      await store.propose([{ op: 'patch', table: 'nodes', id: away.nodeId, fields: { status } }]);
+      await store.propose(stopped(store, 't0'));
+      await eventually(() =>
+        host.items.some((item) => item.kind === 'balance' && item.endpoints.length === 1),
+      );
+      await delay(20 * roundMs);
+      expect(told()).to.include({ desiredState: 'running' });
+      awayAgents.clear();
+      leader.checkGates();
+      await eventually(() => told()?.desiredState === 'shutdown');
     } finally {
       leader.stop();
     }

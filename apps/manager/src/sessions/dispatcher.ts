@@ -88,6 +88,8 @@ export interface DispatcherOptions {
   clock: Clock;
   log: Log;
   gateWaitMsMax: () => number;
+  /** True while the node's machine is up and its agent is expected back. */
+  isAgentAway(nodeId: NodeId): boolean;
   /** The item kinds of features. Read each time this manager becomes the leader. */
   featureKinds?: readonly ItemKind[];
   /** Overrides for tests, which use smaller limits. */
@@ -103,6 +105,7 @@ export class Dispatcher {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #gate: RemovalGate;
+  readonly #isAgentAway: (nodeId: NodeId) => boolean;
   readonly #limits: NonNullable<DispatcherOptions['limits']>;
   readonly #feeds = new Map<NodeId, NodeFeed>();
   /** The feeds to update in the next round. */
@@ -137,6 +140,7 @@ export class Dispatcher {
     this.#clock = options.clock;
     this.#log = options.log;
     this.#gate = new RemovalGate({ waitMsMax: options.gateWaitMsMax });
+    this.#isAgentAway = options.isAgentAway;
     this.#limits = options.limits ?? {};
     this.#featureKinds = options.featureKinds ?? [];
     this.#sources = this.#newSources();
@@ -274,19 +278,19 @@ export class Dispatcher {
     if (waiting.length === 0) return;
     const view = this.#store.view();
     const nowMs = this.#clock.nowMs();
-    const isBehind = (nodeId: NodeId, generation: number): boolean => {
-      const acknowledged = this.#feeds.get(nodeId)?.acknowledged ?? 0;
-      return acknowledged < generation && mayBalanceTo(view.nodes.get(nodeId));
-    };
     const ofServices = new Map<ServiceId | undefined, GateNodes>();
     for (const taskId of waiting) {
       const task = view.tasks.get(taskId);
+      // Without another endpoint the node has nowhere better to send connections, and waiting would prolong the outage.
+      const isRestarting = (id: NodeId): boolean =>
+        (view.nodes.get(id)?.status.state === 'disconnected' || this.#isAgentAway(id)) &&
+        this.#hasEndpoints(task);
       const nodes = ofServices.get(task?.serviceId) ?? {
         all: () => (task ? this.#sources.needs.nodesWith(`balance:${task.serviceId}`) : []),
-        isBehind,
-        // Without another endpoint the node has nowhere better to send connections, and waiting would prolong the outage.
-        isRestarting: (id: NodeId) =>
-          view.nodes.get(id)?.status.state === 'disconnected' && this.#hasEndpoints(task),
+        isBehind: (id: NodeId, generation: number) =>
+          (this.#feeds.get(id)?.acknowledged ?? 0) < generation &&
+          (mayBalanceTo(view.nodes.get(id)) || isRestarting(id)),
+        isRestarting,
         requestsTo: (id: TaskId) => this.#requestsTo(id, view),
         found: new Map(),
       };

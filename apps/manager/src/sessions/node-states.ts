@@ -189,6 +189,16 @@ function observedStatus(
     : status('unknown', 'the node has not connected to the new leader yet');
 }
 
+/**
+ * True for a minute after a node's agent has ended on a machine that stays up. The node may count as down by then, but
+ * its kernel still balances connections, and the agent is probably starting again.
+ */
+export function isAgentAway(observation: NodeObservation | undefined, nowMs: number): boolean {
+  if (observation === undefined || observation.connected || !observation.hungUp) return false;
+  const { left, registration, lastHeardMs } = observation;
+  return !left && registration.stopping === undefined && nowMs - lastHeardMs < announcedRestartGraceMs;
+}
+
 function graceOf({ hungUp, restarting }: NodeObservation): number {
   if (!hungUp) return 0;
   return restarting === true ? announcedRestartGraceMs : restartGraceMs;

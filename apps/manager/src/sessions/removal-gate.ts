@@ -6,7 +6,7 @@
  * The gate waits for every node that is not down, because any of them may still send connections to the task. A node
  * whose session broke keeps balancing with the rules in its kernel, so the gate waits until it reconnects and
  * acknowledges, or is declared down. A node delays a stop for at most `waitMsMax`. That time does not start while its
- * agent is restarting.
+ * agent is restarting, and such a node is waited for even if it has been declared down.
  *
  * HTTP gateways also report the removed tasks that still have requests in flight. Such a task waits until those have
  * ended, for at most its stop grace period.

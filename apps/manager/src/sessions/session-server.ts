@@ -48,7 +48,7 @@ import { networkAnswer } from './network-answer.js';
 import { noteFact, type NodeFact } from './node-facts.js';
 import { NodeObserver } from './node-observer.js';
 import type { NodeReports } from './node-reports.js';
-import { missedPeriodsMax } from './node-states.js';
+import { isAgentAway, missedPeriodsMax } from './node-states.js';
 import { historyMessage, redirectToLeader } from './redirect.js';
 import { protocolError, SessionStream, type AgentBody } from './session-stream.js';
 import { DirectiveSender, type DirectedSession } from './directive-sender.js';
@@ -115,6 +115,7 @@ export class SessionServer {
       clock,
       log,
       gateWaitMsMax: () => missedPeriodsMax * heartbeatPeriodMs(),
+      isAgentAway: (nodeId) => isAgentAway(this.#nodes.of(nodeId), clock.nowMs()),
       featureKinds: [...(options.featureKinds ?? []), builtImageItems()],
     });
     this.#attachments = new AttachmentWriter({ store, clock, log });
