@@ -21,7 +21,9 @@ export function shownPlan(
   const field = (
     <>
       {rest.map((effect) => (
-        <p key={effect}>{effect}</p>
+        <p key={effect} class="muted">
+          {effect}
+        </p>
       ))}
       {differences.length > 0 && <Differences differences={differences} />}
       <Warnings of={warnings} />

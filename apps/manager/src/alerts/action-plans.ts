@@ -13,7 +13,7 @@ import { concerns } from './plan-alerts.js';
 
 type Planned = Pick<Destination, 'name' | 'kind' | 'url' | 'mail' | 'stacks' | 'afterMs'>;
 
-const alertsShownMax = 5;
+const alertsShownMax = 2;
 
 const placeOf = ({ url, mail }: Planned): string =>
   mail === undefined ? new URL(url).host : `${mail.to}, through ${new URL(url).host}`;

@@ -82,6 +82,20 @@ describe("the plans that the dashboard's dialogs show", function () {
     ]);
   });
 
+  it("show a deployer's change without the mark that admission puts on its volumes", async () => {
+    const ContainerSpec = {
+      Image: 'web:1',
+      Mounts: [{ Type: 'volume' as const, Source: 'shop_data', Target: '/d' }],
+    };
+    const spec = withImage(await running(1, { TaskTemplate: { ContainerSpec } }), 'web:2');
+    const { text } = await api.call(
+      await api.token('deployer'),
+      `POST /enxame/v1/services/${spec.Name}/plan`,
+      { spec },
+    );
+    expect(JSON.parse(text).differences).to.deep.equal([{ field: 'Image', before: 'web:1', after: 'web:2' }]);
+  });
+
   it('warn of downtime only if no task is left', async () => {
     const cases: [boolean, number, Partial<ServiceSpec>?][] = [
       [true, 1],

@@ -1,5 +1,14 @@
 /** Describes what an update or a rollback would do, from the same write that the real request proposes. Pure. */
-import { isJob, isWanted, settingsOf, stackLabel, type ClusterView, type Service } from '#libs/model';
+import {
+  isJob,
+  isWanted,
+  plainVolumeLabel,
+  settingsOf,
+  stackLabel,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
 import { isScheduled, isWriter, rolloutRules, rolloutSettings } from '#libs/orchestrator';
 import { previewChanges } from '#libs/store';
 import { routesIn } from '../../gateway/cluster-routes.js';
@@ -20,7 +29,7 @@ export function describeUpdate(
   const after = previewChanges(view, write.changes, { index: view.index + 1, atMs: nowMs }).state;
   const next = after.services.get(service.id)!;
   // Docker restarts a service by raising this counter, which is no setting.
-  const differences = specDifferences(access, service.spec, next.spec).filter(
+  const differences = specDifferences(access, withoutMarks(service.spec), withoutMarks(next.spec)).filter(
     ({ field }) => field !== 'ForceUpdate',
   );
   const runsAlways = !isJob(next.spec) && !isScheduled(after, next);
@@ -44,6 +53,18 @@ export function describeUpdate(
     differences,
     warnings: warnings.filter((each) => typeof each === 'string'),
   };
+}
+
+/** Leaves out the label that admission adds to a deployer's volumes, because the user did not ask for that change. */
+function withoutMarks(spec: ServiceSpec): ServiceSpec {
+  const copy = structuredClone(spec);
+  for (const mount of copy.TaskTemplate.ContainerSpec?.Mounts ?? []) {
+    const options = mount.VolumeOptions ?? {};
+    delete options.Labels?.[plainVolumeLabel];
+    if (Object.keys(options.Labels ?? {}).length === 0) delete options.Labels;
+    if (Object.keys(options).length === 0) delete mount.VolumeOptions;
+  }
+  return copy;
 }
 
 function scalingOf(
