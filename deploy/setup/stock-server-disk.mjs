@@ -123,9 +123,9 @@ net.ipv4.conf.all.rp_filter = 2
       ...debian[13].files,
       '/etc/selinux/config': 'SELINUX=enforcing\nSELINUXTYPE=default\n',
       '/etc/sysctl.d/50-rhel.conf': 'net.ipv4.conf.*.rp_filter = 1\n',
-      '/etc/fstab': '/dev/vda / ext4 defaults 0 1\n/var/xfs /var/lib/enxame xfs loop 0 0\n',
+      '/etc/fstab': '/dev/vda / ext4 defaults 0 1\n/dev/vdb /var/lib/enxame xfs defaults 0 0\n',
     },
-    script: `useradd -m -s /bin/bash alma; mkdir /var/lib/enxame; truncate -s 1G /var/xfs; mkfs.xfs -q /var/xfs
+    script: `useradd -m -s /bin/bash alma; mkdir /var/lib/enxame
       rm -f /.autorelabel; setfiles -F /etc/selinux/default/contexts/files/file_contexts /`,
   },
 };

@@ -3,6 +3,7 @@
  * under enforcing SELinux, behind firewalld, with its data on XFS. The steps build on each other.
  */
 import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +29,10 @@ describe("a server with RHEL's traits", function () {
   }
 
   before(async () => {
-    const [tarball] = await Promise.all([makeTarball(), server.start('rhel-like', 'security=selinux')]);
+    const secondDisk = join(folder, 'xfs');
+    execFileSync('/sbin/mkfs.xfs', ['-q', '-d', `file,name=${secondDisk},size=1g`]);
+    const started = server.start('rhel-like', { bootOptions: ['security=selinux'], secondDisk });
+    const [tarball] = await Promise.all([makeTarball(), started]);
     writeFileSync(join(folder, 'busybox.tar'), await busyboxArchive());
     await server.upload(tarball, stackFile, join(folder, 'busybox.tar'));
     await server.sh('restorecon /var/lib/enxame');

@@ -24,13 +24,19 @@ function output(what: string, { code, stdout, stderr }: CommandResult): string {
   return stdout.trim();
 }
 
+interface StartOptions {
+  bootOptions?: string[];
+  /** An image file, which becomes /dev/vdb. */
+  secondDisk?: string;
+}
+
 export class StockServer {
   readonly #folder = mkdtempSync(join(tmpdir(), 'enxame-stock-'));
   #disk = '';
   #emulator: ChildProcess | undefined;
 
   /** Makes the disk if it is not cached, which takes a minute. Resolves when sshd answers. */
-  async start(kind: string, ...bootOptions: string[]): Promise<void> {
+  async start(kind: string, { bootOptions = [], secondDisk }: StartOptions = {}): Promise<void> {
     this.#disk = output('making the disk', await run(process.execPath, [diskProgram, kind], { timeoutMs }));
     const flags = {
       machine: 'q35',
@@ -57,6 +63,7 @@ export class StockServer {
       '-nodefaults',
       '-no-user-config',
       ...Object.entries(flags).flatMap(([name, value]) => [`-${name}`, value]),
+      ...(secondDisk === undefined ? [] : ['-drive', `file=${secondDisk},format=raw,if=virtio`]),
       '-device',
       'virtio-rng-pci',
       '-device',
@@ -94,7 +101,11 @@ export class StockServer {
 
   async #awaitBoot(previousBootId: string): Promise<void> {
     const deadline = performance.now() + timeoutMs;
-    while (this.#isRunning && !this.#console.includes('Kernel panic') && performance.now() < deadline) {
+    while (
+      this.#isRunning &&
+      !/Kernel panic|in emergency mode/.test(this.#console) &&
+      performance.now() < deadline
+    ) {
       const { code, stdout } = await this.trySh('cat /proc/sys/kernel/random/boot_id', 60_000);
       if (code === 0 && stdout.trim() !== previousBootId) return;
       await delay(1000);
