@@ -19,7 +19,7 @@ import {
   type TaskId,
 } from '#libs/model';
 import { readStorageKeys } from '#libs/pki';
-import { createRaftNode, foundGroup, nodeDisk, systemClock } from '#libs/raft';
+import { createRaftNode, createGroupFrom, nodeDisk, systemClock } from '#libs/raft';
 import { encodeSnapshot, StoreMachine, type StoreState } from '#libs/store';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -47,7 +47,7 @@ export async function fillState(stateDir: string, taskCount: number): Promise<vo
   const { cluster } = state;
   if (cluster === undefined) throw new Error(`${stateDir} is of no cluster`);
   rmSync(dir, { recursive: true });
-  foundGroup(nodeDisk, {
+  createGroupFrom(nodeDisk, {
     dir,
     id,
     index: state.index,

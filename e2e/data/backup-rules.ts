@@ -5,7 +5,7 @@
 import { ownBackups, restoreCandidates, type Retention, type VolumeBackup, type Writer } from '#libs/model';
 import type { BackupRecord } from '#libs/orchestrator';
 import { expiredBackups, expiredInLine, stateCandidates, type StateSnapshot } from '#libs/restic';
-import { planSuccession, type Situation } from '../../apps/agent/src/engine/volume-backups/succession.js';
+import { chooseLineToWrite, type Situation } from '../../apps/agent/src/engine/volume-backups/choose-line.js';
 import { chooseForCluster } from '../../apps/cli/src/cluster/volume-choice.js';
 import {
   afterBackup,
@@ -76,7 +76,7 @@ export const today: Rules = {
     survey(member, backups, nowMs);
     Object.assign(record, afterInspection(record, member.volume));
     const hasBackups = record.lastBackup !== undefined;
-    const { place, objection } = planSuccession({ ...member, backups, nowMs, hasBackups });
+    const { place, objection } = chooseLineToWrite({ ...member, backups, nowMs, hasBackups });
     if (objection !== undefined && !draft.isManual) {
       record.failure = { atMs: nowMs, error: objection };
       return undefined;

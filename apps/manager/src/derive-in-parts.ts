@@ -3,7 +3,7 @@
  * heartbeats and serving requests. It starts from one view of the store, and then replays each later change with that
  * change's view.
  */
-import { unhurried } from '#libs/concurrency';
+import { inTimeSlices } from '#libs/concurrency';
 import type { ClusterStore, ClusterView, StoreEvent } from '#libs/model';
 
 export interface Derivation {
@@ -42,7 +42,7 @@ export async function deriveInParts(
     isReady = !lost.aborted;
   }
   try {
-    await unhurried(steps());
+    await inTimeSlices(steps());
   } finally {
     if (!isReady) unwatch();
   }

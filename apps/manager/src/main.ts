@@ -16,7 +16,7 @@ import {
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import nodeModule from 'node:module';
 import { parseArgs } from 'node:util';
-import { mayBegin } from './backup/apart.js';
+import { mayBegin } from './backup/restore-isolation.js';
 import { openStorageKeys } from './lock/index.js';
 import { Manager } from './manager.js';
 

@@ -1,5 +1,5 @@
 /** Renders virtual addresses and published ports as DNAT chains, and as the maps that dispatch to those chains. */
-import { remembered } from '#libs/model';
+import { memoized } from '#libs/model';
 import { mapOf, type ElementSet } from './element-set.js';
 import type { PublishedPort, VirtualAddress } from './program.js';
 
@@ -95,14 +95,14 @@ function toLog({ address, logGroup }: VirtualAddress): string[] {
   ];
 }
 
-const virtualChain = remembered((virtual: VirtualAddress) =>
+const virtualChain = memoized((virtual: VirtualAddress) =>
   chain(
     `vip_${virtual.serviceId}_${virtual.networkId}`,
     virtual.logGroup === undefined ? toShares(virtual, '') : toLog(virtual),
   ),
 );
 
-const renderedPort = remembered((port: PublishedPort) => {
+const renderedPort = memoized((port: PublishedPort) => {
   const { address, protocol, publishedPort, targetPort, backends } = port;
   const rules = isShared(port)
     ? toBackends(backends, '')

@@ -3,7 +3,7 @@ import type { Digest, ImageId, RegistryAuth } from '#libs/model';
 import type { Readable } from 'node:stream';
 import type { CopyTarget } from './build/copy.js';
 import type { Compression, PackableLayer } from './content/compression.js';
-import type { ContentDescriptor, ContentSource, ContentTarget } from './content/content-place.js';
+import type { ContentDescriptor, ContentSource, ContentTarget } from './content/external-content.js';
 import type { Platform } from './content/platform.js';
 import type { Outbound } from './outbound/outbound.js';
 import type { SourceMember, SourceTree } from './build/source/source-tree.js';

@@ -10,10 +10,10 @@ import { importArchive } from './archive/import.js';
 import { loadArchive } from './archive/load.js';
 import { saveArchive, selectNamed, selectSaved } from './archive/save.js';
 import { ClusterPulls } from './cluster/cluster-pulls.js';
-import type { ContentSource, ContentTarget } from './content/content-place.js';
+import type { ContentSource, ContentTarget } from './content/external-content.js';
 import { ContentStore } from './content/content-store.js';
 import { Limiter } from '#libs/concurrency';
-import { Settling } from './content/settling.js';
+import { BackgroundSync } from './content/background-sync.js';
 import { fitsPlatform, type Platform } from './content/platform.js';
 import { Outbound } from './outbound/outbound.js';
 import { LayerStore } from './layers/layer-store.js';
@@ -48,7 +48,7 @@ import { openRepository, readRepository, type RepositoryRequest } from './regist
 import { checkLogin, type LoginRequest } from './registry/login.js';
 import { searchRegistry, tagsOfRepository, type SearchRequest } from './registry/search.js';
 import { SharedWork } from './registry/shared-work.js';
-import { unpackLayer, type ImageStorage } from './store/assembly.js';
+import { unpackLayer, type ImageStorage } from './store/finish-image.js';
 import { Catalog } from './store/catalog.js';
 import { ImageRecords, type Origin } from './store/image-records.js';
 import { DiskImageWork } from './store/image-work.js';
@@ -85,7 +85,7 @@ class DiskImageStore implements ImageStore {
   readonly #emptyDir: string;
   readonly #program: string;
   readonly #storage: ImageStorage;
-  readonly #settling: Settling;
+  readonly #backgroundSync: BackgroundSync;
   readonly #garbage: Garbage;
   readonly outbound: Outbound;
   readonly #context: RegistryContext & { uploads: Limiter };
@@ -101,8 +101,8 @@ class DiskImageStore implements ImageStore {
     this.#temporaryDir = join(dir, 'tmp');
     this.#emptyDir = join(dir, 'empty');
     this.#program = options.unpackProgram ?? defaultUnpackProgram();
-    this.#settling = new Settling(() => syncFileSystem(this.#program, dir), log);
-    const content = new ContentStore(dir, this.#temporaryDir, this.#settling);
+    this.#backgroundSync = new BackgroundSync(() => syncFileSystem(this.#program, dir), log);
+    const content = new ContentStore(dir, this.#temporaryDir, this.#backgroundSync);
     const layers = new LayerStore({
       dir,
       temporaryDir: this.#temporaryDir,
@@ -110,7 +110,7 @@ class DiskImageStore implements ImageStore {
       layerBytesMax: options.layerBytesMax ?? defaultLayerBytesMax,
       // Unpacking a slow download mostly waits, and must not block other layers.
       unpackingMax: () => availableParallelism() + downloadsMax(),
-      settling: this.#settling,
+      backgroundSync: this.#backgroundSync,
       faults,
     });
     const catalog = new Catalog(new ImageRecords(dir, this.#temporaryDir, log), content, layers, log);
@@ -155,7 +155,7 @@ class DiskImageStore implements ImageStore {
   async close(): Promise<void> {
     this.#pulls.close();
     await this.outbound.close();
-    await this.#settling.close();
+    await this.#backgroundSync.close();
   }
 
   list(): readonly Image[] {

@@ -73,7 +73,7 @@ export {
   type Platform,
 } from './content/platform.js';
 export { compressionOf, gzipped, type Compression } from './content/compression.js';
-export type { ContentDescriptor, ContentSource, ContentTarget } from './content/content-place.js';
+export type { ContentDescriptor, ContentSource, ContentTarget } from './content/external-content.js';
 export { digestOf } from './content/digest.js';
 export {
   attestationManifestOf,
@@ -92,7 +92,7 @@ export {
   pluginConfigType,
   type Manifest,
 } from './content/manifest.js';
-export { platformOf } from './content/platform-words.js';
+export { platformOf } from './content/parse-platform.js';
 export { ClockEpochs } from './snapshots/clock-epochs.js';
 export { TreeMirror, type MirrorPass, type TreeSize } from './snapshots/tree-mirror.js';
 export { ViewUnavailable } from './snapshots/copier-process.js';

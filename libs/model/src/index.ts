@@ -37,7 +37,7 @@ export * from './private-ports.js';
 export * from './project-volumes.js';
 export * from './public-api.js';
 export * from './shown-spec.js';
-export * from './remembered.js';
+export * from './memoized.js';
 export * from './resolver-config.js';
 export * from './spec-fields.js';
 export * from './service-rule.js';

@@ -20,7 +20,7 @@ export {
 } from './ipv6.js';
 export { hasRoomFor, ipv6SubnetOf, twinAddress } from './overlay-ipv6.js';
 export { askedSubnets, partsOf, partWith, subnetsOf, twinOn } from './subnet-parts.js';
-export { routesBeside } from './kernel/overlay-places.js';
+export { routesBeside } from './kernel/overlay-interfaces.js';
 export { containerMacAddress } from './kernel/names.js';
 export { findClosedPorts } from './kernel/closed-ports.js';
 export { hasDevice } from './kernel/observed-state.js';

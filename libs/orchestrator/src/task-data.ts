@@ -1,7 +1,7 @@
 /** The data that a task mounts and that outlives it: named volumes, host directories and remote file systems. */
 import {
   hostConfigLabel,
-  remembered,
+  memoized,
   taskNameOf,
   type ClusterView,
   type Mount,
@@ -43,7 +43,7 @@ export function hasWritableData(template: Readonly<TaskSpec>): boolean {
 }
 
 /** Maps each local volume whose name has no placeholders to whether the task template mounts it writable. */
-export const fixedVolumesOf = remembered((template: Readonly<TaskSpec>): ReadonlyMap<string, boolean> => {
+export const fixedVolumesOf = memoized((template: Readonly<TaskSpec>): ReadonlyMap<string, boolean> => {
   const volumes = new Map<string, boolean>();
   for (const { localVolume: name, isWritable } of mountsOf(template).flatMap((mount) =>
     describe(mount, String),
@@ -57,7 +57,7 @@ export function hasTemplatedMounts(template: Readonly<TaskSpec>): boolean {
   return mountsOf(template).some(({ Source }) => Source?.includes('{{'));
 }
 
-const dataOfRevision = remembered((revision: Readonly<Revision>): RevisionData => {
+const dataOfRevision = memoized((revision: Readonly<Revision>): RevisionData => {
   const mounts = mountsOf(revision.taskTemplate);
   const sources = mounts.map((mount) => `${mount.Source} ${deviceOf(mount)}`).join();
   if (!sources.includes('{{')) return { mounts, fixed: mounts.flatMap((mount) => describe(mount, String)) };

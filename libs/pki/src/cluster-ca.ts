@@ -1,5 +1,5 @@
 /** The cluster's CA. During a rotation there are two roots: nodes trust the old one, and the new one signs. */
-import { EnxameError, nanosecondsPerMillisecond, remembered, type Cluster, type HeldTls } from '#libs/model';
+import { EnxameError, nanosecondsPerMillisecond, memoized, type Cluster, type HeldTls } from '#libs/model';
 import { issuerFacts } from './certificate-chain.js';
 import { acceptNodeCertificate, nodeSigningRequest } from './cfssl.js';
 import { notYetValid } from './clock-fault.js';
@@ -56,7 +56,7 @@ export async function certifyNode(options: {
  * Returns the trusted root and the issuer that every node should have. Memoized, because every node is compared with
  * the result.
  */
-export const wantedTls = remembered(
+export const wantedTls = memoized(
   (cluster: Readonly<ClusterCa>): HeldTls => ({
     trustRootPem: cluster.rootCa.certificatePem,
     ...issuerFacts(signingCa(cluster).certificatePem),

@@ -22,7 +22,7 @@ export {
   writePendingKey,
 } from './identity-files.js';
 export * from './join-token.js';
-export { findLivingManager, findNodeAt } from './living-manager.js';
+export { findRunningManager, findNodeAt } from './running-manager.js';
 export * from './manager-roster.js';
 export * from './node-certificate.js';
 export * from './renewal.js';

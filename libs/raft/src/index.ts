@@ -22,7 +22,7 @@ export type {
   Role,
   SnapshotMeta,
 } from './core/types.js';
-export { foundGroup, type FoundingState } from './driver/found.js';
+export { createGroupFrom, type FoundingState } from './driver/create-group.js';
 export { createRaftNode } from './driver/raft-node.js';
 export { systemClock } from './driver/system-clock.js';
 export {

@@ -11,7 +11,7 @@ import { ContainerNames } from './container/container-names.js';
 import { ContainerDisk, type ContainerRecord } from './container/container-record.js';
 import { Container } from './container/container.js';
 import { withRoot } from './container/container-root.js';
-import { killContainer, restartContainer, stopContainer } from './container/ending.js';
+import { killContainer, restartContainer, stopContainer } from './container/stop.js';
 import { startExec } from './container/exec-session.js';
 import { freezeWriters } from './container/freeze-writers.js';
 import { WriteGate } from './container/write-gate.js';

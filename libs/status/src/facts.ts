@@ -39,7 +39,7 @@ export interface ClusterFacts {
   redisProblem?: string;
   /** Findings that only the leader has, such as failing requests. Absent if the leader runs an earlier version. */
   observed?: Identified[];
-  blocked: BlockedWay[];
+  blocked: BlockedPath[];
   /** The setting for encrypting traffic between nodes. */
   encryption: TrafficEncryption;
   /** Warnings of the node that was asked, as `docker info` shows them. */
@@ -72,7 +72,7 @@ export interface NodeFacts {
 }
 
 /** A path on which packets from one node do not reach another. */
-export interface BlockedWay {
+export interface BlockedPath {
   from: string;
   into: { name: string; address: string };
   port: string;

@@ -1,5 +1,5 @@
 /** Finds a cluster's problems and suggests fixes, for `enxame status` and the dashboard. */
-export * from './blocked-ways.js';
+export * from './blocked-paths.js';
 export { aftermathMs } from './causes.js';
 export { addLabel, composeAdvice } from './compose-advice.js';
 export type * from './facts.js';

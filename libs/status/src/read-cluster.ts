@@ -10,9 +10,9 @@ import {
   type PortConfig,
   type ServiceHealth,
 } from '#libs/model';
-import { blockedWays } from './blocked-ways.js';
+import { blockedPaths } from './blocked-paths.js';
 import type {
-  BlockedWay,
+  BlockedPath,
   ClusterFacts,
   NodeFacts,
   Observations,
@@ -137,9 +137,9 @@ export function machineFacts(
   };
 }
 
-function blockedAmong(nodes: readonly DockerNode[] | undefined, health: ClusterHealth): BlockedWay[] {
+function blockedAmong(nodes: readonly DockerNode[] | undefined, health: ClusterHealth): BlockedPath[] {
   const isUp = new Set(nodes?.flatMap(({ ID, Status }) => (Status.State === 'ready' ? [ID] : [])));
-  return blockedWays(health.nodes.filter(({ id }) => nodes === undefined || isUp.has(id)));
+  return blockedPaths(health.nodes.filter(({ id }) => nodes === undefined || isUp.has(id)));
 }
 
 function allNodeFacts(nodes: readonly DockerNode[], gathered: readonly GatheredHealth[]): NodeFacts[] {

@@ -26,7 +26,7 @@ import type { LocalContainers } from './front-door/cluster-forward.js';
 import { createContainerEngine, type ContainerEngine } from './containers/index.js';
 import type { Notify } from './events/notices.js';
 import type { NodeDefaults } from './containers/request/node-defaults.js';
-import type { EnginePlaces } from './containers/request/engine-places.js';
+import type { EnginePlaces } from './containers/request/docker-paths.js';
 import { buildRoutes, CacheFolders, CacheLimits } from './build/index.js';
 import { buildkitRoutes } from './buildkit/index.js';
 import { bytesOverThreshold, defaultThreshold, ImageCleanup, usedPercentOf } from './images/image-cleanup.js';
@@ -215,7 +215,7 @@ export function createEngine(options: EngineOptions): Engine {
     inUse,
     cluster: options.cluster,
     threshold,
-    trimLogs: () => history.keepUp(),
+    trimLogs: () => history.compressAndTrim(),
     usedPercent: () => usedPercentOf(options.node.stateDir),
     log,
   });

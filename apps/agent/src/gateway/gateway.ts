@@ -5,7 +5,7 @@ import { findHaproxy } from '#libs/configuration';
 import { LogLimiter } from '#libs/files';
 import { targetFor, type EndpointsItem, type Question, type Target, type Verdict } from '#libs/gateway';
 import { throttled, type Log } from '#libs/log';
-import { remembered, type FaultDomains, type NodeConfig, type ServiceId } from '#libs/model';
+import { memoized, type FaultDomains, type NodeConfig, type ServiceId } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import { once } from 'node:events';
 import { createConnection, type TcpNetConnectOpts } from 'node:net';
@@ -252,7 +252,7 @@ export class Gateway {
   }
 }
 
-const targetsByService = remembered(({ routes }: GatewayAssignment) => {
+const targetsByService = memoized(({ routes }: GatewayAssignment) => {
   const targets = new Map<ServiceId, Target[]>();
   for (const { target } of routes.flatMap((item) => item.routes))
     if (target) targets.set(target.serviceId, [...(targets.get(target.serviceId) ?? []), target]);

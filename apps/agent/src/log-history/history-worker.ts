@@ -3,13 +3,13 @@ import { describeError, type LogBatch, type LogSearch } from '#libs/model';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { LiveLog } from './history-folder.js';
 import { Scan } from './scan.js';
-import { keepUp } from './upkeep.js';
+import { compressAndTrim } from './compress-and-trim.js';
 
 const root = workerData as string;
 const searches = new Map<number, { scan: Scan; pass: AsyncGenerator<LogBatch, void> }>();
 
 const calls = {
-  keepUp: (nowMs: number, bytesToFree: number) => keepUp(root, nowMs, bytesToFree),
+  compressAndTrim: (nowMs: number, bytesToFree: number) => compressAndTrim(root, nowMs, bytesToFree),
   async beginPass(id: number, search: LogSearch, live: LiveLog[]): Promise<void> {
     const scan = searches.get(id)?.scan ?? new Scan(root, search);
     searches.set(id, { scan, pass: scan.pass(live) });

@@ -107,12 +107,12 @@ describe('the log history of a node', function () {
     task('c', 'other', 'blog').print('of another stack');
     web.print('one');
     web.rotate();
-    await history.keepUp();
+    await history.compressAndTrim();
     db.print('two');
     web.print('three');
     web.rotate();
     web.print('four');
-    for (const step of [web.die, () => history.keepUp(), web.remove]) {
+    for (const step of [web.die, () => history.compressAndTrim(), web.remove]) {
       await step();
       expect(await found()).to.deep.equal(['one', 'two', 'three', 'four']);
     }
@@ -130,7 +130,7 @@ describe('the log history of a node', function () {
     history.stop();
     history.start();
     web.remove();
-    await history.keepUp();
+    await history.compressAndTrim();
     expect(await found()).to.deep.equal(['last words']);
   });
 
@@ -145,7 +145,7 @@ describe('the log history of a node', function () {
     web.rotate();
     web.die();
     web.remove();
-    await history.keepUp();
+    await history.compressAndTrim();
     ended('b', 'five');
     await eventually('the new lines', 30_000, async () => lines.includes('five'));
     stop.abort();
@@ -157,7 +157,7 @@ describe('the log history of a node', function () {
     const texts = Array.from({ length: 1_200 }, () => randomBytes(500).toString('hex'));
     ended('a', 'lost');
     ended('b', ...texts);
-    await history.keepUp();
+    await history.compressAndTrim();
     truncateSync(stored().find(({ taskId }) => taskId === 'a')!.path, 20);
     const lines = await found();
     expect(lines.pop()).to.include('cannot read a log file of task a');
@@ -169,10 +169,10 @@ describe('the log history of a node', function () {
     truncateSync(stored()[0]!.path, 20_000_000);
     ended('b', 'small');
     world.bytesToFree = 1e9;
-    await history.keepUp();
+    await history.compressAndTrim();
     expect(await found()).to.deep.equal(['small']);
     world.days = 7.1;
-    await history.keepUp();
+    await history.compressAndTrim();
     expect(readdirSync(join(folder, 'history'))).to.deep.equal([]);
   });
 });

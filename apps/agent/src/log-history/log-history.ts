@@ -65,7 +65,7 @@ export class LogHistory {
     });
     // These may have ended while the agent or the machine was down.
     for (const state of runtime.list()) if (state.phase !== 'running') this.#keep(state, 'ended');
-    this.#timer = setInterval(() => void this.keepUp(), upkeepIntervalMs).unref();
+    this.#timer = setInterval(() => void this.compressAndTrim(), upkeepIntervalMs).unref();
   }
 
   stop(): void {
@@ -75,7 +75,7 @@ export class LogHistory {
   }
 
   /** Saves rotated files, compresses new ones and applies the limits. Never rejects. */
-  keepUp(): Promise<void> {
+  compressAndTrim(): Promise<void> {
     const { root, runtime, nowMs, log } = this.#options;
     for (const state of runtime.list()) if (state.phase === 'running') this.#keep(state, 'rotated');
     const work = async (): Promise<void> => {
@@ -83,7 +83,7 @@ export class LogHistory {
       const bytesToFree = this.#bytes > reservedBytes ? await this.#options.bytesToFree() : 0;
       if (bytesToFree === 0 && nowMs() < this.#dueAtMs) return;
       this.#dueAtMs = nowMs() + expiryIntervalMs;
-      const { bytes, emptyFolders } = await this.#thread.use((call) => call('keepUp', nowMs(), bytesToFree));
+      const { bytes, emptyFolders } = await this.#thread.use((call) => call('compressAndTrim', nowMs(), bytesToFree));
       this.#bytes = bytes;
       for (const folder of emptyFolders)
         if (filesIn(folder).length === 0) rmSync(folder, { recursive: true });

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { backup, keepBackup } from './backup.js';
-import { parseRemote } from './backup-place.js';
+import { parseRemote } from './backup-destination.js';
 import { drill } from './drill.js';
 import { backupOf, cluster } from './testing/example-backup.js';
 

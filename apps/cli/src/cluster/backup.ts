@@ -5,7 +5,7 @@ import { decodeSnapshot } from '#libs/store';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { UserError } from '../user-error.js';
 import { parseBackup } from './backup-file.js';
-import { placeAt } from './backup-place.js';
+import { placeAt } from './backup-destination.js';
 import { defaultManagerSocket, fetchBackup, reportBackup } from './fetch-backup.js';
 
 const secrecy = "Keep the backup secret: it contains the cluster's CA key.";

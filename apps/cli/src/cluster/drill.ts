@@ -4,7 +4,7 @@
  */
 import { describeError, type Cluster } from '#libs/model';
 import { makeStorageKey } from '#libs/pki';
-import { createRaftNode, foundGroup, nodeDisk, systemClock } from '#libs/raft';
+import { createRaftNode, createGroupFrom, nodeDisk, systemClock } from '#libs/raft';
 import { createClusterStore, decodeSnapshot, encodeSnapshot, StoreMachine } from '#libs/store';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { UserError } from '../user-error.js';
 import { parseBackup } from './backup-file.js';
-import { readBackupAt } from './backup-place.js';
+import { readBackupAt } from './backup-destination.js';
 
 const id = 'd'.repeat(16);
 const tables = ['nodes', 'services', 'tasks', 'networks', 'secrets', 'configs'] as const;
@@ -34,7 +34,7 @@ export async function drillState(
   const machine = new StoreMachine();
   try {
     const chunks = encodeSnapshot(decodeSnapshot([state]));
-    foundGroup(nodeDisk, { dir: join(folder, 'raft'), id, index, term, chunks, keys, clusterId });
+    createGroupFrom(nodeDisk, { dir: join(folder, 'raft'), id, index, term, chunks, keys, clusterId });
     const raft = createRaftNode({
       id,
       keys,

@@ -4,7 +4,7 @@ import { dumpFileName, formatBytes, type VolumeBackup } from '#libs/model';
 import { imageFile, type ImageSnapshot, type Repository } from '#libs/restic';
 import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 
 const pollMs = 500;
 const servicesWaitMs = 300_000;
@@ -76,7 +76,7 @@ async function directoryOf(api: ApiClient, volume: string): Promise<string | und
 async function untilDone(api: ApiClient, { id }: { id: string }): Promise<void> {
   for (;;) {
     await sleep(pollMs);
-    const { state, error } = await throughOutage(() => api.call('getVolumeOperation', { params: { id } }));
+    const { state, error } = await retryDuringOutage(() => api.call('getVolumeOperation', { params: { id } }));
     if (state === 'failed') throw new Error(error);
     if (state === 'done') return;
   }
@@ -95,7 +95,7 @@ export async function waitForServices(api: ApiClient, isOld: (taskId: string) =>
   const seenRunningMs = new Map<string, number>();
   for (;;) {
     await sleep(2 * pollMs);
-    const tasks = await throughOutage(() => api.json<ShownTask[]>('GET', '/tasks'));
+    const tasks = await retryDuringOutage(() => api.json<ShownTask[]>('GET', '/tasks'));
     const { down, isFinal } = judgeServices(
       onceSteady(
         tasks.filter(({ ID }) => !isOld(ID)),

@@ -21,7 +21,7 @@ import {
   type NodeConfig,
 } from '#libs/model';
 import { parseLimitMs, servicesMounting } from '#libs/orchestrator';
-import { findLivingManager, findNodeAt } from '#libs/pki';
+import { findRunningManager, findNodeAt } from '#libs/pki';
 import {
   backupTargets,
   sharingConnections,
@@ -160,7 +160,7 @@ async function begin(
   const rehearsal = options.rehearse ? { allowsOutside: options.allowOutside === true } : undefined;
   // A rehearsal runs alongside the original cluster, so it does not probe that cluster's machines.
   const [answered, survivors] = await Promise.all([
-    takeOver || rehearsal ? undefined : findLivingManager(backup.managers, backup.cluster.id),
+    takeOver || rehearsal ? undefined : findRunningManager(backup.managers, backup.cluster.id),
     rehearsal ? new Set<string>() : findSurvivors(backup),
   ]);
   if (answered !== undefined)

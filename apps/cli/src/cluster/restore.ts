@@ -26,19 +26,19 @@ import {
   checkCertificateRequest,
   createCertificateRequest,
   ExternalSigner,
-  findLivingManager,
+  findRunningManager,
   makeStorageKey,
   storageKeysFile,
   writeNodeIdentity,
   writeStorageKeys,
 } from '#libs/pki';
-import { foundGroup, nodeDisk } from '#libs/raft';
+import { createGroupFrom, nodeDisk } from '#libs/raft';
 import { applyChanges, decodeSnapshot, encodeSnapshot, type StoreState } from '#libs/store';
 import { callEngine } from '../dev/engine-client.js';
 import { offer } from '../machines/prompts.js';
 import { UserError } from '../user-error.js';
 import { parseBackup } from './backup-file.js';
-import { readBackupAt } from './backup-place.js';
+import { readBackupAt } from './backup-destination.js';
 import { nodeOfState, readJson, type NodeChoice } from './node-of-state.js';
 import { planOlderState, returningTokens, type Adjustment } from './older-state.js';
 
@@ -77,7 +77,7 @@ export async function restore(file: string, options: RestoreOptions): Promise<st
   const backup = openBackup(bytes, file);
   const { head, cluster } = backup;
   const { changes, notes } = await adjustToPresent(backup, options);
-  const answered = takeOver ? undefined : await findLivingManager(backup.managers, cluster.id);
+  const answered = takeOver ? undefined : await findRunningManager(backup.managers, cluster.id);
   await writeState(config, changed(backup, changes), { takeOver, answered });
   const words = [
     `Restored cluster ${cluster.id} as of ${new Date(head.atMs).toISOString()} into ${stateDir}.`,
@@ -157,7 +157,7 @@ export async function writeState(
   const keys = [makeStorageKey()];
   writeStorageKeys(stateDir, { keys, earlierUnlockKeys: [] }, cluster.unlockKey || undefined);
   replaceDurablySync(join(stateDir, 'raft-id'), `${raftId}\n`);
-  foundGroup(nodeDisk, {
+  createGroupFrom(nodeDisk, {
     dir: join(stateDir, 'raft'),
     id: raftId,
     index: head.index,

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { aligned } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 
 type Run = Operations['runCronJob']['response'];
@@ -71,7 +71,7 @@ export async function runJob(
 async function untilEnded(client: ApiClient, service: string, { number }: Run): Promise<Run> {
   for (;;) {
     await sleep(pollMs);
-    const { items } = await throughOutage(() => client.call('listCronRuns', { params: { service } }));
+    const { items } = await retryDuringOutage(() => client.call('listCronRuns', { params: { service } }));
     const run = items.find((each) => each.number === number);
     if (run === undefined)
       throw new UserError(

@@ -3,7 +3,7 @@ import { ApiError, jsonLines, type ApiClient } from '#libs/api-client';
 import { imageNameOf, type Plan } from '#libs/compose';
 import { imageCopiesParameter, type ImageCopies } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 import { unless } from './existing-data.js';
 import type { Terminal } from './terminal.js';
 
@@ -45,7 +45,7 @@ export async function awaitCopies(api: ApiClient, plan: Plan, terminal: Terminal
       terminal.warn(`cannot fetch image ${name} to this manager: ${error.message}`);
     });
     for (;;) {
-      const { copies, wanted } = await throughOutage(() => countCopies(api, image));
+      const { copies, wanted } = await retryDuringOutage(() => countCopies(api, image));
       if (copies >= wanted) break;
       if (performance.now() > untilMs) {
         terminal.warn(`image ${name} is not on ${wanted} nodes yet. The cluster keeps trying to copy it`);

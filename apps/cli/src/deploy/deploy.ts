@@ -11,14 +11,14 @@ import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printJson } from '../print-json.js';
 import { awaitTurn, origin, requireDeployments, type Deployment } from '../stacks/deployments.js';
 import { reportDetached, watchToEnd } from '../stacks/watch.js';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { askForAdmission } from './admission.js';
 import { awaitCopies } from './built-copies.js';
 import { checkData } from './check-data.js';
 import { commitOf, requestOf } from './deployment-request.js';
 import { readDataPlaces, readExistingData } from './existing-data.js';
-import { chooseFirstData, copyFirstData, withFirstData } from './first-data.js';
+import { chooseFirstData, copyFirstData, withFirstData } from './initial-data.js';
 import type { DeployOptions } from './options.js';
 import { changesAnything, planDocument, planLines, type Report } from './plan-report.js';
 import { readProject } from './read-project.js';
@@ -164,7 +164,7 @@ async function submit(attempt: Attempt, plan: Plan, commit: string | undefined):
   const parts = await requestOf(client.api, plan, logins, options.prune);
   const body = { ...parts, ...origin(), message, commit, onFailure, snapshot, basedOn };
   try {
-    return await throughOutage(() =>
+    return await retryDuringOutage(() =>
       client.api.call('createDeployment', { params: { stack: stack.name }, body }),
     );
   } catch (error) {

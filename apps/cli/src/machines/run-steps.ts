@@ -1,6 +1,6 @@
 /** Shows a plan, asks for confirmation and runs its steps with progress. */
 import { UserError } from '../user-error.js';
-import { carryOut, type Reach } from './carry-out.js';
+import { runPlanStep, type Reach } from './run-step.js';
 import { askWhetherToGoOn } from './prompts.js';
 import { describeStep, planLines, type Step } from './step.js';
 
@@ -22,7 +22,7 @@ export async function runStep(step: Step, reach: Reach): Promise<void> {
     console.error(`${title}: still running after ${Math.round((performance.now() - startedAtMs) / 1000)} s`);
   }, progressIntervalMs);
   try {
-    await carryOut(step, reach);
+    await runPlanStep(step, reach);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new UserError(

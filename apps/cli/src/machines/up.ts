@@ -7,7 +7,7 @@ import { checkContextName, readContext } from '../endpoint/docker-contexts.js';
 import { managersIn } from '../endpoint/managers-of-context.js';
 import { counted } from '../status/screen.js';
 import { UserError } from '../user-error.js';
-import type { Reach } from './carry-out.js';
+import type { Reach } from './run-step.js';
 import { provideContext } from './docker-context.js';
 import { clusterEndpoint, inspectAll, managerAt } from './find-cluster.js';
 import { isManager, planGrowth } from './growth-plan.js';

@@ -3,7 +3,7 @@
  * offers its subcommands and options.
  */
 import type { Command } from 'commander';
-import { wordsOf, type CommandHelp, type Word } from './words.js';
+import { wordsOf, type CommandHelp, type Word } from './command-tree.js';
 
 export const shells = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof shells)[number];

@@ -1,6 +1,6 @@
 /** `man enxame`. */
 import type { Command } from 'commander';
-import { wordsOf, type CommandHelp } from './words.js';
+import { wordsOf, type CommandHelp } from './command-tree.js';
 
 export function manPage(program: Command): string {
   const [whole, ...commands] = wordsOf(program) as [CommandHelp, ...CommandHelp[]];

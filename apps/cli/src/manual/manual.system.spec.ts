@@ -6,7 +6,7 @@ import { expect } from 'chai';
 import { program } from '../program.js';
 import { completion, shells } from './completion.js';
 import { manPage } from './man-page.js';
-import { wordsOf } from './words.js';
+import { wordsOf } from './command-tree.js';
 
 /** Runs a script in a shell and returns its output. */
 function printedBy(shell: string, option: string, script: string): string {

@@ -1,6 +1,6 @@
 /** Renders `docs/reference/cli.md`. */
 import type { Command } from 'commander';
-import { wordsOf, type CommandHelp } from './words.js';
+import { wordsOf, type CommandHelp } from './command-tree.js';
 
 export function cliReference(program: Command): string {
   // A command with subcommands does something itself only if it has options besides --help.

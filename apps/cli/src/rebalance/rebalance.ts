@@ -3,7 +3,7 @@ import type { ApiClient, Operations } from '#libs/api-client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 
 type Plan = Operations['planRebalance']['response'];
 type Move = Operations['getRebalance']['response']['moves'][number];
@@ -34,19 +34,19 @@ export async function rebalance({
     return;
   }
   say('Rebalancing continues if you interrupt this command.');
-  const moves = await carryOut(client, say);
+  const moves = await runPlanStep(client, say);
   const done = moves.filter(({ state }) => state === 'done').length;
   say(`Moved ${done} ${done === 1 ? 'task' : 'tasks'}.`);
   if (json) printJson({ moves, skipped: plan.skipped });
   if (done < moves.length) process.exitCode = 1;
 }
 
-async function carryOut(client: ApiClient, say: (line: string) => void): Promise<Move[]> {
+async function runPlanStep(client: ApiClient, say: (line: string) => void): Promise<Move[]> {
   const { requestedAfter: after = 0 } = await client.call('startRebalance');
   const seen = new Map<number, Move>();
   for (;;) {
     await sleep(pollMs);
-    const { moves, requestedAfter } = await throughOutage(() => client.call('getRebalance'));
+    const { moves, requestedAfter } = await retryDuringOutage(() => client.call('getRebalance'));
     const isOver = requestedAfter !== after;
     // Once this request is done, a move in progress was not started by it.
     for (const move of moves.filter(

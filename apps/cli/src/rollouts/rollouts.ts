@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { apiClient } from '../api.js';
 import { warn } from '../output.js';
 import { printJson } from '../print-json.js';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import {
   historyLines,
@@ -107,8 +107,8 @@ async function watch(
     const own =
       id === undefined
         ? undefined
-        : await throughOutage(() => client.call('getRolloutRecord', { params: { id } }));
-    const latest = await throughOutage(() => client.call('getRollout', { params })).catch(
+        : await retryDuringOutage(() => client.call('getRolloutRecord', { params: { id } }));
+    const latest = await retryDuringOutage(() => client.call('getRollout', { params })).catch(
       (error: unknown) => {
         if (own === undefined || !(error instanceof ApiError) || error.status !== 404) throw error;
         return undefined;

@@ -5,7 +5,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { unless } from '../deploy/existing-data.js';
 import type { Terminal } from '../deploy/terminal.js';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 
 export type Deployment = Operations['getDeployment']['response'];
@@ -32,7 +32,7 @@ export function origin(): { client: string; requestId: string } {
 /** Returns when the deployment has changed, or at `untilMs`. */
 export function nextVersion(api: ApiClient, { stack, number, version }: Deployment, untilMs: number) {
   const wait = Math.max(0, Math.min(pollSecondsMax, Math.ceil((untilMs - performance.now()) / 1_000)));
-  return throughOutage(() =>
+  return retryDuringOutage(() =>
     api.call('getDeployment', { params: { stack, number: String(number) }, query: { wait, version } }),
   );
 }
@@ -49,7 +49,7 @@ export async function awaitTurn(
   const untilMs = deadlineOf(timeout);
   for (;;) {
     const params = { stack, number: 'latest' };
-    let latest = await throughOutage(() => unless(404, api.call('getDeployment', { params })));
+    let latest = await retryDuringOutage(() => unless(404, api.call('getDeployment', { params })));
     if (latest?.state !== 'running') return latest?.number ?? 0;
     const { number, author, message } = latest;
     const whose = `deployment ${number} of ${stack} by ${author}${message ? ` (${message})` : ''}`;

@@ -3,7 +3,7 @@ import type { ApiClient, Operations } from '#libs/api-client';
 import { describeError } from '#libs/model';
 import { inComposeTerms } from '../deploy/compose-advice.js';
 import type { Terminal } from '../deploy/terminal.js';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 import { whyLines } from '../why/why.js';
 import type { Deployment, Step } from './deployments.js';
 
@@ -15,7 +15,7 @@ export async function printSuccess(
   nameOf: NameOf,
   terminal: Terminal,
 ): Promise<void> {
-  const { items } = await throughOutage(() => api.call('listRoutes'));
+  const { items } = await retryDuringOutage(() => api.call('listRoutes'));
   const routes = items.filter(({ stack }) => stack === name);
   for (const { service, errors } of routes)
     for (const error of errors) terminal.warn(`route of ${service}: ${error}`);
@@ -69,7 +69,7 @@ export async function printFailure(
       .map(({ name }) => nameOf(name));
     return names.length === 0 ? [] : [`${title}: ${names.join(', ')}`];
   };
-  const { items } = await throughOutage(() => api.call('listDeployments', { params: { stack } }));
+  const { items } = await retryDuringOutage(() => api.call('listDeployments', { params: { stack } }));
   const canUndo =
     deployment.kind === 'deploy' &&
     deployment.state !== 'running' &&

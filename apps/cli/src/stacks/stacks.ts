@@ -4,7 +4,7 @@ import { apiClient } from '../api.js';
 import { Terminal } from '../deploy/terminal.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printJson } from '../print-json.js';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import {
   awaitTurn,
@@ -121,7 +121,7 @@ export async function undo(stack: string, options: UndoOptions): Promise<void> {
     basedOn: plan.basedOn,
     message: options.message,
   };
-  const deployment = await throughOutage(() => api.call('undoStack', { params, body }));
+  const deployment = await retryDuringOutage(() => api.call('undoStack', { params, body }));
   if (options.detach) reportDetached(deployment, terminal);
   else await watchToEnd(api, deployment, terminal);
 }

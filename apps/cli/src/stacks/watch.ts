@@ -4,7 +4,7 @@ import type { Position } from '#libs/compose';
 import { inComposeTerms } from '../deploy/compose-advice.js';
 import type { Terminal } from '../deploy/terminal.js';
 import { columns } from '../output.js';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { deadlineOf, nextVersion, type Deployment, type Step } from './deployments.js';
 import { printFailure, printSuccess } from './result.js';
@@ -62,7 +62,7 @@ export async function watchToEnd(
   let ended = await follow(started);
   if (ended.undoneBy !== undefined) {
     const params = { stack, number: String(ended.undoneBy) };
-    const undo = await throughOutage(() => api.call('getDeployment', { params }));
+    const undo = await retryDuringOutage(() => api.call('getDeployment', { params }));
     terminal.print('', `Returning to deployment ${undo.restores}`);
     ended = await follow(undo);
   }

@@ -4,7 +4,7 @@ import {
   problem,
   problemsOf,
   blockedPorts,
-  blockedWays,
+  blockedPaths,
   findingsOf,
   productVersionIn,
   type ClusterFacts,
@@ -412,7 +412,7 @@ describe('paths between nodes', () => {
   ];
   for (const [what, nodes, found] of ways) {
     it(`judges ${what}`, () => {
-      expect(blockedPorts({ blocked: blockedWays(nodes) }).map((each) => each.what)).to.deep.equal(found);
+      expect(blockedPorts({ blocked: blockedPaths(nodes) }).map((each) => each.what)).to.deep.equal(found);
     });
   }
 });

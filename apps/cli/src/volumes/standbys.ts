@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { apiClient } from '../api.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printable } from '../output.js';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 
 export type Standby = Operations['listVolumeStandbys']['response']['standbys'][number];
@@ -83,7 +83,7 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
   const body = { acceptsLoss: lossReason !== undefined, isOldNodeOff: needsOldNodeOff };
   const read = async () => {
     await sleep(pollMs);
-    return throughOutage(() => client.call('getVolumePromotion', { params }));
+    return retryDuringOutage(() => client.call('getVolumePromotion', { params }));
   };
   let promotion = await client.call('promoteVolume', { params, body });
   console.log('The promotion continues if you interrupt this command.');

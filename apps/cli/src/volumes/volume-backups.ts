@@ -7,7 +7,7 @@ import { askWhetherToGoOn } from '../machines/prompts.js';
 import { aligned, printable, warn } from '../output.js';
 import { printJson } from '../print-json.js';
 import { age, drillOutcome, volumeBackupLines, type BackupState } from '../status/volume-backup-lines.js';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { requireUnderstood } from './restore-plan.js';
 import { askOnTerminal } from './volume-data.js';
@@ -55,14 +55,14 @@ export async function backUpVolume(name: string, options: { accept: boolean }): 
 }
 
 async function doubtedOf(client: ApiClient, names: readonly string[]): Promise<BackupState[]> {
-  const { volumes } = await throughOutage(() => client.call('listVolumeBackupStates'));
+  const { volumes } = await retryDuringOutage(() => client.call('listVolumeBackupStates'));
   return volumes.filter(({ volume, doubt }) => names.includes(volume) && doubt !== undefined);
 }
 
 /** The volume's backup is good by itself, but a restore of the whole cluster also needs the state. */
 async function warnOfFailedStateBackup(client: ApiClient): Promise<void> {
   try {
-    const { target } = await throughOutage(() => client.call('getBackupTarget'));
+    const { target } = await retryDuringOutage(() => client.call('getBackupTarget'));
     if (target?.lastError !== undefined)
       warn(
         `the backup of the cluster's state failed, so "enxame restore --from" may lack services or images: ${printable(target.lastError)}. To try again: enxame backup now`,
@@ -228,5 +228,5 @@ export async function untilDone(client: ApiClient, started: Operation): Promise<
 
 async function readAgain(client: ApiClient, { id }: Operation): Promise<Operation> {
   await sleep(pollMs);
-  return throughOutage(() => client.call('getVolumeOperation', { params: { id } }));
+  return retryDuringOutage(() => client.call('getVolumeOperation', { params: { id } }));
 }

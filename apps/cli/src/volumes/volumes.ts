@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { aligned } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
-import { throughOutage } from '../through-outage.js';
+import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { readStandbys, standbyCell } from './standbys.js';
 import { cancelOperations } from './volume-backups.js';
@@ -168,5 +168,5 @@ async function untilStarted(client: ApiClient, name: string): Promise<void> {
 }
 
 function readMove(client: ApiClient, name: string): Promise<Move> {
-  return throughOutage(() => client.call('getVolumeMove', { params: { name } }));
+  return retryDuringOutage(() => client.call('getVolumeMove', { params: { name } }));
 }

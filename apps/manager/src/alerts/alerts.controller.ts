@@ -38,7 +38,7 @@ import {
   QuorumAlertsDto,
 } from './alerts.dto.js';
 import { presentAlerts, presentMute } from './alerts.presenter.js';
-import { Courier } from './courier.js';
+import { AlertSender } from './alert-sender.js';
 import { formatWarnings, parseAddress } from './destination-rules.js';
 import { secretPrefix } from './formats.js';
 import { QuorumAlarm } from './quorum-alarm.js';
@@ -52,7 +52,7 @@ export class AlertsController {
     @Inject(clockToken) private readonly clock: Clock,
     @Inject(idSourceToken) private readonly newId: IdSource,
     @Inject(randomToken) private readonly randomBytes: RandomBytes,
-    @Inject(Courier) private readonly courier: Courier,
+    @Inject(AlertSender) private readonly sender: AlertSender,
     @Inject(QuorumAlarm) private readonly alarm: QuorumAlarm,
   ) {}
 
@@ -139,14 +139,14 @@ export class AlertsController {
       details: [],
       commands: [],
     };
-    const failure = await this.courier.send(destination, {
+    const failure = await this.sender.send(destination, {
       ...subject,
       id: newId<never>(),
       type: 'test',
       sinceMs: atMs,
       atMs,
     });
-    const changes = this.courier.outcomeChanges(destination.id, failure);
+    const changes = this.sender.outcomeChanges(destination.id, failure);
     if (changes.length > 0) await store.propose(changes);
     if (failure === undefined && destination.kind === 'teams') {
       const note =

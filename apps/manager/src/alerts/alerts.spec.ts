@@ -8,7 +8,7 @@ import { SMTPServer } from 'smtp-server';
 import type { ApiDependencies } from '../api/edge/providers.js';
 import { TokenApi } from '../tokens/testing/token-api.js';
 import { destinations, openAlerts, queuedMessages } from './alert-tables.js';
-import type { Courier } from './courier.js';
+import type { AlertSender } from './alert-sender.js';
 import { deliver } from './deliver.js';
 import { DeliveryLoop } from './delivery-loop.js';
 import type { Notice } from './notice.js';
@@ -135,7 +135,7 @@ describe('alerts', function () {
 
   describe('with a clock that jumps', () => {
     let nowMs: number, hasQuorum: boolean, sent: string[], deps: ApiDependencies;
-    const courier: Pick<Courier, 'send' | 'outcomeChanges'> = {
+    const sender: Pick<AlertSender, 'send' | 'outcomeChanges'> = {
       async send(_destination, message) {
         sent.push(message ? `${message.type} ${message.key}` : 'beat');
         return message?.key === 'invalid' ? { reason: '400', detail: '', isRejected: true } : undefined;
@@ -150,7 +150,7 @@ describe('alerts', function () {
       ]);
     async function deliverFor(minutes: number): Promise<void> {
       const { store, clock, leadership, history, log } = deps;
-      const loop = new DeliveryLoop(store, store, clock, leadership, history, log, courier as Courier);
+      const loop = new DeliveryLoop(store, store, clock, leadership, history, log, sender as AlertSender);
       loop.start();
       for (let minute = 0; minute < minutes; minute++, nowMs += 60_000) {
         loop.reconciler.kick('time passed');
@@ -205,7 +205,7 @@ describe('alerts', function () {
         const alarm = new QuorumAlarm(
           ...alarmParts(deps),
           { withoutLeader: async () => [lost] },
-          courier,
+          sender,
           {
             announce: () => undefined,
           },
@@ -236,7 +236,7 @@ describe('alerts', function () {
         const alarms = new Map<string, QuorumAlarm>();
         for (const name of ['b', 'a']) {
           const files = { directory: join(api.local.history.files.directory, '..', what, name) };
-          const send: Courier['send'] = async (_destination, message) =>
+          const send: AlertSender['send'] = async (_destination, message) =>
             name === cannotSend
               ? { reason: 'refused', detail: '' }
               : void sent.push(`${name} ${message?.type}`);

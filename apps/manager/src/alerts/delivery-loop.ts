@@ -18,7 +18,7 @@ import type { Clock } from '../clock.js';
 import type { EventHistory } from '../events/event-history.js';
 import { LeaderLoop } from '../leader-loop.js';
 import { destinations, queuedMessages, queueOf, type Destination } from './alert-tables.js';
-import { Courier } from './courier.js';
+import { AlertSender } from './alert-sender.js';
 import type { Notice } from './notice.js';
 
 const heartbeatIntervalMs = 60_000;
@@ -46,7 +46,7 @@ export class DeliveryLoop extends LeaderLoop {
     @Inject(leadershipToken) private readonly leadership: Leadership,
     @Inject(historyToken) private readonly history: EventHistory,
     @Inject(logToken) private readonly log: Log,
-    @Inject(Courier) private readonly courier: Courier,
+    @Inject(AlertSender) private readonly sender: AlertSender,
   ) {
     super({
       store,
@@ -99,11 +99,11 @@ export class DeliveryLoop extends LeaderLoop {
     const [message] = queueOf(store.view(), destination.id);
     if (!this.reconciler.isOn || (!message && destination.kind !== 'heartbeat')) return 0;
     const isDelivered = message !== undefined && message.id === lane.deliveredId;
-    const failure = isDelivered ? undefined : await this.courier.send(destination, message?.notice);
+    const failure = isDelivered ? undefined : await this.sender.send(destination, message?.notice);
     if (!failure) lane.deliveredId = message?.id;
     lane.failures = failure ? lane.failures + 1 : 0;
     lane.rejections = failure?.isRejected ? lane.rejections + 1 : 0;
-    const changes = this.courier.outcomeChanges(destination.id, failure);
+    const changes = this.sender.outcomeChanges(destination.id, failure);
     if (message && (!failure || lane.rejections >= rejectionsMax)) {
       if (failure) this.#recordDrop(destination, message.notice);
       lane.rejections = 0;

@@ -31,7 +31,7 @@ import { ProblemWatch } from '../health/problem-watch.js';
 import { rebootWaitMs } from '../sessions/node-states.js';
 import { destinations, mutedUntilMs, type Destination } from './alert-tables.js';
 import type { QuorumAlertsDto, QuorumMessageDto } from './alerts.dto.js';
-import { Courier } from './courier.js';
+import { AlertSender } from './alert-sender.js';
 import { reminderMs, subjectOf, type Notice } from './notice.js';
 import { QuorumPeers } from './quorum-peers.js';
 
@@ -73,7 +73,7 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     @Inject(historyToken) private readonly history: EventHistory,
     @Inject(logToken) private readonly log: Log,
     @Inject(ProblemWatch) private readonly watch: Pick<ProblemWatch, 'withoutLeader'>,
-    @Inject(Courier) private readonly courier: Pick<Courier, 'send'>,
+    @Inject(AlertSender) private readonly sender: Pick<AlertSender, 'send'>,
     @Inject(HistoryExchange) private readonly exchange: Pick<HistoryExchange, 'announce'>,
     @Inject(QuorumPeers) private readonly peers: Pick<QuorumPeers, 'ask'>,
   ) {
@@ -215,7 +215,7 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
       sinceMs,
       atMs,
     };
-    const failure = await this.courier.send(destination, notice);
+    const failure = await this.sender.send(destination, notice);
     this.#notBeforeMs.set(id, failure ? clock.nowMs() + (failure.retryAfterMs ?? 2 * checkIntervalMs) : 0);
     if (failure)
       return log('warn', 'cannot deliver an alert about the quorum', {

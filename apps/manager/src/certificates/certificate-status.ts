@@ -1,5 +1,5 @@
 /** The status of a name's certificate, as shown by `enxame routes` and `enxame status`. Pure. */
-import { remembered, type CertificateIssuer, type ClusterView, type TableView } from '#libs/model';
+import { memoized, type CertificateIssuer, type ClusterView, type TableView } from '#libs/model';
 import { certificateTable, orderTable, problemTable, type Certificate } from './certificate-tables.js';
 
 export interface CertificateStatus {
@@ -10,7 +10,7 @@ export interface CertificateStatus {
 }
 
 /** The certificate that gateways serve for each name. */
-const certificatesByName = remembered((rows: TableView<Certificate>) => {
+const certificatesByName = memoized((rows: TableView<Certificate>) => {
   const served = new Map<string, Readonly<Certificate>>();
   for (const row of rows.all()) for (const name of row.names) served.set(name, row);
   return served as ReadonlyMap<string, Readonly<Certificate>>;

@@ -1,7 +1,7 @@
 /** Reads a service's own certificate from the secrets that its label names. */
 import {
   describeError,
-  remembered,
+  memoized,
   serviceLabels,
   settingsOf,
   stackLabel,
@@ -22,7 +22,7 @@ export function certificateSecretsOf(spec: ServiceSpec): readonly string[] {
 }
 
 /** A cache, because parsing takes milliseconds and the certificate loop calls this after every change of a service. */
-const readBefore = remembered((_first: Readonly<Secret>) => new Map<string, OwnCertificate>());
+const readBefore = memoized((_first: Readonly<Secret>) => new Map<string, OwnCertificate>());
 
 /** Undefined if the service lacks the label. */
 export function ownCertificateOf(view: ClusterView, spec: ServiceSpec): OwnCertificate | undefined {

@@ -50,7 +50,7 @@ export class BrowserGate implements OnModuleInit {
     else if (path === sessionPath && request.method === 'DELETE') await this.#logOut(exchange);
     else if (path === livePath && upgrade) {
       const { authorization = '' } = request.headers;
-      await this.gate.admit(exchange);
+      await this.gate.authenticate(exchange);
       this.live.open(exchange, authorization);
     } else return false;
     return true;
@@ -83,7 +83,7 @@ export class BrowserGate implements OnModuleInit {
     if (parseApiToken(secret) === undefined)
       throw invalidArgument('this is not an API token: it must start with ENXTKN-1- and be copied in full');
     headers.authorization = `Bearer ${secret}`;
-    await this.gate.admit(exchange);
+    await this.gate.authenticate(exchange);
     const key = this.randomBytes(secret.length);
     responseOf(exchange).json(
       200,
@@ -94,7 +94,7 @@ export class BrowserGate implements OnModuleInit {
 
   async #logOut(exchange: Exchange): Promise<void> {
     const { headers, socket } = exchange.request;
-    const { token } = await this.gate.admit(exchange);
+    const { token } = await this.gate.authenticate(exchange);
     await this.sessions.end(token);
     responseOf(exchange).empty(204, { 'Set-Cookie': sessionCookie(headers, socket instanceof TLSSocket) });
   }

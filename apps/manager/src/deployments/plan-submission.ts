@@ -18,7 +18,7 @@ import { latestRollout, stableVersion } from '#libs/orchestrator';
 import { documentOf } from '../api/edge/body.js';
 import { requireInScope, type Named } from '../api/routing/index.js';
 import { NetworkCreateDto } from '../networks/network-create.dto.js';
-import { admitNetwork } from '../networks/network-rules.js';
+import { checkedNetworkSpec } from '../networks/network-rules.js';
 import { checkPayload, type PayloadNoun } from '../secrets-and-configs/payload-rules.js';
 import { PayloadSpecDto } from '../secrets-and-configs/payload-spec.dto.js';
 import { changesContent, newVersionChanges } from '../secrets-and-configs/payload-versions.js';
@@ -200,7 +200,7 @@ function addNetwork(transaction: Transaction, stack: string, sent: object): void
   const { view, access, newId } = transaction.context;
   const body = labelled(stack, documentOf(NetworkCreateDto, sent) as NetworkCreateDto);
   if (view.networkByName(body.Name) !== undefined) return;
-  const spec = admitNetwork(view, access, body);
+  const spec = checkedNetworkSpec(view, access, body);
   transaction.add([{ op: 'put', table: 'networks', object: { id: newId<NetworkId>(), spec, blocks: {} } }]);
 }
 

@@ -17,7 +17,7 @@ import {
   stableVersion,
 } from '#libs/orchestrator';
 import type { NetworkCreateDto } from '../networks/network-create.dto.js';
-import { admitNetwork } from '../networks/network-rules.js';
+import { checkedNetworkSpec } from '../networks/network-rules.js';
 import { newVersionChanges } from '../secrets-and-configs/payload-versions.js';
 import { withPayloadIds } from '../services/admission/dry-run.js';
 import { planRemoval, type WriteContext } from '../services/service-changes.js';
@@ -177,7 +177,7 @@ function restoreNetworks(
     if (present !== undefined && !isPartOf(stack, present.spec)) throw taken('network', spec.Name);
     ids.set(id, present?.id ?? newId());
     if (present !== undefined) continue;
-    const admitted = admitNetwork(view, access, spec as NetworkCreateDto);
+    const admitted = checkedNetworkSpec(view, access, spec as NetworkCreateDto);
     const object = { id: ids.get(id) as NetworkId, spec: admitted, blocks: {} };
     transaction.add([{ op: 'put', table: 'networks', object }]);
     notes.push(`Network ${spec.Name} is created again.`);

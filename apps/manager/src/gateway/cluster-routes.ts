@@ -1,7 +1,7 @@
 /** Builds the route table for a view of the store. */
 import { routeClaimsAfter, RouteTable, traefikSetup, widestSetup, type Reading } from '#libs/gateway';
 import {
-  remembered,
+  memoized,
   type Change,
   type ClusterView,
   type Service,
@@ -13,8 +13,8 @@ import { gatewaySettings, traefikConfig, type KeptTraefik, type Settings } from 
 
 export type Routes = Omit<RouteTable, 'set' | 'settle' | 'secretsChanged'>;
 
-const readings = remembered(({ readsTraefikLabels }: Settings) =>
-  remembered((config: KeptTraefik): Reading => ({ readsTraefikLabels, traefik: traefikSetup(config) })),
+const readings = memoized(({ readsTraefikLabels }: Settings) =>
+  memoized((config: KeptTraefik): Reading => ({ readsTraefikLabels, traefik: traefikSetup(config) })),
 );
 
 /** Returns the same object until a setting changes. */
@@ -40,7 +40,7 @@ export function newRouteTable(view: ClusterView): RouteTable {
   return table;
 }
 
-const lastFor = remembered(
+const lastFor = memoized(
   (reading: Reading): { table: RouteTable; services?: object; secrets?: object } => ({
     table: new RouteTable(reading),
   }),

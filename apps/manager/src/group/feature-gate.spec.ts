@@ -88,7 +88,7 @@ describe('the feature gate', () => {
       entry.includes('"op":"patch","table":"nodes"') ? [mark] : [],
     );
     const joining = takeIn(
-      { store, membership: { admit: () => store.view().nodes.get('m2')! }, current: () => Promise.resolve() },
+      { store, membership: { requireMember: () => store.view().nodes.get('m2')! }, current: () => Promise.resolve() },
       { nodeId: 'm2' as NodeId, clusterId: 'c' as ClusterId, role: 'manager' },
       { raftId: '2'.repeat(16), address: 'm2:1', features: [] },
     );

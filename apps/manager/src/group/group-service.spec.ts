@@ -10,7 +10,7 @@ describe('a manager that asks to join', () => {
   const options: GroupServiceOptions = {
     store,
     membership: {
-      admit: ({ nodeId }) => {
+      requireMember: ({ nodeId }) => {
         const node = store.view().nodes.get(nodeId);
         if (!node) throw new EnxameError('forbidden', `node ${nodeId} is not part of this cluster`);
         return node;

@@ -17,7 +17,7 @@ import type { Membership } from '../membership/membership.js';
 
 export interface GroupServiceOptions {
   store: ClusterStore;
-  membership: Pick<Membership, 'admit'>;
+  membership: Pick<Membership, 'requireMember'>;
   /** Resolves once the store contains every write acknowledged before the call. */
   current(): Promise<unknown>;
 }
@@ -60,11 +60,11 @@ export async function takeIn(
   }
   for (let attempt = 1; ; attempt++) {
     await options.current();
-    const node = options.membership.admit(caller);
+    const node = options.membership.requireMember(caller);
     const view = options.store.view();
     const refusal = managerRefusal(view, { hostname: node.description.hostname, features: request.features });
     if (refusal !== undefined) throw new EnxameError('failed-precondition', refusal);
-    const change = admission(options.store, node, { raftId, address });
+    const change = joinChange(options.store, node, { raftId, address });
     if (change === undefined) return { peers: peersOf(options.store) };
     try {
       await options.store.propose([change, ...unchanged(view.cluster)]);
@@ -82,7 +82,7 @@ function unchanged(cluster: Readonly<Cluster> | undefined): Change[] {
     : [];
 }
 
-function admission(
+function joinChange(
   store: ClusterStore,
   node: Readonly<Node>,
   wanted: { raftId: string; address: string },

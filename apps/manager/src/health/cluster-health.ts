@@ -1,7 +1,7 @@
 /** `enxame status`: each node's disk, clock and certificate, why services are not running, and the last backup. */
 import {
   nodeHealth,
-  remembered,
+  memoized,
   trafficEncryptionOf,
   type Cluster,
   type ClusterHealth,
@@ -88,7 +88,7 @@ export function storedHealth({ id, description, status, manager }: Readonly<Node
   };
 }
 
-export const clusterSettings = remembered(
+export const clusterSettings = memoized(
   (cluster: Readonly<Cluster>): Omit<ClusterHealth, 'nodes'> => ({
     rootEndsAtMs: Date.parse(new X509Certificate(cluster.rootCa.certificatePem).validTo),
     ...(cluster.backup && { backup: cluster.backup }),

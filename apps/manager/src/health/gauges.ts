@@ -1,6 +1,6 @@
 /** The leader's facts as Prometheus gauges. Pure. */
 import { targetFor } from '#libs/gateway';
-import { isWanted, remembered, type ClusterView, type Gauge, type ServiceId } from '#libs/model';
+import { isWanted, memoized, type ClusterView, type Gauge, type ServiceId } from '#libs/model';
 import { runsOf } from '#libs/orchestrator';
 import type { Problem, ServiceFacts } from '#libs/status';
 import { X509Certificate } from 'node:crypto';
@@ -50,7 +50,7 @@ export function* serviceGauges(
   }
 }
 
-const certificateLabels = remembered(({ pem, subjects }: Readonly<Certificate>) => {
+const certificateLabels = memoized(({ pem, subjects }: Readonly<Certificate>) => {
   const { subject = '', serialNumber } = new X509Certificate(pem);
   const serial = BigInt(`0x${serialNumber.replace('-', '')}`).toString();
   return { cn: /^CN=(.*)$/m.exec(subject)?.[1] ?? '', sans: subjects.toSorted().join(','), serial };

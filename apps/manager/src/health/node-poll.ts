@@ -2,7 +2,7 @@
 import type { DockerNode } from '#libs/api-client';
 import type { ClusterView, GatheredHealth, NodeId } from '#libs/model';
 import { targetBackupHealth } from '#libs/restic';
-import { blockedWays, machineFacts } from '#libs/status';
+import { blockedPaths, machineFacts } from '#libs/status';
 import type { ApiDependencies } from '../api/edge/providers.js';
 import type { EngineClient } from '../api/engine/engine-client.js';
 import { presentNode } from '../nodes/node.presenter.js';
@@ -54,7 +54,7 @@ export class NodePoll {
     const wasUp = (id: NodeId): boolean => stored.get(id)?.status.state === 'ready';
     let nodes = await gatherNodes(this.#deps, this.#client, false);
     // Nodes test their links only occasionally, so probe again: a blocked port may have been opened since.
-    if (blockedWays(nodes.filter(({ id }) => wasUp(id))).length > 0)
+    if (blockedPaths(nodes.filter(({ id }) => wasUp(id))).length > 0)
       nodes = await gatherNodes(this.#deps, this.#client, true);
     // The ports of a node that was down must not count as blocked once it is back.
     for (const { health } of nodes)

@@ -4,7 +4,7 @@ import {
   isJob,
   isTerminal,
   isWanted,
-  remembered,
+  memoized,
   type ClusterView,
   type Node,
   type Service,
@@ -178,7 +178,7 @@ function lastExit(service: Readonly<Service>, slot: Slot): Readonly<Task> | unde
 
 const isLost = ({ status }: Readonly<Node>): boolean =>
   status.state !== 'ready' || status.stopping !== undefined;
-const lostNodes = remembered((nodes: ClusterView['nodes']) =>
+const lostNodes = memoized((nodes: ClusterView['nodes']) =>
   [...nodes.all()].filter(isLost).slice(0, nodesExplainedMax),
 );
 

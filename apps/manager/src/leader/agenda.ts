@@ -34,7 +34,7 @@ import {
 } from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
 import type { PassPlan } from './pass.js';
-import { isUneventful } from './uneventful.js';
+import { needsNoDecision } from './relevant-events.js';
 import type { Scope } from './loops.js';
 
 export class Agenda {
@@ -181,7 +181,7 @@ export class Agenda {
       }
       case 'tasks': {
         const task = change.after ?? change.before;
-        if (task === undefined || isUneventful(change)) return;
+        if (task === undefined || needsNoDecision(change)) return;
         if (isPressing(task)) this.#press(task.serviceId);
         else this.#changed.add(task.serviceId);
         if (isOfMissingNode(view, task)) this.#nodesHaveLeft = true;

@@ -11,7 +11,7 @@ import { expect } from 'chai';
 import { LeaderLoops } from './leader-loops.js';
 import type { Planner } from './loops.js';
 import { World } from './testing/world.js';
-import { concernsLoops } from './uneventful.js';
+import { concernsLoops } from './relevant-events.js';
 
 /** A store backed by a simulated world, whose writes can be made to fail. */
 class WorldStore implements ClusterStore {

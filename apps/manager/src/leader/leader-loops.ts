@@ -21,7 +21,7 @@ import type { Scope } from './loops.js';
 import { leaderLoops, type Planner } from './loops.js';
 import { neighbouringIds } from './neighbouring-ids.js';
 import { planPass, type PassPlan } from './pass.js';
-import { concernsLoops } from './uneventful.js';
+import { concernsLoops } from './relevant-events.js';
 
 const changesPerProposalMax = 2000;
 /** Planning this many tasks takes about 5 ms if nothing needs to change. A single service may exceed the limit. */

@@ -3,7 +3,7 @@ import { createCertificateRequest, createRootCa, makeJoinToken, verifyNodeCertif
 import { expect } from 'chai';
 import { randomBytes } from 'node:crypto';
 import { MemoryStore } from '../sessions/testing/memory-store.js';
-import { Admissions } from './admissions.js';
+import { NewNodes } from './new-nodes.js';
 import { Membership } from './membership.js';
 
 const nowMs = Date.UTC(2030, 0, 15, 12);
@@ -70,10 +70,10 @@ describe('manager: admission of nodes', () => {
 
   it('admits many nodes at once, each with its own index, through any manager', async () => {
     const options = { store, log: () => undefined };
-    const managers = [new Admissions(options), new Admissions(options)];
+    const managers = [new NewNodes(options), new NewNodes(options)];
     const ids = Array.from({ length: 40 }, (_, index) => `crowd-${index}` as NodeId);
     const facts = { role: 'worker', hostname: 'x', address: '10.0.0.3', availability: 'active' } as const;
-    await Promise.all(ids.map((id, index) => managers[index % 2]?.admit({ ...facts, id })));
+    await Promise.all(ids.map((id, index) => managers[index % 2]?.add({ ...facts, id })));
     const numbers = ids.map((id) => store.view().nodes.get(id)?.index);
     expect(numbers).not.to.include(undefined);
     expect(new Set(numbers).size).to.equal(ids.length);

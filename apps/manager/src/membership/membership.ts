@@ -31,7 +31,7 @@ import {
   type NodeIdentity,
 } from '#libs/pki';
 import type { ServerTls } from '#libs/rpc';
-import { Admissions } from './admissions.js';
+import { NewNodes } from './new-nodes.js';
 import { bootstrapChanges, type NewNodeFacts } from './bootstrap.js';
 import { checkAddress, checkLinkKey, checkPort, isLinkKeyTaken, requireOwnAddresses } from './node-claims.js';
 import { OwnCertificate } from './own-certificate.js';
@@ -71,11 +71,11 @@ export class Membership {
   readonly #own: OwnCertificate;
   readonly #signer: ExternalSigner;
   #identity: CertifiedIdentity | undefined;
-  readonly #admissions: Admissions;
+  readonly #newNodes: NewNodes;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
-    this.#admissions = new Admissions(options);
+    this.#newNodes = new NewNodes(options);
     const { nodeIdentity, signerWaitMs: waitMs } = options;
     this.#signer = new ExternalSigner({ tls: () => this.tls(), ...(waitMs === undefined ? {} : { waitMs }) });
     if (nodeIdentity !== undefined) this.#identity = { ...nodeIdentity.identity, role: 'manager' };
@@ -168,7 +168,7 @@ export class Membership {
   /** Issues a new certificate to a node that presented its current one. */
   async renew(caller: CertifiedIdentity, requestPem: string): Promise<IssuedCertificate> {
     await this.#options.current();
-    const node = this.admit(caller);
+    const node = this.requireMember(caller);
     return this.#issue(await checkCertificateRequest(requestPem), node.id, roleOf(node));
   }
 
@@ -232,7 +232,7 @@ export class Membership {
       link === undefined || isLinkKeyTaken(view, { nodeId, remote }, link.linkKey) ? {} : { link };
     // Get the certificate before creating the node: an external CA may be unreachable.
     const issued = await this.#issue(request, nodeId, role);
-    await this.#admissions.admit({
+    await this.#newNodes.add({
       id: nodeId,
       role,
       hostname,
@@ -250,7 +250,7 @@ export class Membership {
   }
 
   /** Checks that a certified caller belongs to this cluster now. */
-  admit(caller: CertifiedIdentity): Readonly<Node> {
+  requireMember(caller: CertifiedIdentity): Readonly<Node> {
     const view = this.#options.store.view();
     const node = caller.clusterId === view.cluster?.id ? view.nodes.get(caller.nodeId) : undefined;
     if (!node) throw new EnxameError('forbidden', `node ${caller.nodeId} is not part of this cluster`);

@@ -29,7 +29,7 @@ const predefined = ['host', 'none', 'bridge', 'default'];
 const fixedDrivers = ['host', 'null', 'none', 'default'];
 
 /** Returns the spec to store. Throws if the caller may not create this network. */
-export function admitNetwork(view: ClusterView, access: Access, body: NetworkCreateDto): NetworkSpec {
+export function checkedNetworkSpec(view: ClusterView, access: Access, body: NetworkCreateDto): NetworkSpec {
   requireInScope(access, 'network', body);
   access.policy?.checkNew(view, 'network', body);
   const spec = networkSpecOf(view, body);

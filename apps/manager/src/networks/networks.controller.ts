@@ -18,7 +18,7 @@ import { idSourceToken, storeToken } from '../api/edge/providers.js';
 import { neededTemplates } from '../sessions/needed-templates.js';
 import { containersLeft } from './leaving-containers.js';
 import { NetworkCreateDto } from './network-create.dto.js';
-import { admitNetwork } from './network-rules.js';
+import { checkedNetworkSpec } from './network-rules.js';
 import { userOf } from './network-users.js';
 import { presentNodesNetwork, presentNetwork } from './network.presenter.js';
 import { Caller, inScope, Permission, requireInScope, shownTo, type Access } from '../api/routing/index.js';
@@ -80,7 +80,7 @@ export class NetworksController {
     @Body(bodyOf(NetworkCreateDto)) body: NetworkCreateDto,
   ): Promise<unknown> {
     const id = this.newId<NetworkId>();
-    const spec = admitNetwork(this.store.view(), access, body);
+    const spec = checkedNetworkSpec(this.store.view(), access, body);
     await this.store.propose([{ op: 'put', table: 'networks', object: { id, spec, blocks: {} } }]);
     return { Id: id, Warning: '' };
   }

@@ -11,7 +11,7 @@ import {
   isTerminal,
   isWanted,
   isWhollyEncrypted,
-  remembered,
+  memoized,
   settingsOf,
   splitPorts,
   stackLabel,
@@ -334,7 +334,7 @@ export function itemsOfTask(
 }
 
 /** All nodes that run the revision share one object, so it is held in memory and encoded only once. */
-const sharedTemplateItem = remembered(templateItem);
+const sharedTemplateItem = memoized(templateItem);
 
 function revisionItem(view: ClusterView, revision: Readonly<Revision>): RevisionItem {
   const item = sharedTemplateItem(revision);

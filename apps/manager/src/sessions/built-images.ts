@@ -1,5 +1,5 @@
 /** Tells the nodes which built images to keep, and chooses the two nodes that must have each one. */
-import { builtImagesKind, normalArchitecture, remembered, settingsOf } from '#libs/model';
+import { builtImagesKind, normalArchitecture, memoized, settingsOf } from '#libs/model';
 import type {
   BuiltImage,
   BuiltImagesItem,
@@ -23,7 +23,7 @@ function rankOf(node: Readonly<Node> | undefined): number | undefined {
   return node.manager === undefined ? 1 : 0;
 }
 
-const keepersByArchitecture = remembered((nodes: ClusterView['nodes']): ReadonlyMap<string, NodeId[]> => {
+const keepersByArchitecture = memoized((nodes: ClusterView['nodes']): ReadonlyMap<string, NodeId[]> => {
   const keepers = new Map<string, NodeId[]>();
   const able = [...nodes.all()].filter((node) => rankOf(node) !== undefined);
   for (const { id, description } of able.sort((a, b) => rankOf(a)! - rankOf(b)! || (a.id < b.id ? -1 : 1))) {

@@ -35,7 +35,7 @@ import { mustLeaveFirst, RemovalGate, type GateNodes } from './removal-gate.js';
 import { RoundPace } from './round-pace.js';
 import { hasOtherProxy, RoutedServices } from './routed-services.js';
 import { SharedItems } from './shared-items.js';
-import { TaskNews } from './task-news.js';
+import { TaskUpdateQueue } from './task-update-queue.js';
 import { Topics } from './topics.js';
 
 /** The longest that a round may block the event loop at a time. */
@@ -111,7 +111,7 @@ export class Dispatcher {
   /** The feeds to update in the next round. */
   readonly #due = new Set<NodeFeed>();
   /** Feeds with changes to the node's own tasks, which do not wait for a round. */
-  readonly #taskNews = new TaskNews<NodeFeed>();
+  readonly #taskNews = new TaskUpdateQueue<NodeFeed>();
   #taskTimer: NodeJS.Timeout | undefined;
   /** The feeds that remain in the current round. */
   #round: NodeFeed[] = [];

@@ -57,7 +57,7 @@ import { decodeClaims, decodeEvent, decodeRegistration, decodeReport } from './w
 
 export interface SessionServerOptions {
   store: ClusterStore;
-  membership: Pick<Membership, 'admit'>;
+  membership: Pick<Membership, 'requireMember'>;
   leaders: Pick<Leaders, 'whenKnown'>;
   telemetry: Pick<Telemetry, 'publishEvent'>;
   featureKinds?: readonly ItemKind[];
@@ -231,7 +231,7 @@ export class SessionServer {
       if (!certified)
         throw new EnxameError('unauthorized', 'a node certificate is required to connect to the leader');
       caller = certified;
-      this.#options.membership.admit(caller);
+      this.#options.membership.requireMember(caller);
     } catch (error) {
       call.emit('error', toServiceError(error));
       return;

@@ -68,13 +68,13 @@ export class StandbyJobs {
   /** Stores the job's outcome, also if it is a failure. An aborted job stores nothing more. */
   async run(job: Job, signal: AbortSignal): Promise<void> {
     try {
-      await this.#carryOut(job, signal);
+      await this.#runPlanStep(job, signal);
     } catch (error) {
       if (!signal.aborted) await this.#write(job, signal, (row) => this.#planFailure(job, row, error));
     }
   }
 
-  #carryOut(job: Job, signal: AbortSignal): Promise<void> {
+  #runPlanStep(job: Job, signal: AbortSignal): Promise<void> {
     switch (job.kind) {
       case 'place':
         return this.#place(job, signal);

@@ -2,7 +2,7 @@
 import {
   isCommandRun,
   isWanted,
-  remembered,
+  memoized,
   settingsOf,
   type ClusterView,
   type Node,
@@ -35,7 +35,7 @@ export interface VolumeGroup {
 
 const intervalOf = ({ spec }: Readonly<Service>): number => settingsOf(spec).standby.intervalMs ?? Infinity;
 
-export const labelledServices = remembered((services: ClusterView['services']) =>
+export const labelledServices = memoized((services: ClusterView['services']) =>
   [...services.all()]
     .filter(
       (service) => intervalOf(service) < Infinity && !isPerNode(service.spec) && !isCommandRun(service.spec),

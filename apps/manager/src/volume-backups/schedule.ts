@@ -3,7 +3,7 @@
  */
 import {
   describeError,
-  remembered,
+  memoized,
   serviceLabels,
   settingsOf,
   type Change,
@@ -39,7 +39,7 @@ interface Schedules {
   errors: EnxameError[];
 }
 
-export const schedulesOf = remembered((spec: ServiceSpec): Schedules => {
+export const schedulesOf = memoized((spec: ServiceSpec): Schedules => {
   const schedules: Schedules = { errors: [] };
   for (const key of ['schedule', 'drill'] as const) {
     const text = settingsOf(spec).backup[key];

@@ -63,7 +63,7 @@ export class VolumeBackupsService {
     const accepts = isAccepted && volume;
     const view = this.store.view();
     const set = setWith(view, volume);
-    admit(view, access, [volume, ...set.volumes]);
+    requireAccessAndTarget(view, access, [volume, ...set.volumes]);
     const same = activeOperationsOn(view, [volume]).find(
       (other) =>
         other.kind === kind &&
@@ -83,7 +83,7 @@ export class VolumeBackupsService {
   async planBackup(access: Access, volume: string): Promise<ActionPlanDto> {
     const view = this.store.view();
     const set = setWith(view, volume);
-    admit(view, access, [volume, ...set.volumes]);
+    requireAccessAndTarget(view, access, [volume, ...set.volumes]);
     const found = await this.jobs.search(view, set.volumes[0]!);
     return describeBackup(view, set, { found, nowMs: this.clock.nowMs() });
   }
@@ -98,7 +98,7 @@ export class VolumeBackupsService {
     const [at, as] = [request.at ?? undefined, request.as ?? undefined];
     if (volumes.length === 0 || volumes.length > (as === undefined ? volumesPerRestoreMax : 1))
       throw invalidArgument(`name 1 to ${volumesPerRestoreMax} volumes, and only one with --as`);
-    admit(view, access, as === undefined ? volumes : [...volumes, as]);
+    requireAccessAndTarget(view, access, as === undefined ? volumes : [...volumes, as]);
     if (request.undo) {
       if ((at ?? as ?? request.line ?? request.node ?? request.backupIds ?? undefined) !== undefined)
         throw invalidArgument('an undo takes only the names of the volumes');
@@ -212,7 +212,7 @@ export class VolumeBackupsService {
   }
 }
 
-function admit(view: ClusterView, access: Access, volumes: readonly string[]): void {
+function requireAccessAndTarget(view: ClusterView, access: Access, volumes: readonly string[]): void {
   for (const volume of volumes) requireVolumeAccess(view, access, volume);
   requireTarget(view);
 }

@@ -14,7 +14,7 @@ import type { ServerResponse } from 'node:http';
 import { finished, pipeline } from 'node:stream/promises';
 import { storeToken } from '../api/edge/providers.js';
 import { Caller, Operation, parseQuery, Permission, Raw, type Access } from '../api/routing/index.js';
-import { ArchivePlaces, checkNotLeft } from './archive-places.js';
+import { ArchiveNodes, checkNotLeft } from './archive-nodes.js';
 import { ExportQueryDto, ImportPlanDto, ImportProgressDto, ImportQueryDto } from './archives.dto.js';
 import { recordedNodesOf } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
@@ -28,7 +28,7 @@ const keepAliveMs = 5_000;
 export class ArchivesController {
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
-    @Inject(ArchivePlaces) private readonly places: ArchivePlaces,
+    @Inject(ArchiveNodes) private readonly places: ArchiveNodes,
     @Inject(VolumeLocks) private readonly locks: VolumeLocks,
     @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
   ) {}
@@ -84,7 +84,7 @@ export class ArchivesController {
         { volumes: [name], operation: 'import', signal, waitsForBackup: true },
         async (lock) => {
           isWaiting = false;
-          const node = await this.#admit(name, query);
+          const node = await this.#checkImport(name, query);
           checkNotLeft(this.store.view(), name, home, node);
           output ??= open();
           return { node, replacedVolume: await this.#fill({ name, node, query, raw }, lock) };
@@ -147,7 +147,7 @@ export class ArchivesController {
     }
   }
 
-  async #admit(name: string, query: ImportQueryDto): Promise<NodeReference> {
+  async #checkImport(name: string, query: ImportQueryDto): Promise<NodeReference> {
     const { node, hasFiles } = await this.places.forImport(name, query);
     if (hasFiles && !query.replace)
       throw new EnxameError('conflict', `volume ${name} has files, and replacing them was not confirmed`);
@@ -172,7 +172,7 @@ export class ArchivesController {
     });
     try {
       // A container may have begun to use the volume during the upload.
-      await this.#admit(name, { ...query, node: node.id });
+      await this.#checkImport(name, { ...query, node: node.id });
       const labels = query.stack === undefined ? undefined : { [stackLabel]: query.stack };
       return (await lock.swapIn({ volume: name, node, digest, labels })).replacedVolume;
     } catch (error) {

@@ -8,7 +8,7 @@ import {
 } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { World } from '../leader/testing/world.js';
-import { checkNotDisplaced } from './archive-places.js';
+import { checkNotDisplaced } from './archive-nodes.js';
 import { checkTarget, checkVolumes, relocate, type MoveRequest } from './move-rules.js';
 import { planRemoval } from './removed-volumes.js';
 

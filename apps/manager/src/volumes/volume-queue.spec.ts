@@ -11,7 +11,7 @@ import { expect } from 'chai';
 import { countingIds, managerId, MemoryStore, smallCluster, workerId } from '../api/testing/test-api.js';
 import { startable } from '../volume-backups/operation-rules.js';
 import { backupOperations } from '../volume-backups/tables.js';
-import { checkNotLeft } from './archive-places.js';
+import { checkNotLeft } from './archive-nodes.js';
 import type { NodeVolumes } from './node-volumes.js';
 import { AbandonedLocks, VolumeLocks, type HeldLock } from './volume-locks.js';
 import { VolumesService } from './volumes.service.js';

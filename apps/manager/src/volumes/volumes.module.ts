@@ -1,6 +1,6 @@
 /** Volumes across nodes: listing, moving, importing and exporting them. `libs/orchestrator` records where they are and keeps tasks with them. */
 import { Module } from '@nestjs/common';
-import { ArchivePlaces } from './archive-places.js';
+import { ArchiveNodes } from './archive-nodes.js';
 import { ArchivesController } from './archives.controller.js';
 import { NodeVolumes } from './node-volumes.js';
 import { RemovedVolumes } from './removed-volumes.js';
@@ -15,7 +15,7 @@ import { WaitingMoves } from './waiting-moves.js';
   controllers: [ArchivesController, VolumesController],
   providers: [
     AbandonedLocks,
-    ArchivePlaces,
+    ArchiveNodes,
     VolumeLocks,
     NodeVolumes,
     RemovedVolumes,

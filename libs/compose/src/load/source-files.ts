@@ -44,7 +44,7 @@ export class SourceFiles {
   }
 
   text(path: string, at?: Position): string {
-    this.#admit(path, at, fileBytesMax);
+    this.#requireFile(path, at, fileBytesMax);
     const text = this.#try(path, at, () => this.#files.text(path));
     // Pipes have no size before they are read.
     if (text.length > fileBytesMax) throw this.#tooLarge(path, at, fileBytesMax);
@@ -53,7 +53,7 @@ export class SourceFiles {
   }
 
   bytes(path: string, at: Position, bytesMax: number): Uint8Array {
-    this.#admit(path, at, bytesMax);
+    this.#requireFile(path, at, bytesMax);
     return this.#try(path, at, () => this.#files.bytes(path));
   }
 
@@ -81,7 +81,7 @@ export class SourceFiles {
     };
   }
 
-  #admit(path: string, at: Position | undefined, bytesMax: number): void {
+  #requireFile(path: string, at: Position | undefined, bytesMax: number): void {
     const facts = this.stat(path, at);
     if (facts === undefined) throw new ComposeError(at, `${this.shown(path)} does not exist`);
     if (facts.kind === 'directory')

@@ -3,7 +3,7 @@
  * revision. There the new tasks have weight 0 and are picked by name, and the old tasks have weight 1, so that HAProxy's
  * retry of a failed request lands on an old task.
  */
-import { joinHostPort, remembered } from '#libs/model';
+import { joinHostPort, memoized } from '#libs/model';
 import type {
   Backend,
   EndpointsItem,
@@ -34,7 +34,7 @@ export interface RenderedRoute {
   picks?: [string, string][];
 }
 
-const sectionsOf = remembered((route: Route): { main: string; forNewSide?: string; forUpgrades?: string } => {
+const sectionsOf = memoized((route: Route): { main: string; forNewSide?: string; forUpgrades?: string } => {
   const name = backendName(route);
   const { target } = route;
   const { lines, tables } = middlewareRules(route.middlewares, name);

@@ -1,5 +1,5 @@
 /** Routes are chosen by the normalized path. Where it is safe, the task still gets the original, which a signature may cover. */
-import { remembered } from '#libs/model';
+import { memoized } from '#libs/model';
 import type { MapEntries, Middleware, Route } from '../contract.js';
 import { matchersOf } from '../rules/match.js';
 import { backendName, mapFiles } from './names.js';
@@ -16,7 +16,7 @@ const neutralKinds: readonly Middleware['kind'][] = [
   'redirect-scheme',
 ];
 
-const entriesOf = remembered((route: Route): [string, 'some-paths' | 'all-paths'][] => {
+const entriesOf = memoized((route: Route): [string, 'some-paths' | 'all-paths'][] => {
   if (!route.middlewares.every(({ kind }) => neutralKinds.includes(kind))) return [];
   const hasPath = route.rules.some(({ match }) =>
     matchersOf(match).some(({ kind }) => kind.startsWith('path')),

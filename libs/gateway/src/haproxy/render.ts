@@ -1,5 +1,5 @@
 /** Renders routes and endpoints into the desired state of a gateway's HAProxy. */
-import { extended, remembered, type ServiceId } from '#libs/model';
+import { extended, memoized, type ServiceId } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import type {
   Backend,
@@ -91,7 +91,7 @@ function leadsTo({ target }: Route, services: ReadonlySet<ServiceId>): boolean {
   return target !== undefined && services.has(target.serviceId);
 }
 
-const holding = remembered(
+const holding = memoized(
   (item: RoutesItem): RoutesItem => ({
     ...item,
     routes: item.routes.map((route) =>

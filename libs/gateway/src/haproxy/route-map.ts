@@ -10,7 +10,7 @@
  * request, such as its method. BACKEND wins if none of them holds. MARK is empty for a backend that only holds, splits
  * or redirects requests.
  */
-import { remembered } from '#libs/model';
+import { memoized } from '#libs/model';
 import type { Match, Route, Rule, Scheme } from '../contract.js';
 import { hostsOf, matchersOf, reduce, requires, wildcardOf } from '../rules/match.js';
 import { backendName, notFoundBackend } from './names.js';
@@ -59,7 +59,7 @@ interface Candidate extends Omit<Rule, 'text'> {
   needsPath: boolean;
 }
 
-const candidatesOf = remembered((route: Route): Candidate[] =>
+const candidatesOf = memoized((route: Route): Candidate[] =>
   route.rules.map((rule) => ({
     match: rule.match,
     priority: rule.priority,

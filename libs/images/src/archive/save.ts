@@ -14,7 +14,7 @@ import {
   withDefaultTag,
   type Reference,
 } from '../reference/reference.js';
-import type { ImageStorage } from '../store/assembly.js';
+import type { ImageStorage } from '../store/finish-image.js';
 import type { ImageRecord, ManifestRecord } from '../store/image-records.js';
 import { tarEnd, tarFile, tarHeader, tarPadding } from './tar-writer.js';
 

@@ -4,7 +4,7 @@
  * other's caches but gets no hits from them.
  */
 import { EnxameError, type Digest } from '#libs/model';
-import type { ContentDescriptor } from '../content/content-place.js';
+import type { ContentDescriptor } from '../content/external-content.js';
 import { parseImageConfig } from '../content/image-config.js';
 import { dockerTypeOf, mediaTypes, parseJson, readDescriptor } from '../content/manifest.js';
 import { isDigest } from '../reference/reference.js';

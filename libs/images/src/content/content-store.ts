@@ -13,7 +13,7 @@ import type { Readable } from 'node:stream';
 import { isDigest } from '../reference/reference.js';
 import { digestOf, hexOf } from './digest.js';
 import { diskError, isZeros, temporaryName } from './disk.js';
-import type { Settling } from './settling.js';
+import type { BackgroundSync } from './background-sync.js';
 
 /** Limit on bytes queued while a write is under way; above it `write` waits. */
 const waitingBytesMax = 1024 * 1024;
@@ -149,11 +149,11 @@ export class ContentStore {
   readonly #markDir: string;
   readonly #sizes = new Map<Digest, number>();
   readonly #temporaryDir: string;
-  readonly #settling: Settling;
+  readonly #backgroundSync: BackgroundSync;
 
-  constructor(dir: string, temporaryDir: string, settling: Settling) {
+  constructor(dir: string, temporaryDir: string, backgroundSync: BackgroundSync) {
     this.#temporaryDir = temporaryDir;
-    this.#settling = settling;
+    this.#backgroundSync = backgroundSync;
 
     this.#blobDir = join(dir, 'blobs', 'sha256');
     this.#markDir = join(dir, 'blobs', 'unsynced');
@@ -164,8 +164,8 @@ export class ContentStore {
     for (const folder of [this.#blobDir, this.#markDir]) makeFolderSync(folder);
     for (const name of await readdir(this.#markDir)) {
       const mark = join(this.#markDir, name);
-      if (this.#settling.isOfThisBoot(await readFile(mark, 'utf8'))) {
-        this.#settling.settle(mark);
+      if (this.#backgroundSync.isOfThisBoot(await readFile(mark, 'utf8'))) {
+        this.#backgroundSync.schedule(mark);
       } else {
         await rm(join(this.#blobDir, name), { force: true });
         await rm(mark, { force: true });
@@ -204,10 +204,10 @@ export class ContentStore {
       return new BlobWriter(file, temporary, async (from, { digest, sizeBytes, durable }) => {
         const mark = this.#markOf(digest);
         // Write the mark before the rename, so that an unsynced blob can never be mistaken for a durable one.
-        if (!durable) await this.#settling.writeMark(mark);
+        if (!durable) await this.#backgroundSync.writeMark(mark);
         await rename(from, this.path(digest));
         if (durable) await syncFolder(this.#blobDir);
-        else this.#settling.settle(mark);
+        else this.#backgroundSync.schedule(mark);
         this.#sizes.set(digest, sizeBytes);
       });
     } catch (error) {
@@ -257,7 +257,7 @@ export class ContentStore {
     const rubbish = join(this.#temporaryDir, temporaryName());
     renameSync(this.path(digest), rubbish);
     await rm(rubbish, { force: true });
-    this.#settling.forget(this.#markOf(digest));
+    this.#backgroundSync.forget(this.#markOf(digest));
     await rm(this.#markOf(digest), { force: true });
   }
 }

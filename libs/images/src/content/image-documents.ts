@@ -2,7 +2,7 @@
  * Builds the documents of an exported image (image-spec 1.1). Attestations follow moby/buildkit
  * (docs/attestations/attestation-storage.md): a separate manifest, listed under the platform unknown/unknown. Pure.
  */
-import type { ContentDescriptor } from './content-place.js';
+import type { ContentDescriptor } from './external-content.js';
 import { digestOf } from './digest.js';
 import { mediaTypes } from './manifest.js';
 import type { Platform } from './platform.js';

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { hexOf } from '../content/digest.js';
 import { diskError, errnoOf, temporaryName } from '../content/disk.js';
 import { Limiter } from '#libs/concurrency';
-import type { Settling } from '../content/settling.js';
+import type { BackgroundSync } from '../content/background-sync.js';
 import { isDigest } from '../reference/reference.js';
 import { Growth } from './growth.js';
 import { readTree, removeTree, syncFileSystem, writeLayer, type ProgramInput } from './unpack-program.js';
@@ -28,7 +28,7 @@ export interface LayerStoreOptions {
   layerBytesMax: number;
   /** The maximum number of layers that are unpacked concurrently. */
   unpackingMax: number | (() => number);
-  settling: Settling;
+  backgroundSync: BackgroundSync;
   faults?: FaultDomains;
 }
 
@@ -65,7 +65,7 @@ export class LayerStore {
   }
 
   async start(): Promise<void> {
-    const { settling } = this.#options;
+    const { backgroundSync } = this.#options;
     mkdirSync(this.#layerDir, { recursive: true, mode: 0o711 });
     for (const name of await readdir(this.#layerDir)) {
       const diffId = `sha256:${name}`;
@@ -73,12 +73,12 @@ export class LayerStore {
       const size = await readText(join(this.#layerDir, name, sizeFile));
       const writtenIn = await readText(join(this.#layerDir, name, unsyncedFile));
       const isWhole =
-        /^\d+$/.test(size ?? '') && (writtenIn === undefined || settling.isOfThisBoot(writtenIn));
+        /^\d+$/.test(size ?? '') && (writtenIn === undefined || backgroundSync.isOfThisBoot(writtenIn));
       if (!isWhole) {
         await this.#discard(join(this.#layerDir, name));
         continue;
       }
-      if (writtenIn !== undefined) settling.settle(this.#markOf(diffId));
+      if (writtenIn !== undefined) backgroundSync.schedule(this.#markOf(diffId));
       this.#sizes.set(diffId, Number(size));
     }
   }
@@ -218,7 +218,7 @@ export class LayerStore {
   }
 
   async #write(input: ProgramInput, what: string, accept: (diffId: Digest) => void): Promise<void> {
-    const { program, temporaryDir, settling, layerBytesMax: bytesMax } = this.#options;
+    const { program, temporaryDir, backgroundSync, layerBytesMax: bytesMax } = this.#options;
     const folder = join(temporaryDir, temporaryName());
     try {
       await mkdir(folder, { mode: 0o711 });
@@ -226,7 +226,7 @@ export class LayerStore {
       accept(diffId);
       await rm(join(folder, 'trash'), { recursive: true });
       await writeFile(join(folder, sizeFile), String(sizeBytes));
-      await settling.writeMark(join(folder, unsyncedFile));
+      await backgroundSync.writeMark(join(folder, unsyncedFile));
       if (this.#sizes.has(diffId)) return await removeTree(program, folder);
       try {
         await rename(folder, join(this.#layerDir, hexOf(diffId)));
@@ -236,7 +236,7 @@ export class LayerStore {
         await removeTree(program, folder);
       }
       this.#sizes.set(diffId, sizeBytes);
-      settling.settle(this.#markOf(diffId));
+      backgroundSync.schedule(this.#markOf(diffId));
     } catch (error) {
       await removeTree(program, folder);
       throw diskError(`cannot unpack ${what}`, error);
@@ -245,7 +245,7 @@ export class LayerStore {
 
   async remove(diffId: Digest): Promise<void> {
     this.#sizes.delete(diffId);
-    this.#options.settling.forget(this.#markOf(diffId));
+    this.#options.backgroundSync.forget(this.#markOf(diffId));
     await this.#discard(join(this.#layerDir, hexOf(diffId)));
   }
 

@@ -1,6 +1,6 @@
 /** Dependencies of pulls, pushes and the like. */
 import type { Limiter } from '#libs/concurrency';
-import type { ImageStorage } from '../store/assembly.js';
+import type { ImageStorage } from '../store/finish-image.js';
 import type { Progress } from '../contract.js';
 import type { EndpointDependencies } from './endpoint.js';
 import type { SharedWork } from './shared-work.js';

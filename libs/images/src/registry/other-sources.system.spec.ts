@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { digestOf } from '../content/digest.js';
 import { choosePlatform, fitsPlatform } from '../content/platform.js';
-import { platformOf } from '../content/platform-words.js';
+import { platformOf } from '../content/parse-platform.js';
 import { composeManifest, mediaTypes, parseManifest, type Manifest } from '../content/manifest.js';
 import { buildImage, type BuiltImage } from '../testing/image-builder.js';
 import { startMemoryRegistry } from '../testing/memory-registry.js';

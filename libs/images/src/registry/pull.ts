@@ -15,7 +15,7 @@ import { choosePlatform, hostPlatform, platformText, type Platform } from '../co
 import type { PeerSource, Progress, RegistryAuth, TagClaim } from '../contract.js';
 import { canonicalString, familiarString, type Reference } from '../reference/reference.js';
 import type { Origin } from '../store/image-records.js';
-import { checkParts, publish, type ImageParts } from '../store/assembly.js';
+import { checkParts, publish, type ImageParts } from '../store/finish-image.js';
 import { RegistryClient } from './client.js';
 import { peerEndpoint, type Endpoint } from './endpoint.js';
 import { retriesOf, type RegistryContext } from './context.js';

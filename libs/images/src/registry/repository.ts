@@ -2,7 +2,7 @@
 import type { Digest } from '#libs/model';
 import { Readable } from 'node:stream';
 import { digestOf } from '../content/digest.js';
-import type { ContentDescriptor, ContentSource, ContentTarget } from '../content/content-place.js';
+import type { ContentDescriptor, ContentSource, ContentTarget } from '../content/external-content.js';
 import type { RegistryAuth } from '../contract.js';
 import type { Reference } from '../reference/reference.js';
 import { RegistryClient } from './client.js';

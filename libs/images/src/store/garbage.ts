@@ -1,7 +1,7 @@
 /** Removes blobs and layers that nothing needs any more. */
 import type { Digest } from '#libs/model';
 import { Leases, type Lease } from '../content/leases.js';
-import type { ImageStorage } from './assembly.js';
+import type { ImageStorage } from './finish-image.js';
 
 export class Garbage {
   readonly #storage: ImageStorage;

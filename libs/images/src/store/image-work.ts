@@ -13,7 +13,7 @@ import {
   type Compression,
   type PackableLayer,
 } from '../content/compression.js';
-import type { ContentDescriptor } from '../content/content-place.js';
+import type { ContentDescriptor } from '../content/external-content.js';
 import { digestOf } from '../content/digest.js';
 import { decompress } from '../content/decompress.js';
 import { temporaryName } from '../content/disk.js';
@@ -26,7 +26,7 @@ import { lookUp, packLayer, readTree } from '../layers/unpack-program.js';
 import type { ImageWork, NewImageStep, StoredLayer } from '../contract.js';
 import { downloadBlob } from '../registry/download.js';
 import type { OpenedBlob } from '../registry/client.js';
-import { unpackLayer, type ImageStorage } from './assembly.js';
+import { unpackLayer, type ImageStorage } from './finish-image.js';
 import type { ManifestRecord } from './image-records.js';
 
 export interface ImageWorkDependencies {

@@ -1,7 +1,7 @@
 /** `docker rmi`: removes an image's names, and then the image and its unnamed parents. */
 import { EnxameError, type ImageId } from '#libs/model';
 import type { Image, ImageEvent, ImageUse } from '../contract.js';
-import type { ImageStorage } from './assembly.js';
+import type { ImageStorage } from './finish-image.js';
 import type { Garbage } from './garbage.js';
 import { planRemoval, type RemovalPlan } from './removal.js';
 

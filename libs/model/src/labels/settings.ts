@@ -1,7 +1,7 @@
 /** Turns a service's labels into typed settings. */
 import type { ServiceSpec } from '../docker-spec.js';
 import { isEnxameError, type EnxameError } from '../errors.js';
-import { remembered } from '../remembered.js';
+import { memoized } from '../memoized.js';
 import type { Label, LabelGroup, Labelled } from './label.js';
 import { backup } from './backup.js';
 import { balance } from './balance.js';
@@ -66,7 +66,7 @@ export function settingsOf({ Labels }: Labelled): ServiceSettings {
  * Returns an earlier spec without its service-scoped labels, whose earlier values no longer apply. Other programs'
  * labels are kept.
  */
-export const withRevisionLabels = remembered((spec: ServiceSpec): ServiceSpec => {
+export const withRevisionLabels = memoized((spec: ServiceSpec): ServiceSpec => {
   const Labels = { ...spec.Labels };
   for (const { name, scope } of declaredLabels) if (scope === 'service') delete Labels[name];
   return { ...spec, Labels };
@@ -78,7 +78,7 @@ export function labelErrors(spec: Labelled): EnxameError[] {
 }
 
 // Most services use few groups or none, and share the defaults of the rest.
-const settingsOfLabels = remembered((Labels: Readonly<Record<string, string>>): ServiceSettings => {
+const settingsOfLabels = memoized((Labels: Readonly<Record<string, string>>): ServiceSettings => {
   let settings = defaults;
   for (const [key, group] of Object.entries<LabelGroup>(groups))
     if (Object.values(group.labels).some(({ name }) => name in Labels))

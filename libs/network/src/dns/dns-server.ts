@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import { EnxameError, undivided, type FaultDomains } from '#libs/model';
 import type { Responder } from './responder.js';
-import { containStream, serveQuestions } from './stream-questions.js';
+import { containStream, serveQueries } from './stream-queries.js';
 
 const tcpConnectionsMax = 256;
 const bindAttemptsMax = 20;
@@ -116,6 +116,6 @@ export class DnsServer {
     socket.on('error', () => socket.destroy());
     socket.on('close', () => this.#connections.delete(socket));
     const address = socket.remoteAddress ?? '';
-    serveQuestions(socket, (message) => this.#responder.reply(message, { address }, 'tcp'));
+    serveQueries(socket, (message) => this.#responder.reply(message, { address }, 'tcp'));
   }
 }

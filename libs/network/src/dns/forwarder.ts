@@ -1,8 +1,8 @@
 /** Forwards queries for external names to upstream name servers, unchanged. */
 import { connect, isIP } from 'node:net';
 import { headerBytes, isFailure, isTruncated, messageBytesMax, sameQuestion } from './message.js';
-import { QuestionSockets } from './question-sockets.js';
-import type { Upstream } from './question-sockets.js';
+import { QuerySockets } from './query-sockets.js';
+import type { Upstream } from './query-sockets.js';
 
 const upstreamTimeoutMsDefault = 2000;
 /** Beyond this limit queries fail immediately, instead of queueing until their clients have given up. */
@@ -36,7 +36,7 @@ export class Forwarder {
   readonly #timeoutMs: number;
   #inFlight = 0;
   readonly #inFlightOf = new Map<string, number>();
-  readonly #sockets = new QuestionSockets();
+  readonly #sockets = new QuerySockets();
 
   constructor(timeoutMs = upstreamTimeoutMsDefault) {
     this.#timeoutMs = timeoutMs;

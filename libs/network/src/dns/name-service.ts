@@ -7,7 +7,7 @@ import type { NodeNetworkOptions } from '../contract.js';
 import { DnsServer } from './dns-server.js';
 import { HostResolvers } from './host-resolvers.js';
 import { Responder, type ResponderOptions } from './responder.js';
-import { ShimQuestions } from './shim-questions.js';
+import { ShimQueries } from './shim-queries.js';
 import type { Zone } from './zone.js';
 
 /** The limit on containers that are remembered before the cluster lists them. The oldest are evicted first. */
@@ -18,7 +18,7 @@ export class NameService {
   readonly upstreams: () => readonly string[];
   readonly #responder: Responder;
   readonly #server: DnsServer;
-  readonly #shimQuestions: ShimQuestions | undefined;
+  readonly #shimQuestions: ShimQueries | undefined;
   readonly #networksByAddress = new Map<string, readonly string[]>();
   readonly #serviceByContainer = new Map<string, { id: ServiceId; stack: string | undefined }>();
   readonly #gateway: string;
@@ -42,7 +42,7 @@ export class NameService {
     });
     this.#server = new DnsServer({ address: linkLocalGateway, port: dnsServerPort, faults }, this.#responder);
     if (resolverSocket !== undefined)
-      this.#shimQuestions = new ShimQuestions(resolverSocket, this.#responder, faults);
+      this.#shimQuestions = new ShimQueries(resolverSocket, this.#responder, faults);
   }
 
   async start(): Promise<void> {

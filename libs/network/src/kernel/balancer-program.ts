@@ -11,7 +11,7 @@ import {
 import {
   endpointsInUse,
   publishedPortsOf,
-  remembered,
+  memoized,
   type BalanceItem,
   type EndpointItem,
   type NetworkId,
@@ -101,7 +101,7 @@ function withLocalPreferred(item: BalanceItem, self: string): BalanceItem {
  * The virtual addresses and ports of a service that every node balances. Memoized, so that the rules of an unchanged
  * service are rendered only once.
  */
-const balancedEverywhere = remembered((item: BalanceItem) => ({
+const balancedEverywhere = memoized((item: BalanceItem) => ({
   virtualAddresses: item.endpoint.virtualIps.map(
     ({ networkId, address }): VirtualAddress => ({
       serviceId: item.id,

@@ -47,7 +47,7 @@ import { chooseIpv6Subnet, routedIpv6 } from './local-ipv6.js';
 import { findLocalSubnet, LocalNetwork } from './local-network.js';
 import { bridgeDevice, containerPrefix } from './names.js';
 import { othersShareNamespace, underlayMtu } from './observed-state.js';
-import { taskInterfaces } from './overlay-places.js';
+import { taskInterfaces } from './overlay-interfaces.js';
 import { peerLinks } from './peer-links.js';
 import { probeTask, readUnanswered } from './peer-probes.js';
 import { noticeMsMax, PeerWatch } from './peer-watch.js';

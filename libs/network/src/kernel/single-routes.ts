@@ -3,7 +3,7 @@
  * address outside their node's blocks. The addresses come from endpoints, draining tasks and attachments. A removed
  * address keeps its route for a while, for the last packets of its connections.
  */
-import { remembered, type BalanceItem, type NetworkItem } from '#libs/model';
+import { memoized, type BalanceItem, type NetworkItem } from '#libs/model';
 import { contains, parseIpv4, parsePrefix, type Prefix } from '../ipv4.js';
 import type { NetworkProgram } from '../contract.js';
 import { partsOf } from '../subnet-parts.js';
@@ -72,7 +72,7 @@ export class SingleRouteTable {
   }
 }
 
-const addressesOf = remembered(({ endpoints, inactive = [] }: BalanceItem): HeldAddress[] =>
+const addressesOf = memoized(({ endpoints, inactive = [] }: BalanceItem): HeldAddress[] =>
   [...inactive, ...endpoints].flatMap(({ nodeId, networks }, index) =>
     networks.map(({ networkId, address }) => ({
       nodeId,
@@ -84,7 +84,7 @@ const addressesOf = remembered(({ endpoints, inactive = [] }: BalanceItem): Held
   ),
 );
 
-const blocksOf = remembered(({ blocks }: NetworkItem): Map<string, Prefix[]> => {
+const blocksOf = memoized(({ blocks }: NetworkItem): Map<string, Prefix[]> => {
   const entries = Object.entries(blocks) as [string, string[]][];
   return new Map(
     entries.map(([nodeId, texts]) => [nodeId, texts.flatMap((text) => parsePrefix(text) ?? [])]),

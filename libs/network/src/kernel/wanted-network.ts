@@ -7,7 +7,7 @@ import { innerAddress, overlayOverheadBytes } from '../underlay.js';
 import { servicePortsOf } from './balancer-program.js';
 import { withRoomForEncryption } from './link-plan.js';
 import { canHaveIpv6 } from './local-ipv6.js';
-import { withoutIpv6 } from './overlay-places.js';
+import { withoutIpv6 } from './overlay-interfaces.js';
 
 export class WantedNetwork {
   /** The cluster's program. Undefined until one is received or read from disk. */

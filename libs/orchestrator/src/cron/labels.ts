@@ -5,7 +5,7 @@ import {
   invalidLabel,
   isEnxameError,
   labelValues,
-  remembered,
+  memoized,
   serviceLabels,
   settingsOf,
   type ClusterView,
@@ -49,9 +49,9 @@ export function isScheduled(view: ClusterView, { spec }: Pick<Service, 'spec'>):
   return readCron(view, spec).job !== undefined;
 }
 
-const ownReading = remembered((spec: ServiceSpec) => attempt(() => ownJob(spec)));
-const theirReadings = remembered((setting: Readonly<SwarmCronjobSetting>) =>
-  remembered((spec: ServiceSpec) => attempt(() => theirJob(spec, setting))),
+const ownReading = memoized((spec: ServiceSpec) => attempt(() => ownJob(spec)));
+const theirReadings = memoized((setting: Readonly<SwarmCronjobSetting>) =>
+  memoized((spec: ServiceSpec) => attempt(() => theirJob(spec, setting))),
 );
 
 function attempt(read: () => CronJob | undefined): Reading {

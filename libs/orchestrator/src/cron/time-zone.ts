@@ -1,5 +1,5 @@
 /** A time zone's offsets from UTC, from the machine's database. The copy in Node.js, which is never updated, is the fallback. */
-import { invalidArgument, remembered, suggestion } from '#libs/model';
+import { invalidArgument, memoized, suggestion } from '#libs/model';
 import { parseZoneFile } from './zone-file.js';
 
 /** Clocks change only at whole quarters of an hour. */
@@ -7,7 +7,7 @@ const quarterMs = 15 * 60_000;
 const offsetsKeptMax = 1000;
 /** By lower-case name. Creating a formatter takes a millisecond, and there are only a few hundred zones. */
 const zones = new Map<string, TimeZone>();
-const parsed = remembered((file: Buffer) => ({ offsets: parseZoneFile(file) }));
+const parsed = memoized((file: Buffer) => ({ offsets: parseZoneFile(file) }));
 let readFile: (name: string) => Buffer | undefined = () => undefined;
 
 export class TimeZone {

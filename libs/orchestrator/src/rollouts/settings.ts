@@ -1,7 +1,7 @@
 /** The `enxame.rollout` labels: their values, and the services that may have them. */
 import {
   isJob,
-  remembered,
+  memoized,
   serviceLabels,
   settingsOf,
   shownTaskSpec,
@@ -36,7 +36,7 @@ const labels = serviceLabels.rollout;
 const blueGreenSteps = [0, 100];
 
 /** Labels that were stored before they had a meaning may be invalid. Such a service is updated as in Swarm. */
-export const rolloutSettings = remembered((spec: Labelled): RolloutSettings => {
+export const rolloutSettings = memoized((spec: Labelled): RolloutSettings => {
   const valid = settingsOf(spec).rollout.error === undefined ? spec : {};
   const { strategy, steps, stepTimeMs, maxErrors, promote, deadlineMs } = settingsOf(valid).rollout;
   return {

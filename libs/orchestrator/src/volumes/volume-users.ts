@@ -1,10 +1,10 @@
 /** Finds the services that mount a volume, including those that have no tasks. */
-import { remembered, type ClusterView, type Revision, type Service, type ServiceId } from '#libs/model';
+import { memoized, type ClusterView, type Revision, type Service, type ServiceId } from '#libs/model';
 import { fixedVolumesOf, hasTemplatedMounts, mayHaveData } from '../task-data.js';
 import { locationsOfVolume } from './tables.js';
 
 /** Built on demand, and kept until a revision is added or removed. */
-const indexOf = remembered((revisions: ClusterView['revisions']) => {
+const indexOf = memoized((revisions: ClusterView['revisions']) => {
   const byVolume = new Map<string, Readonly<Revision>[]>();
   const templated: Readonly<Revision>[] = [];
   for (const revision of revisions.all()) {

@@ -226,7 +226,7 @@ class Transport implements GrpcTransport {
     let caller: Caller | undefined;
     const stream: PeerStream = new PeerStream({ opener: 'peer', stream: call }, this.#limits, {
       hello: (hello) => {
-        caller = this.#admit(call, hello);
+        caller = this.#authorize(call, hello);
         this.#checkStream(caller);
         connection = this.#connectionTo(caller.member);
         stream.sendHello(this.#hello(''));
@@ -268,7 +268,7 @@ class Transport implements GrpcTransport {
     return checkCertificate(callerOf(call), credentials.clusterId, options.identify);
   }
 
-  #admit(
+  #authorize(
     call: Pick<ServerDuplexStream<unknown, unknown>, 'getAuthContext'>,
     hello: raft.Hello | undefined,
   ): Caller {
@@ -324,8 +324,8 @@ class Transport implements GrpcTransport {
       const intake = this.#receiver?.snapshots;
       if (intake === undefined) throw new EnxameError('unavailable', 'raft: this member is not running');
       await readSnapshotStream(call, {
-        admit: (hello) => {
-          const caller = this.#admit(call, hello);
+        authorize: (hello) => {
+          const caller = this.#authorize(call, hello);
           this.#checkInForce(caller);
           return caller.member;
         },

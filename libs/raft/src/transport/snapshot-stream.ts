@@ -97,7 +97,7 @@ export async function readSnapshotStream(
   stream: Incoming,
   options: {
     /** Throws if the sender is not authorized. */
-    admit: (hello: raft.Hello | undefined) => MemberId;
+    authorize: (hello: raft.Hello | undefined) => MemberId;
     intake: SnapshotIntake;
     limits: SnapshotLimits;
   },
@@ -120,7 +120,7 @@ export async function readSnapshotStream(
       stall.pause();
       if (body.$case === 'header') {
         if (from !== undefined) throw protocolError('duplicate snapshot header');
-        from = options.admit(body.header.hello);
+        from = options.authorize(body.header.hello);
         const { id, message } = body.header;
         wanted = await intake.begin(from, { id, message: parseMessage(message) });
         answer({ $case: 'wanted', wanted });

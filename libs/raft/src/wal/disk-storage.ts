@@ -78,7 +78,7 @@ export class DiskStorage {
 
   handle(request: StorageRequest): StorageReply {
     try {
-      return this.#carryOut(request);
+      return this.#runPlanStep(request);
     } catch (error) {
       // After a failed sync, the kernel may have dropped the unwritten pages, so the log cannot be used any more.
       const isFatal = ['append', 'read-entries', 'release'].includes(request.kind);
@@ -86,7 +86,7 @@ export class DiskStorage {
     }
   }
 
-  #carryOut(request: StorageRequest): StorageReply {
+  #runPlanStep(request: StorageRequest): StorageReply {
     switch (request.kind) {
       case 'append':
         this.#wal.append(request.batch);

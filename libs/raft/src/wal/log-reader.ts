@@ -7,7 +7,7 @@ import type { FileCipher } from './file-cipher.js';
 import { damaged, type FileOwner, openPayload, readHeader } from './file-header.js';
 import { FileWindow } from './file-window.js';
 import { readFrame } from './frame.js';
-import type { FramePlace } from './log-places.js';
+import type { FramePlace } from './entry-index.js';
 import { decodeBatch, type ReadBatch } from './records.js';
 import type { WalContent } from './wal-content.js';
 

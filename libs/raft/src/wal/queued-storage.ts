@@ -4,7 +4,7 @@
  */
 import { EnxameError } from '#libs/model';
 import type { Entry, SnapshotMeta } from '../core/types.js';
-import type { EntryRange } from './log-places.js';
+import type { EntryRange } from './entry-index.js';
 import { decodeBatch, packBatch, type WalBatch } from './records.js';
 import type {
   RaftStorage,

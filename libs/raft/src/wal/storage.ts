@@ -2,7 +2,7 @@
 import type { EnxameError, ErrorCode } from '#libs/model';
 import type { Entry, SnapshotMeta } from '../core/types.js';
 import type { StorageKey } from './file-cipher.js';
-import type { EntryRange } from './log-places.js';
+import type { EntryRange } from './entry-index.js';
 import type { PackedBatch, WalBatch } from './records.js';
 import type { WalContent } from './wal-content.js';
 

@@ -9,7 +9,7 @@ import type { Disk, DiskFile } from './disk.js';
 import { type FileCipher, fileCipher, newCipherHeader, type StorageKey } from './file-cipher.js';
 import { encodeHeader, type FileOwner } from './file-header.js';
 import { encodeFrame, frameChain } from './frame.js';
-import { type EntryRange, LogPlaces } from './log-places.js';
+import { type EntryRange, EntryIndex } from './entry-index.js';
 import { type LogEnd, readLog, type Segment, segmentFile, type VisitBatch } from './log-reader.js';
 import { lowestIndex, type PackedBatch } from './records.js';
 import type { Found } from './wal-content.js';
@@ -36,7 +36,7 @@ export class Wal {
   readonly #segments: Segment[];
   #hardState: HardState;
   #end: LogEnd;
-  readonly #places: LogPlaces;
+  readonly #places: EntryIndex;
 
   constructor(
     disk: Disk,
@@ -46,7 +46,7 @@ export class Wal {
     segments: Segment[],
     hardState: HardState,
     end: LogEnd,
-    places: LogPlaces,
+    places: EntryIndex,
   ) {
     this.#disk = disk;
     this.#dir = dir;
@@ -176,7 +176,7 @@ export function openWal(
 ): { wal: Wal; found: Found } {
   disk.makeDirectory(dir);
   for (const name of disk.list(dir)) if (name.endsWith('.tmp')) disk.remove(join(dir, name));
-  const places = new LogPlaces();
+  const places = new EntryIndex();
   const log = readLog(disk, dir, options, (batch, payload, place) => {
     visit(batch, payload, place);
     places.add(lowestIndex(batch.entries), batch.entries.at(-1)?.index ?? 0, place);

@@ -1,6 +1,6 @@
 /**
  * A container on this node, across its runs, restarts and agent restarts. The user's operations on it are in
- * `ending.ts`, `changes.ts`, `exec-session.ts` and `container-root.ts`.
+ * `stop.ts`, `changes.ts`, `exec-session.ts` and `container-root.ts`.
  */
 import { EnxameError, isEnxameError, type ContainerId, type FaultDomain } from '#libs/model';
 import { readPids } from '../cgroup/cgroup-files.js';
@@ -25,7 +25,7 @@ import { filesOf, type ContainerRecord } from './container-record.js';
 import type { ContainerWorld } from './container-world.js';
 import { EndListeners } from './end-listeners.js';
 import { endLeftRoots } from './held-root.js';
-import { KeptRecord } from './kept-record.js';
+import { StoredRecord } from './stored-record.js';
 import {
   adoptedStatus,
   exitOfFailure,
@@ -46,7 +46,7 @@ import { Turns, Users } from '#libs/concurrency';
 export class Container {
   readonly world: ContainerWorld;
   readonly paths: ContainerPaths;
-  readonly kept: KeptRecord;
+  readonly kept: StoredRecord;
   readonly shim: ShimClient;
   readonly restarts: Restarts;
   readonly pausing: Pausing;
@@ -79,7 +79,7 @@ export class Container {
       faulted: () => this.#readopt.schedule(),
     };
     this.#turns = new Turns((work) => world.faults.contain(domain, work));
-    this.kept = new KeptRecord(world.disk, record);
+    this.kept = new StoredRecord(world.disk, record);
     this.#cgroups = new ContainerCgroups(world, record.config);
     this.#networkHold = new NetworkHold(world.endedNetworks);
     this.restarts = new Restarts(world.clock, this.kept);

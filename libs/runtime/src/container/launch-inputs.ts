@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { errorCode, isMissing } from '../files/errno.js';
 import type { ContainerPaths } from '../plan/container-plan.js';
 import { LayeredRoot } from '../plan/layered-root.js';
-import { linkedSocket } from '../plan/remade-sockets.js';
+import { linkedSocket } from '../plan/recreated-sockets.js';
 import { resolveUser, type ResolvedUser } from '../plan/users.js';
 import type { ContainerConfig } from '../contract.js';
 import { copyUp, withFolderInside } from '../volumes/copy-up.js';

@@ -2,16 +2,16 @@
 import type { ContainerExit, RestartPolicy } from '../contract.js';
 import type { RuntimeClock } from '../options.js';
 import { isWantedAtStart, restartDelayMs } from '../restart/restart-policy.js';
-import type { KeptRecord } from './kept-record.js';
+import type { StoredRecord } from './stored-record.js';
 
 export class Restarts {
   readonly #clock: RuntimeClock;
-  readonly #kept: KeptRecord;
+  readonly #kept: StoredRecord;
   #cancel: (() => void) | undefined;
   /** The delay before the current run. Undefined if the run was started manually. */
   #lastDelayMs: number | undefined;
 
-  constructor(clock: RuntimeClock, kept: KeptRecord) {
+  constructor(clock: RuntimeClock, kept: StoredRecord) {
     this.#clock = clock;
     this.#kept = kept;
   }

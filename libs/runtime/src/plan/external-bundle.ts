@@ -12,7 +12,7 @@ import type {
   LaunchPlan,
 } from '../launcher/launch-plan.js';
 import { optionOf } from '../launcher/mount-flags.js';
-import { mappingsOf, placesFor, type Places } from './external-places.js';
+import { mappingsOf, externalMountsFor, type Places } from './external-mounts.js';
 import { capabilityNames } from '../sandbox/capabilities.js';
 import { allowedDevices, defaultDevices } from '../sandbox/default-sandbox.js';
 import { counts, type SeccompTarget } from '../sandbox/seccomp-compiler.js';
@@ -77,7 +77,7 @@ export function planExternal(
   }
   const maps = find('id-maps');
   const own = plan.operations.filter(({ kind }) => kept.has(kind));
-  const { paths, operations } = placesFor(plan.operations, own, maps);
+  const { paths, operations } = externalMountsFor(plan.operations, own, maps);
   return {
     plan: {
       ...plan,

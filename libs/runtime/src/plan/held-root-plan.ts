@@ -2,7 +2,7 @@
 import type { LaunchOperation, Namespaces } from '../launcher/launch-plan.js';
 import type { ContainerConfig } from '../contract.js';
 import { containerMark } from './container-plan.js';
-import { linkedSocket } from './remade-sockets.js';
+import { linkedSocket } from './recreated-sockets.js';
 import {
   mountOperationOf,
   nameMounts,

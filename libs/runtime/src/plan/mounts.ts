@@ -5,7 +5,7 @@ import type { BindMount, Device, FilesystemMount, LaunchOperation } from '../lau
 import type { MountFlag } from '../launcher/mount-flags.js';
 import type { ContainerConfig, ContainerDevice, ContainerMount } from '../contract.js';
 import { imageFolders, type OverlayFolders } from './image-folders.js';
-import { linkedSocket, planLinkedSocket } from './remade-sockets.js';
+import { linkedSocket, planLinkedSocket } from './recreated-sockets.js';
 import { defaultDevices, defaultMounts, defaultSymlinks } from '../sandbox/default-sandbox.js';
 
 export interface NameFilePaths {

@@ -1,5 +1,5 @@
 /** Checks of the network between nodes. */
-import type { BlockedWay, ClusterFacts } from '../facts.js';
+import type { BlockedPath, ClusterFacts } from '../facts.js';
 import {
   about,
   aboutNode,
@@ -14,7 +14,7 @@ import {
 
 /** One finding for each blocked port, however many nodes it affects. */
 export function blockedPorts({ blocked }: Pick<ClusterFacts, 'blocked'>): Identified[] {
-  const groups = new Map<string, BlockedWay[]>();
+  const groups = new Map<string, BlockedPath[]>();
   for (const way of blocked) {
     const key = `${way.into.name} ${way.port} ${way.how}`;
     groups.set(key, [...(groups.get(key) ?? []), way]);
@@ -27,7 +27,7 @@ export function blockedPorts({ blocked }: Pick<ClusterFacts, 'blocked'>): Identi
   });
 }
 
-function blockedPort({ into, port, how, packetBytes }: BlockedWay, from: string): Found {
+function blockedPort({ into, port, how, packetBytes }: BlockedPath, from: string): Found {
   if (how === 'refused') {
     return problem(
       `Port ${port} on ${into.name} refuses connections from ${from}.`,

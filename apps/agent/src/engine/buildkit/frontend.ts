@@ -39,7 +39,7 @@ import {
 import type { ClientSession, FolderRequest } from './client-sessions.js';
 import { DockerfileFailure } from './dockerfile-failure.js';
 import { receiveFolder, type ReceiveOptions } from './file-packets.js';
-import { KeptContext, keptBytesMin } from './kept-context.js';
+import { ContextCache, keptBytesMin } from './context-cache.js';
 import {
   buildRequestFrom,
   inputScheme,
@@ -394,11 +394,11 @@ class GivenFiles implements BuildContext {
     const { caches, session, signal } = this.#parts;
     if (session.sharedKey === '') return receive();
     const key = JSON.stringify([session.sharedKey, name, followPaths]);
-    const taken: KeptContext[] = [];
+    const taken: ContextCache[] = [];
     try {
       const tree = await receive(async (sizeBytes) => {
         if (sizeBytes < keptBytesMin) return undefined;
-        const kept = await KeptContext.take(caches, key, signal);
+        const kept = await ContextCache.take(caches, key, signal);
         taken.push(kept);
         return (stat) => kept.contentOf(stat);
       });

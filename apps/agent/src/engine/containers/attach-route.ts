@@ -11,7 +11,7 @@ import type { ContainerRouteDependencies } from './dependencies.js';
 import { parseDetachKeys } from './detach-keys.js';
 import { awaitFirstOutput } from './first-output.js';
 import { drained, frameLines } from './log-frames.js';
-import { delayFirstOutput } from './slow-heads.js';
+import { delayFirstOutput } from './delay-first-output.js';
 import { bridge } from './stream-bridge.js';
 import { openWebSocket } from './web-socket.js';
 

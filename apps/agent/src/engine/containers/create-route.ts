@@ -19,7 +19,7 @@ import {
 import { checkedBody } from './request/checked-body.js';
 import type { ContainerCreateDto } from './request/create-body.dto.js';
 import type { TaskPlaces } from '../networks/container-networks.js';
-import type { EnginePlaces } from './request/engine-places.js';
+import type { EnginePlaces } from './request/docker-paths.js';
 import { checkMount } from './request/mount-rules.js';
 import { mountsOf, withTag } from './request/mount-requests.js';
 import { attachmentsOf } from '../networks/attachment-requests.js';

@@ -5,7 +5,7 @@ import type { ClusterAccess } from '../../node/cluster-access.js';
 import type { ContainerNetworks } from '../networks/container-networks.js';
 import type { ExecTable } from './exec-table.js';
 import type { Notify } from '../events/notices.js';
-import type { EnginePlaces } from './request/engine-places.js';
+import type { EnginePlaces } from './request/docker-paths.js';
 import type { NodeDefaults } from './request/node-defaults.js';
 
 /** Dependencies of the container, exec and volume routes of a node. */

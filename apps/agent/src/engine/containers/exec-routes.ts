@@ -8,7 +8,7 @@ import { parseDetachKeys } from './detach-keys.js';
 import type { ExecEntry } from './exec-table.js';
 import { ExecCreateDto, ExecStartDto } from './exec.dto.js';
 import { sizeOf } from './lifecycle-routes.js';
-import { delayFirstOutput } from './slow-heads.js';
+import { delayFirstOutput } from './delay-first-output.js';
 import { bridge } from './stream-bridge.js';
 
 export function execRoutes(deps: ContainerRouteDependencies): Route[] {

@@ -31,7 +31,7 @@ import type { NodeCounts, NodeStatus } from '../../node/node-status.js';
 import { productName, productVersion } from '#libs/configuration';
 import { systemRoutes } from '../system/system-routes.js';
 import { ClusterForward, isClusterPath, isElsewhere, type LocalContainers } from './cluster-forward.js';
-import { notThereYetRoutes } from './not-there-yet.js';
+import { unsupportedRoutes } from './unsupported-routes.js';
 import {
   callerOf,
   isManagerApi,
@@ -271,7 +271,7 @@ function createEngine(options: FrontDoorOptions, forward: ClusterForward): Route
     ...eventRoutes({ config, telemetry: options.telemetry, hasManager, nowMs: () => options.nowMs() }),
     ...options.networkRoutes(forward),
     ...swarmRoutes(options.swarm, forward),
-    ...notThereYetRoutes,
+    ...unsupportedRoutes,
   ];
 }
 

@@ -36,7 +36,7 @@ import {
   withDefaultRoutes,
   type AttachRequest,
 } from './container-interfaces.js';
-import { unlessEnded } from './ended-users.js';
+import { unlessEnded } from './exited-containers.js';
 import { ContainerPorts } from './container-ports.js';
 import type { NetworkMaker } from './network-maker.js';
 import { unresolvedInterface, requestOfUnresolved } from './unresolved-networks.js';

@@ -2,7 +2,7 @@
  * Allocates host ports to standalone containers. A container's ports are stored in its record. This class reserves them
  * only from when they are chosen until the record is written.
  */
-import { Turns, unhurried } from '#libs/concurrency';
+import { Turns, inTimeSlices } from '#libs/concurrency';
 import type { ContainerId, ContainerInterface } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import type { ContainerConfig, ContainerNetwork, ContainerPort } from '#libs/runtime';
@@ -176,7 +176,7 @@ export class ContainerPorts {
       if (!isTaken) free.add(placeOf(port) + port.protocol);
       return isTaken;
     });
-    const ports = await unhurried(steps);
+    const ports = await inTimeSlices(steps);
     refuseUnreachable(ports, interfaces);
     this.#chosen.set(id, ports);
     if (free.size === 0) return { ports, chosen: [] };

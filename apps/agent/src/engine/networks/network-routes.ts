@@ -16,7 +16,7 @@ import type { ClusterAccess } from '../../node/cluster-access.js';
 import type { ClusterForward } from '../front-door/cluster-forward.js';
 import { defaultNetworkName } from './container-interfaces.js';
 import type { ContainerNetworks } from './container-networks.js';
-import { withoutEnded } from './ended-users.js';
+import { withoutEnded } from './exited-containers.js';
 import { driverOf, type LocalNetworkRecord, type LocalNetworks } from './local-networks.js';
 import { isLocalRequest, isPluginDriver, LocalNetworkCreateDto } from './network-create.dto.js';
 import { predefinedNetwork, predefinedNetworkIds } from './network-ids.js';

@@ -9,7 +9,7 @@ import {
   type Repository,
 } from '#libs/restic';
 import type { LocalVolume } from '#libs/runtime';
-import { isShared, planSuccession, type Succession } from './succession.js';
+import { isShared, chooseLineToWrite, type Succession } from './choose-line.js';
 
 type Job = BackupJob<unknown>;
 type Wanted = Omit<Job['volumes'][number], 'repository'> & { repository: Repository; volume: LocalVolume };
@@ -53,7 +53,7 @@ export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Pr
   const { writer = unnamedWriter } = job;
   const snapshots = await repository.snapshots();
   const situation = { ...wanted, backups: backupsIn(snapshots), writer, nowMs };
-  const { place, objection, notice } = planSuccession(situation);
+  const { place, objection, notice } = chooseLineToWrite(situation);
   if (objection !== undefined && !job.isManual) throw new EnxameError('failed-precondition', objection);
   if (snapshots.length === 0) await repository.ensure();
   const hasBrokenLock = await clearLocks(repository, isShared(situation), mayBeLocked);

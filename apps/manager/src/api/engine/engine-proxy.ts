@@ -2,7 +2,7 @@
  * Proxies engine requests for a container to the engine port of its node, including hijacked connections. This makes
  * `docker exec` and `docker logs` work from any manager on any container in the cluster.
  */
-import { unhurried } from '#libs/concurrency';
+import { inTimeSlices } from '#libs/concurrency';
 import { proxyTo, readJson, taskName, type Exchange } from '#libs/docker-api';
 import { EnxameError, type ClusterStore, type ClusterView, type NodeId, type Task } from '#libs/model';
 import type { EngineClient } from './engine-client.js';
@@ -105,7 +105,7 @@ export async function findContainer(
   const found =
     named !== undefined && taskName(view, named) === reference
       ? [named]
-      : await unhurried(tasksOfContainer(view, reference));
+      : await inTimeSlices(tasksOfContainer(view, reference));
   const [first] = found;
   if (first?.nodeId === undefined || first.status.container === undefined) {
     throw new EnxameError('not-found', `No such container: ${reference}`);

@@ -2,7 +2,7 @@
  * Paged lists under `/enxame/v1/`. The cursor is an ID, so no item is repeated or skipped when objects are added or
  * removed between pages.
  */
-import { unhurried } from '#libs/concurrency';
+import { inTimeSlices } from '#libs/concurrency';
 import { labelsMatch } from '#libs/docker-api';
 import { Field } from './field.js';
 
@@ -67,5 +67,5 @@ export function pageOf<Row extends { id: string }, Item>(
     }
     return { items };
   }
-  return unhurried(scan());
+  return inTimeSlices(scan());
 }

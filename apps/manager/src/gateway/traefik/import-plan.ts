@@ -20,7 +20,7 @@ import type { ConfigFile } from './option-formats.js';
 import { findTraefik, mountedFiles, readSources, traefikServices } from './traefik-sources.js';
 import type { TraefikImportDto } from './traefik.dto.js';
 import { uncheckedLabels } from './unchecked-labels.js';
-import { reachRisks, reachWarnings } from './wider-reach.js';
+import { exposureRisks, exposureWarnings } from './exposure.js';
 
 const specsIn = (view: ClusterView) => Array.from(view.services.all(), ({ spec }) => spec);
 
@@ -55,7 +55,7 @@ export function planImport(
     );
   return {
     config: spec || given.length > 0 ? { ...config, isEdited: given.length > 0 } : undefined,
-    warnings: [...messages, ...(spec ? reachWarnings(spec) : []), ...leftBehind(config, sources)],
+    warnings: [...messages, ...(spec ? exposureWarnings(spec) : []), ...leftBehind(config, sources)],
   };
 }
 
@@ -83,7 +83,7 @@ function read(view: ClusterView, spec: ServiceSpec | undefined, given: readonly 
   const bypassed = [config, withOpenedPorts(imported)].flatMap((each) =>
     bypassedRouters(specs, each, sources),
   );
-  const risks = [...sources.unread, ...bypassed, ...reachRisks(specs, imported)];
+  const risks = [...sources.unread, ...bypassed, ...exposureRisks(specs, imported)];
   return { sources, config, risks: [...new Map(risks.map((risk) => [risk.message, risk])).values()] };
 }
 

@@ -9,7 +9,7 @@ import { bypassedRouters } from './lost-guards.js';
 import { moveReport } from './move-report.js';
 import { optionsOfFile, optionsOfFlags } from './option-formats.js';
 import { findTraefik, readSources } from './traefik-sources.js';
-import { reachRisks, reachWarnings } from './wider-reach.js';
+import { exposureRisks, exposureWarnings } from './exposure.js';
 
 type Texts = Record<string, string>;
 
@@ -231,7 +231,7 @@ describe('moving from Traefik', () => {
     const EndpointSpec = { Ports: [{ TargetPort: 443, PublishedPort: 443, PublishMode: 'host' as const }] };
     const spec = traefik({ Args: ports }, { EndpointSpec });
     const risks = (other: ServiceSpec, config: TraefikConfig = read(spec)) =>
-      reachRisks([spec, other], config)
+      exposureRisks([spec, other], config)
         .map(({ message }) => message)
         .join();
     const on = (names: string) => ({
@@ -245,9 +245,9 @@ describe('moving from Traefik', () => {
     for (const harmless of [traefik({}, { Name: 'inner' }), on('TLS,web'), on('office')])
       expect(risks(harmless)).to.equal('');
     const TaskTemplate = { Placement: { Constraints: ['node.labels.zone==office'] } };
-    expect(reachWarnings({ ...spec, TaskTemplate }).join()).to.include('enxame.gateway=true');
-    expect(reachWarnings(traefik({})).join()).to.include('tunnel');
-    expect(reachWarnings(spec)).to.deep.equal([]);
+    expect(exposureWarnings({ ...spec, TaskTemplate }).join()).to.include('enxame.gateway=true');
+    expect(exposureWarnings(traefik({})).join()).to.include('tunnel');
+    expect(exposureWarnings(spec)).to.deep.equal([]);
   });
 
   it("reports the routers as they are without Traefik's service, and keeps its catch-all redirect", () => {

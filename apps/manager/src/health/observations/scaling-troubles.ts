@@ -1,6 +1,6 @@
 /** Finds autoscalers that are at their limit or cannot read their metric. Pure. */
 import {
-  remembered,
+  memoized,
   scaleRangeOf,
   serviceLabels,
   type ClusterView,
@@ -14,7 +14,7 @@ import { aboutService, problem, type Found, type Identified } from '#libs/status
 /** Load comes in bursts, so a problem must last this long to be reported, and be gone this long to be cleared. */
 const steadyMs = 25_000;
 
-const autoscaled = remembered((services: ClusterView['services']) =>
+const autoscaled = memoized((services: ClusterView['services']) =>
   [...services.all()].filter(({ spec }) => scaleRangeOf(spec) !== undefined),
 );
 

@@ -15,7 +15,7 @@ import { requirePermission } from '../../api/routing/decorators.js';
 import { requireInScope } from '../../api/routing/index.js';
 import { ignoredTraefikWarnings, routeWarnings } from '../../gateway/route-warnings.js';
 import { NetworkCreateDto } from '../../networks/network-create.dto.js';
-import { admitNetwork } from '../../networks/network-rules.js';
+import { checkedNetworkSpec } from '../../networks/network-rules.js';
 import { checkFit } from '../../placement/check-fit.js';
 import type { FitDto } from '../../placement/fit.dto.js';
 import { checkPayloadName, type PayloadNoun } from '../../secrets-and-configs/payload-rules.js';
@@ -100,7 +100,7 @@ class ClusterCopy {
   createNetwork(body: object): void {
     const { view, access, newId } = this.context;
     this.#requireDeployer('POST /networks/create');
-    const spec = admitNetwork(view, access, documentOf(NetworkCreateDto, body) as NetworkCreateDto);
+    const spec = checkedNetworkSpec(view, access, documentOf(NetworkCreateDto, body) as NetworkCreateDto);
     this.#apply([{ op: 'put', table: 'networks', object: { id: newId<NetworkId>(), spec, blocks: {} } }]);
   }
 

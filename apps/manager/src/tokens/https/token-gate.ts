@@ -36,7 +36,7 @@ export class TokenGate {
   }
 
   /** Authenticates the request, and registers it with the audit log. */
-  async admit(exchange: Exchange): Promise<{ token: Readonly<Token>; access: Access }> {
+  async authenticate(exchange: Exchange): Promise<{ token: Readonly<Token>; access: Access }> {
     const { request } = exchange;
     const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:/, '');
     const token = await this.authenticator.authenticate(exchange, address);
@@ -49,7 +49,7 @@ export class TokenGate {
   }
 
   async answerApi(exchange: Exchange): Promise<void> {
-    const { access } = await this.admit(exchange);
+    const { access } = await this.authenticate(exchange);
     // If the client has already disconnected, its change would be made without an audit entry.
     if (exchange.signal.aborted) return;
     await (access.role === 'admin'

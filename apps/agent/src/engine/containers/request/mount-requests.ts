@@ -6,7 +6,7 @@ import { refuseOldCopy } from '../../volumes/old-copy.js';
 import { createHash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import type { HostConfigDto, MountDto } from './create-body.dto.js';
-import { placeOf, type EnginePlaces } from './engine-places.js';
+import { placeOf, type EnginePlaces } from './docker-paths.js';
 import { propagations, wrongTarget } from './mount-rules.js';
 import { named } from './namespaces.js';
 import { tmpfsOf } from './tmpfs-options.js';

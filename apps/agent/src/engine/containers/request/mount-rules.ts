@@ -3,7 +3,7 @@ import { EnxameError } from '#libs/model';
 import { statSync } from 'node:fs';
 import { posix } from 'node:path';
 import type { MountDto } from './create-body.dto.js';
-import { placeOf, type EnginePlaces } from './engine-places.js';
+import { placeOf, type EnginePlaces } from './docker-paths.js';
 
 export const propagations: ReadonlySet<string> = new Set([
   'private',

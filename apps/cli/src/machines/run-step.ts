@@ -1,0 +1,226 @@
+/** Runs one step of a plan, either in a shell on the machine or through a manager's API. */
+import type { DockerNode, Operations } from '#libs/api-client';
+import type { TrafficEncryption } from '#libs/model';
+import { disconnect } from '../ssh.js';
+import { UserError, readFileOf } from '../user-error.js';
+import { waitFor } from '../dev/engine-client.js';
+import { whenAptIsFree } from './apt-lock.js';
+import { clusterPorts, packageFolder } from './machine-facts.js';
+import { callNode, sshArgumentsOf, type Machine } from './machine.js';
+import type { Step } from './step.js';
+
+export interface Reach {
+  machine(host: string): Machine;
+  /** A manager that stays in the cluster. */
+  manager(): Machine;
+}
+
+const drainWaitMs = 120_000;
+const roleWaitMs = 60_000;
+/** The file that lists the ports opened by `enxame up`, so that they can be closed again. */
+const openedPorts = '/etc/enxame/opened-ports';
+
+/**
+ * A script that waits until the node responds. With Enxame packages before 0.7.0, needrestart may restart the node's
+ * service after apt has run.
+ */
+export const awaitingNode = (seconds: number): string => `deadline=$(($(date +%s) + ${seconds}))
+until error=$(enxame engine GET /_ping 2>&1 > /dev/null); do
+  [ "$(date +%s)" -lt "$deadline" ] || { echo "$error" >&2; exit 1; }
+  sleep 1
+done`;
+
+/**
+ * The script's argument is a version whose package is already on the machine; without one, it reads the package from its
+ * input. The last two packages are kept for rollbacks.
+ */
+const installation = `set -e
+folder=${packageFolder}
+mkdir -p "$folder"
+if [ -z "$1" ]; then
+  trap 'rm -f "$folder/coming"' EXIT
+  cat > "$folder/coming"
+  file=$folder/$(dpkg-deb -W --showformat='\${Package}_\${Version}_\${Architecture}.deb' "$folder/coming")
+  mv "$folder/coming" "$file"
+else
+  file=$(ls "$folder/enxame_$1_"*.deb)
+  touch "$file"
+fi
+log=$(mktemp)
+trap 'rm -f "$log"' EXIT
+export DEBIAN_FRONTEND=noninteractive
+# An earlier installation may have been interrupted.
+dpkg --configure -a > /dev/null
+install() { apt-get install -qq -y --allow-downgrades --reinstall -o DPkg::Lock::Timeout=120 "$file" < /dev/null; }
+install > "$log" 2>&1 || { apt-get -qq update && install; } > "$log" 2>&1 || { tail -n 20 "$log" >&2; exit 1; }
+echo "$(enxame --version) $(sha256sum "$file" | cut -d' ' -f1)" > "$folder/installed"
+ls -t "$folder"/*.deb | tail -n +3 | xargs -r rm -f
+${awaitingNode(120)}`;
+
+const addingUser = 'PATH=$PATH:/usr/sbin:/sbin; usermod -aG docker -- "$1"';
+
+const opening = `set -e
+kind=$1; shift
+mkdir -p /etc/enxame
+for port; do
+  if [ "$kind" = ufw ]; then ufw allow "$port" comment enxame > /dev/null
+  else firewall-cmd -q --permanent --add-port="$port"; firewall-cmd -q --add-port="$port"; fi
+  echo "$kind $port" >> ${openedPorts}
+done`;
+
+const closing = `[ -e ${openedPorts} ] || exit 0
+while read -r kind port; do
+  if [ "$kind" = ufw ]; then ufw delete allow "$port" > /dev/null
+  else firewall-cmd -q --permanent --remove-port="$port"; firewall-cmd -q --remove-port="$port"; fi
+done < ${openedPorts}
+rm ${openedPorts}
+rmdir /etc/enxame 2> /dev/null || true`;
+
+const removal = `set -e
+export DEBIAN_FRONTEND=noninteractive
+apt-get "$1" -qq -y -o DPkg::Lock::Timeout=120 enxame < /dev/null > /dev/null`;
+
+interface Task {
+  Status: { State: string };
+}
+
+export async function runPlanStep(step: Step, reach: Reach): Promise<void> {
+  switch (step.do) {
+    case 'install': {
+      const machine = reach.machine(step.host);
+      const [version, content] = step.file === undefined ? [step.version, ''] : ['', readFileOf(step.file)];
+      return whenAptIsFree(machine, () => machine.run(installation, [version], content));
+    }
+    case 'open-ports':
+      await reach.machine(step.host).run(opening, [step.firewall, ...step.ports]);
+      return;
+    case 'add-user':
+      await reach.machine(step.host).run(addingUser, [step.user]);
+      return disconnect(sshArgumentsOf(step.host));
+    case 'begin': {
+      const pool = step.addressPool === undefined ? {} : { DefaultAddrPool: [step.addressPool] };
+      const { encryption: DataPath } = step;
+      const spec = DataPath === undefined ? {} : { Spec: { EncryptionConfig: { DataPath } } };
+      return enterSwarm(reach.machine(step.host), 'init', { SubnetSize: 24, ...pool, ...spec });
+    }
+    case 'join':
+      return join(reach.machine(step.host), reach.manager(), step.as);
+    case 'encrypt':
+      return encrypt(reach.manager(), step.encryption);
+    case 'promote':
+      await changeNode(reach.manager(), step.nodeId, { Role: 'manager' });
+      return untilNode(reach.manager(), step.nodeId, 'the promotion', ({ ManagerStatus }) =>
+        Boolean(ManagerStatus),
+      );
+    case 'demote':
+      await changeNode(reach.manager(), step.nodeId, { Role: 'worker' });
+      return untilNode(reach.manager(), step.nodeId, 'the demotion', ({ ManagerStatus }) => !ManagerStatus);
+    case 'drain':
+      await changeNode(reach.manager(), step.nodeId, { Availability: 'drain' });
+      await untilEmpty(reach.manager(), step.nodeId);
+      return untilHandedOver(reach.manager(), step.nodeId);
+    case 'leave':
+      await callNode(reach.machine(step.host), 'POST', '/swarm/leave?force=1');
+      return;
+    case 'forget':
+      await callNode(reach.manager(), 'DELETE', `/nodes/${step.nodeId}?force=1`);
+      return;
+    case 'close-ports':
+      await reach.machine(step.host).run(closing);
+      return;
+    case 'uninstall': {
+      const machine = reach.machine(step.host);
+      await whenAptIsFree(machine, () => machine.run(removal, [step.withState ? 'purge' : 'remove']));
+    }
+  }
+}
+
+/** The API request returns after 20 seconds while the node keeps trying, and a busy machine needs longer. */
+async function enterSwarm(machine: Machine, how: 'init' | 'join', body: object): Promise<void> {
+  const state = async (): Promise<string> =>
+    (await callNode<{ Swarm: { LocalNodeState: string } }>(machine, 'GET', '/info')).Swarm.LocalNodeState;
+  const wasAlone = (await state()) === 'inactive';
+  try {
+    await callNode(machine, 'POST', `/swarm/${how}`, body);
+  } catch (error) {
+    if (!wasAlone) throw error;
+    const settled = await waitFor('the node to join', roleWaitMs, async () => {
+      const current = await state();
+      return current === 'pending' ? undefined : current;
+    }).catch(() => undefined);
+    if (settled !== 'active') throw error;
+  }
+}
+
+async function join(machine: Machine, manager: Machine, role: 'manager' | 'worker'): Promise<void> {
+  const { JoinTokens } = await callNode<{ JoinTokens: { Manager: string; Worker: string } }>(
+    manager,
+    'GET',
+    '/swarm',
+  );
+  const { Swarm } = await callNode<{ Swarm: { NodeAddr: string; RemoteManagers: { Addr: string }[] } }>(
+    manager,
+    'GET',
+    '/info',
+  );
+  const isOther = (address: string): number => Number(!address.startsWith(`${Swarm.NodeAddr}:`));
+  // Where traffic is encrypted, the other managers' ports may be closed to non-members.
+  const RemoteAddrs = Swarm.RemoteManagers.map(({ Addr }) => Addr).sort((a, b) => isOther(a) - isOther(b));
+  const JoinToken = role === 'manager' ? JoinTokens.Manager : JoinTokens.Worker;
+  try {
+    await enterSwarm(machine, 'join', { RemoteAddrs, JoinToken });
+  } catch (error) {
+    if (!(error instanceof UserError)) throw error;
+    const ports =
+      `Check that ${clusterPorts.join(', ')} are open between all machines, including in your provider's firewall. ` +
+      `If all traffic is encrypted, open only 2378/udp on every machine, and 2377/tcp on ${Swarm.NodeAddr} so that machines can join`;
+    throw new UserError(`${error.message}\n${ports}.`, { cause: error });
+  }
+}
+
+async function encrypt(manager: Machine, DataPath: TrafficEncryption): Promise<void> {
+  const { Version } = await callNode<{ Version: { Index: number } }>(manager, 'GET', '/swarm');
+  await callNode(manager, 'POST', `/swarm/update?version=${Version.Index}`, {
+    EncryptionConfig: { DataPath },
+  });
+}
+
+async function changeNode(manager: Machine, id: string, fields: object): Promise<void> {
+  const { Spec, Version } = await callNode<DockerNode>(manager, 'GET', `/nodes/${id}`);
+  await callNode(manager, 'POST', `/nodes/${id}/update?version=${Version.Index}`, { ...Spec, ...fields });
+}
+
+async function untilNode(
+  manager: Machine,
+  id: string,
+  what: string,
+  isSo: (node: DockerNode) => boolean,
+): Promise<void> {
+  await waitFor(what, roleWaitMs, async () =>
+    isSo(await callNode<DockerNode>(manager, 'GET', `/nodes/${id}`)) ? true : undefined,
+  );
+}
+
+/** The last changes of a volume go to its standby after the tasks have stopped, and would be lost if the node left now. */
+async function untilHandedOver(manager: Machine, nodeId: string): Promise<void> {
+  type List = Operations['listVolumeStandbys']['response'];
+  const list = (): Promise<List> => callNode(manager, 'GET', '/enxame/v1/volume-standbys');
+  // Managers before 0.7.0 do not have the route.
+  if (!(await list().catch(() => undefined))?.standbys.length) return;
+  const { Description } = await callNode<DockerNode>(manager, 'GET', `/nodes/${nodeId}`);
+  await waitFor("the standbys to take over the node's volumes", drainWaitMs, async () =>
+    (await list()).standbys.some(
+      ({ home, node, condition }) => home === Description.Hostname && node && condition !== 'needed',
+    )
+      ? undefined
+      : true,
+  );
+}
+
+async function untilEmpty(manager: Machine, nodeId: string): Promise<void> {
+  const filters = encodeURIComponent(JSON.stringify({ node: [nodeId] }));
+  await waitFor("the node's tasks to stop", drainWaitMs, async () => {
+    const tasks = await callNode<Task[]>(manager, 'GET', `/tasks?filters=${filters}`);
+    return tasks.some(({ Status }) => Status.State === 'running') ? undefined : true;
+  });
+}

@@ -1,0 +1,19 @@
+/** True for a task's intermediate state changes, which require no decision. They are half of all events. */
+import { compareTaskStates, hasVolumeNews, type AppliedChange, type StoreEvent } from '#libs/model';
+
+export function needsNoDecision(change: AppliedChange): boolean {
+  if (change.table !== 'tasks') return false;
+  const { before, after } = change;
+  if (before === undefined || after === undefined) return false;
+  if (before.desiredState !== after.desiredState || before.nodeId !== after.nodeId) return false;
+  if (before.runningAtMs !== after.runningAtMs || before.status.upMs !== after.status.upMs) return false;
+  if (hasVolumeNews(before.status, after.status)) return false;
+  const { state } = after.status;
+  if (compareTaskStates(before.status.state, state) === 0) return true;
+  return state === 'accepted' || state === 'preparing' || state === 'starting';
+}
+
+/** True if the event may give the leader's loops something to do. */
+export function concernsLoops(event: StoreEvent): boolean {
+  return event.changes.some((change) => !needsNoDecision(change));
+}
