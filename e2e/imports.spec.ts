@@ -71,6 +71,38 @@ const agentFolders = [
   '',
 ];
 
+/** The manager's subjects. Each may import only those listed before it. The last entry covers the files beside them. */
+const managerSubjects = [
+  'timing/',
+  'cluster/',
+  'api/',
+  'objects/',
+  'traffic/',
+  'access/',
+  'inspection/',
+  'scheduling/',
+  'data/',
+  'releases/',
+  'problems/',
+  '',
+];
+
+/** The imports that may point to a later subject of the manager. */
+const upwardImports: readonly (readonly [importer: RegExp, imported: RegExp])[] = [
+  // A table only declares stored data, which any feature may read.
+  [/./, /-tables?\.js$/],
+  // Admission applies the rules of every feature, and automatic rollbacks are admitted too.
+  [/\/services\/(admission\/|service-writer)/, /./],
+  [/\/leader\/loops\.ts$/, /\/service-changes\.js$/],
+  // A module registers its checks, and a deployment describes itself as an event.
+  [/\.module\.ts$/, /\/health\/(health\.module|problem-watch)\.js$/],
+  [/\/describe-deployment\.ts$/, /\/event-record\.js$/],
+  // These two list all features: the types of what can be injected, and the routes.
+  [/\/api\/(edge\/providers|openapi\/main)\.ts$/, /./],
+  [/\/check-fit\.ts$/, /\/node-refusals\.js$/],
+  [/\/unchecked-labels\.ts$/, /\/ownership\.js$/],
+];
+
 const outside = /^(node:)?(fs|net|http|https|dgram|os|child_process|timers)(\/promises)?$/;
 /** Matches tests and test support code. */
 const forTests = /\.spec\.ts$|\/testing\/|\/src\/testing\.ts$/;
@@ -91,6 +123,15 @@ function agentLayerOf(path: string): number {
   return agentFolders.findIndex((folder) => path.startsWith(`apps/agent/src/${folder}`));
 }
 
+function pointsUpInManager(file: string, target: string): boolean {
+  const layerOf = (path: string): number =>
+    managerSubjects.findIndex((subject) => path.startsWith(`apps/manager/src/${subject}`));
+  const isAllowed = upwardImports.some(
+    ([importer, imported]) => importer.test(file) && imported.test(target),
+  );
+  return layerOf(target) > layerOf(file) && !isAllowed;
+}
+
 /** Returns the reason why the file may not import this module. Undefined if the import is allowed. */
 function refusal(file: string, imported: string): string | undefined {
   const [top, name] = file.split('/');
@@ -103,6 +144,7 @@ function refusal(file: string, imported: string): string | undefined {
   if (forTests.test(file)) return undefined;
   if (top === 'apps') {
     if (agentLayerOf(target) > agentLayerOf(file)) return "the agent's folders import only those before them";
+    if (pointsUpInManager(file, target)) return "the manager's subjects import only those before them";
     return target === '#libs/sim' || target.endsWith('/testing') ? 'this is for tests' : undefined;
   }
   const { libraries = [], isPure = false } = ruleOf(file);
@@ -146,6 +188,16 @@ describe('imports', () => {
     expect(found).to.deep.equal([]);
   });
 
+  it("go between the manager's subjects that ARCHITECTURE.md lists", () => {
+    const found = files.flatMap((file) => /^apps\/manager\/src\/([^/]+\/)/.exec(file)?.[1] ?? []);
+    const section = /### The manager[^]*### The agent/.exec(
+      readFileSync(join(root, 'ARCHITECTURE.md'), 'utf8'),
+    );
+    const described = [...(section?.[0] ?? '').matchAll(/^\| `([^`]+)`/gm)].map(([, name]) => name);
+    expect([...new Set(found)]).to.deep.equal(described);
+    expect(managerSubjects).to.have.members([...described, '']);
+  });
+
   it('leave outgoing HTTP requests to libs/http', () => {
     const client =
       /import (\{[^}]*\b(request|get)\b[^}]*\}|\* as \w+|\w+) from '(node:)?https?'|'undici'|(?<![\w.#]|async )fetch\(/;
@@ -187,6 +239,8 @@ describe('imports', () => {
       ['apps/agent/src/engine/events/x.ts', '../containers/index.js'],
       ['apps/agent/src/session/x.ts', '../swarm/swarm.js'],
       ['apps/agent/src/tasks/x.ts', '../new-folder/x.js'],
+      ['apps/manager/src/cluster/sessions/x.ts', '../../data/volumes/x.js'],
+      ['apps/manager/src/api/x.ts', '../app.module.js'],
     ];
     for (const [file, imported] of refused) expect(refusal(file, imported), file).to.be.a('string');
     expect(refusal('libs/network/src/x.ts', '#libs/balancer')).to.equal(undefined);

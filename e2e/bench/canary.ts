@@ -1,5 +1,5 @@
 /** `npm run bench -- canary`: how fast canary rollouts catch bad versions, and whether they leave good ones alone, on three nodes. */
-import { runCanary } from '../../apps/manager/src/leader/testing/canary-trial.js';
+import { runCanary } from '../../apps/manager/src/cluster/leader/testing/canary-trial.js';
 import { CanaryService } from '../harness/canary-rollouts.js';
 import { TestCluster } from '../harness/cluster.js';
 import { machineLoad, spread, summarize } from './figures.js';

@@ -16,10 +16,10 @@ import {
   type Task,
 } from '#libs/model';
 import { applyChanges, encodeChanges, type StoreState } from '#libs/store';
-import { Agenda } from '../../apps/manager/src/leader/agenda.js';
-import { leaderLoops } from '../../apps/manager/src/leader/loops.js';
-import { planPass } from '../../apps/manager/src/leader/pass.js';
-import { emptyCluster } from '../../apps/manager/src/leader/testing/empty-cluster.js';
+import { Agenda } from '../../apps/manager/src/cluster/leader/agenda.js';
+import { leaderLoops } from '../../apps/manager/src/cluster/leader/loops.js';
+import { planPass } from '../../apps/manager/src/cluster/leader/pass.js';
+import { emptyCluster } from '../../apps/manager/src/cluster/leader/testing/empty-cluster.js';
 import { summarize } from './figures.js';
 import { measureStored } from './stored.js';
 

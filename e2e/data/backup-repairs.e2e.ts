@@ -37,12 +37,15 @@ import {
   checkRepository,
   dueRepository,
   RepositoryCheckLoop,
-} from '../../apps/manager/src/backup/repository-checks.js';
-import { repositoryFindings, repositoryRecordOf } from '../../apps/manager/src/backup/repository-records.js';
-import { repositoryAccess } from '../../apps/manager/src/backup/target-table.js';
-import { NodeJobs } from '../../apps/manager/src/volume-backups/node-jobs.js';
-import type { BackupOperation } from '../../apps/manager/src/volume-backups/tables.js';
-import type { NodeVolumes } from '../../apps/manager/src/volumes/node-volumes.js';
+} from '../../apps/manager/src/data/backup/repository-checks.js';
+import {
+  repositoryFindings,
+  repositoryRecordOf,
+} from '../../apps/manager/src/data/backup/repository-records.js';
+import { repositoryAccess } from '../../apps/manager/src/data/backup/target-table.js';
+import { NodeJobs } from '../../apps/manager/src/data/volume-backups/node-jobs.js';
+import type { BackupOperation } from '../../apps/manager/src/data/volume-backups/tables.js';
+import type { NodeVolumes } from '../../apps/manager/src/data/volumes/node-volumes.js';
 import { makeLoopDisk } from '../../libs/images/src/testing/loop-disk.js';
 import { restrictS3, s3Policies, startS3 } from '../harness/backup-targets.js';
 import { eventually } from '../harness/cluster.js';

@@ -15,8 +15,8 @@ import {
   collapseLimitOf,
   knownBackup,
   referenceOf,
-} from '../../apps/manager/src/volume-backups/doubts.js';
-import { faultsOf, stopsRetention } from '../../apps/manager/src/volume-backups/protection.js';
+} from '../../apps/manager/src/data/volume-backups/doubts.js';
+import { faultsOf, stopsRetention } from '../../apps/manager/src/data/volume-backups/protection.js';
 
 /** The state of one cluster. */
 export interface Member {

@@ -14,14 +14,14 @@ import { planLoss, type Loss } from '../../apps/cli/src/cluster/lost-machines.js
 import { planOlderState } from '../../apps/cli/src/cluster/older-state.js';
 import { planRehearsal } from '../../apps/cli/src/cluster/rehearsal.js';
 import { judgeServices } from '../../apps/cli/src/cluster/restore-data.js';
-import { mutedUntilMs } from '../../apps/manager/src/alerts/alert-tables.js';
-import { dueAtMs, fingerprintOf } from '../../apps/manager/src/backup/state-schedule.js';
-import { Stage } from '../../apps/manager/src/deployments/testing/stage.js';
-import { World } from '../../apps/manager/src/leader/testing/world.js';
-import { itemsOfTask } from '../../apps/manager/src/sessions/assignment-items.js';
-import { StandbyWorld } from '../../apps/manager/src/standbys/testing/standby-world.js';
-import { tokenTable } from '../../apps/manager/src/tokens/token-table.js';
-import { planForgetting } from '../../apps/manager/src/volumes/home-changes.js';
+import { mutedUntilMs } from '../../apps/manager/src/problems/alerts/alert-tables.js';
+import { dueAtMs, fingerprintOf } from '../../apps/manager/src/data/backup/state-schedule.js';
+import { Stage } from '../../apps/manager/src/releases/deployments/testing/stage.js';
+import { World } from '../../apps/manager/src/cluster/leader/testing/world.js';
+import { itemsOfTask } from '../../apps/manager/src/cluster/sessions/assignment-items.js';
+import { StandbyWorld } from '../../apps/manager/src/data/standbys/testing/standby-world.js';
+import { tokenTable } from '../../apps/manager/src/access/tokens/token-table.js';
+import { planForgetting } from '../../apps/manager/src/data/volumes/home-changes.js';
 
 const hourMs = 3_600_000;
 const pinned = { Labels: { 'enxame.volumes': 'pinned' } };

@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
-import { TestDnsServer } from '../../apps/manager/src/certificates/testing/dns-server.js';
+import { TestDnsServer } from '../../apps/manager/src/traffic/certificates/testing/dns-server.js';
 import { enxameMain, eventually, run, TestCluster, type CommandResult } from '../harness/cluster.js';
 import { Pebble } from '../harness/pebble.js';
 

@@ -21,8 +21,9 @@ const elsewhere: Record<string, string> = {
   'apps/cli/src/cluster/restore-from.ts': 'the progress of a restore, which only that command reads',
   'apps/cli/src/dev/cluster-index.ts': 'local clusters for development',
   'apps/cli/src/dev/supervisor.ts': 'local clusters for development',
-  'apps/manager/src/alerts/quorum-alarm.ts': 'which quorum alerts were sent; a missing file counts as none',
-  'apps/manager/src/backup/restore-isolation.ts': 'what a restored manager would find out again',
+  'apps/manager/src/problems/alerts/quorum-alarm.ts':
+    'which quorum alerts were sent; a missing file counts as none',
+  'apps/manager/src/data/backup/restore-isolation.ts': 'what a restored manager would find out again',
   'libs/network/src/kernel/encrypted-links.ts': 'keys that the other nodes learn with the next session',
   'libs/network/src/kernel/local-network.ts': 'a subnet that any other can stand for',
 };

@@ -39,8 +39,8 @@ import { LogPositions } from '../../apps/agent/src/log-drivers/log-positions.js'
 import { JournalFile } from '../../apps/cli/src/migration/journal.js';
 import { readSwarmState, writeSwarmState } from '../../apps/agent/src/swarm/swarm-file.js';
 import { TaskRecords } from '../../apps/agent/src/tasks/task-records.js';
-import { GroupPeers } from '../../apps/manager/src/group/group-peers.js';
-import { readOrMakeRaftId } from '../../apps/manager/src/raft-id.js';
+import { GroupPeers } from '../../apps/manager/src/cluster/group/group-peers.js';
+import { readOrMakeRaftId } from '../../apps/manager/src/cluster/raft-id.js';
 import { ImageRecords, type Names } from '../../libs/images/src/store/image-records.js';
 import { SavedProgram } from '../../libs/network/src/kernel/saved-program.js';
 import { ContainerDisk } from '../../libs/runtime/src/container/container-record.js';
@@ -91,7 +91,7 @@ export const writers: Record<string, WriterKind> = {
   },
   'its keys and certificate': { source: 'libs/pki/src/identity-files.ts', open: keysOf },
   'its name among the managers': {
-    source: 'apps/manager/src/raft-id.ts',
+    source: 'apps/manager/src/cluster/raft-id.ts',
     open: (stateDir) => {
       const random = (byte: number) => ({ bytes: () => Buffer.alloc(8, byte), fraction: () => 0 });
       return {
@@ -102,7 +102,7 @@ export const writers: Record<string, WriterKind> = {
     },
   },
   'the other managers': {
-    source: 'apps/manager/src/group/group-peers.ts',
+    source: 'apps/manager/src/cluster/group/group-peers.ts',
     open: (stateDir) => {
       const store = { view: () => viewOf({}), watch: () => () => undefined };
       const peers = new GroupPeers({ stateDir, self: nobody, store, setPeers: () => undefined, log: noLog });

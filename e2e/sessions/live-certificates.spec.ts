@@ -29,7 +29,7 @@ import {
   requestedRoot,
   storedSpec,
   type SentCaConfig,
-} from '../../apps/manager/src/rotation/requested-root.js';
+} from '../../apps/manager/src/cluster/rotation/requested-root.js';
 
 const hourMs = 3_600_000;
 

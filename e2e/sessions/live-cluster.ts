@@ -25,11 +25,11 @@ import { obtainIdentity, type IdentityOptions } from '../../apps/agent/src/node/
 import { FollowedCluster } from '../../apps/agent/src/session/followed-cluster.js';
 import { SessionClient } from '../../apps/agent/src/session/session-client.js';
 import { KnownManagers } from '../../apps/agent/src/session/known-managers.js';
-import { certificateService } from '../../apps/manager/src/membership/certificate-service.js';
-import { Membership } from '../../apps/manager/src/membership/membership.js';
-import { MemoryStore } from '../../apps/manager/src/sessions/testing/memory-store.js';
-import { SessionServer } from '../../apps/manager/src/sessions/session-server.js';
-import { RotationReconciler } from '../../apps/manager/src/rotation/rotation-reconciler.js';
+import { certificateService } from '../../apps/manager/src/cluster/membership/certificate-service.js';
+import { Membership } from '../../apps/manager/src/cluster/membership/membership.js';
+import { MemoryStore } from '../../apps/manager/src/cluster/sessions/testing/memory-store.js';
+import { SessionServer } from '../../apps/manager/src/cluster/sessions/session-server.js';
+import { RotationReconciler } from '../../apps/manager/src/cluster/rotation/rotation-reconciler.js';
 
 export const lookIntervalMs = 5;
 const deadlineMs = 10_000;

@@ -23,11 +23,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { obtainIdentity } from '../../apps/agent/src/node/identity.js';
-import { certificateService } from '../../apps/manager/src/membership/certificate-service.js';
-import { Membership } from '../../apps/manager/src/membership/membership.js';
-import { MemoryStore } from '../../apps/manager/src/sessions/testing/memory-store.js';
-import { heartbeatsPerSecondMax, SessionServer } from '../../apps/manager/src/sessions/session-server.js';
-import { steadyClock } from '../../apps/manager/src/sessions/steady-clock.js';
+import { certificateService } from '../../apps/manager/src/cluster/membership/certificate-service.js';
+import { Membership } from '../../apps/manager/src/cluster/membership/membership.js';
+import { MemoryStore } from '../../apps/manager/src/cluster/sessions/testing/memory-store.js';
+import {
+  heartbeatsPerSecondMax,
+  SessionServer,
+} from '../../apps/manager/src/cluster/sessions/session-server.js';
+import { steadyClock } from '../../apps/manager/src/cluster/sessions/steady-clock.js';
 import { freePort } from './live-cluster.js';
 import { TestAgent } from './test-agent.js';
 

@@ -16,8 +16,8 @@ import {
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import nodeModule from 'node:module';
 import { parseArgs } from 'node:util';
-import { mayBegin } from './backup/restore-isolation.js';
-import { openStorageKeys } from './lock/index.js';
+import { mayBegin } from './data/backup/restore-isolation.js';
+import { openStorageKeys } from './cluster/lock/index.js';
 import { Manager } from './manager.js';
 
 const stopWaitMs = 8_000;

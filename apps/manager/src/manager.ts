@@ -29,18 +29,18 @@ import { createClusterStore, StoreMachine, type ReplicatedStore } from '#libs/st
 import { createTelemetry, type Telemetry } from '#libs/telemetry';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import { agentRoutes } from './agent-routes.js';
-import type { ApiListener } from './api/api-listener.js';
+import { agentRoutes } from './cluster/agent-routes.js';
+import type { ApiListener } from './api-listener.js';
 import type { EngineDirectory } from './api/edge/providers.js';
 import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js';
-import { outsideHostItemKinds } from './networks/outside-host-items.js';
-import { divergedVolumes } from './standbys/diverged-items.js';
-import { volumeItemKinds } from './volumes/volume-items.js';
-import { loadRequests } from './autoscaling/load-requests.js';
-import { certificateItemKinds } from './certificates/certificate-items.js';
-import { EventHistory } from './events/event-history.js';
-import { EventPublisher } from './events/event-publisher.js';
-import { gatewayItemKinds } from './gateway/gateway-items.js';
+import { outsideHostItemKinds } from './objects/networks/outside-host-items.js';
+import { divergedVolumes } from './data/standbys/diverged-items.js';
+import { volumeItemKinds } from './data/volumes/volume-items.js';
+import { loadRequests } from './scheduling/autoscaling/load-requests.js';
+import { certificateItemKinds } from './traffic/certificates/certificate-items.js';
+import { EventHistory } from './problems/events/event-history.js';
+import { EventPublisher } from './problems/events/event-publisher.js';
+import { gatewayItemKinds } from './traffic/gateway/gateway-items.js';
 import {
   enterGroup,
   FeatureGate,
@@ -51,19 +51,19 @@ import {
   Leaders,
   LeaderStore,
   mayJoinRaft,
-} from './group/index.js';
-import { LeaderDuties } from './leader-duties.js';
-import { LeaderLoops } from './leader/index.js';
-import { RaftSettingsReconciler, unlockKeysOf, type OpenedKeys } from './lock/index.js';
-import { certificateService, Membership } from './membership/index.js';
-import type { Clock } from './clock.js';
-import { Latencies } from './latencies.js';
-import { idSource, type Random } from './random.js';
-import { readOrMakeRaftId } from './raft-id.js';
-import { RotationReconciler } from './rotation/index.js';
-import { LeaderCall, NodeReports, SessionServer, steadyClock } from './sessions/index.js';
-import { StatsCollector } from './stats/stats-collector.js';
-import { TrafficFeed } from './stats/traffic-feed.js';
+} from './cluster/group/index.js';
+import { LeaderDuties } from './cluster/leader-duties.js';
+import { LeaderLoops } from './cluster/leader/index.js';
+import { RaftSettingsReconciler, unlockKeysOf, type OpenedKeys } from './cluster/lock/index.js';
+import { certificateService, Membership } from './cluster/membership/index.js';
+import type { Clock } from './timing/clock.js';
+import { Latencies } from './timing/latencies.js';
+import { idSource, type Random } from './cluster/random.js';
+import { readOrMakeRaftId } from './cluster/raft-id.js';
+import { RotationReconciler } from './cluster/rotation/index.js';
+import { LeaderCall, NodeReports, SessionServer, steadyClock } from './cluster/sessions/index.js';
+import { StatsCollector } from './inspection/stats/stats-collector.js';
+import { TrafficFeed } from './inspection/stats/traffic-feed.js';
 
 const clock: Clock = { nowMs: () => Date.now() };
 const random: Random = { bytes: (length) => randomBytes(length), fraction: () => Math.random() };
@@ -332,7 +332,7 @@ export class Manager {
 
   async #openApi(): Promise<void> {
     // Import lazily: loading NestJS takes longer than the rest of startup, and the nodes can reconnect in the meantime.
-    const { createApiListener } = await import('./api/api-listener.js');
+    const { createApiListener } = await import('./api-listener.js');
     this.#listener = await createApiListener(
       {
         store: this.#store,

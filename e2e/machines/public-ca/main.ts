@@ -3,7 +3,7 @@
  * validates NAME at GATEWAY. Prints one line of JSON when it is ready, and exits when its input closes.
  */
 import { text } from 'node:stream/consumers';
-import { TestDnsServer } from '../../../apps/manager/src/certificates/testing/dns-server.js';
+import { TestDnsServer } from '../../../apps/manager/src/traffic/certificates/testing/dns-server.js';
 import { Pebble } from '../../harness/pebble.js';
 
 const [address = '', name = '', gateway = ''] = process.argv.slice(2);

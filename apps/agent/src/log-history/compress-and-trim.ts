@@ -31,7 +31,11 @@ export interface UpkeepResult {
   emptyFolders: string[];
 }
 
-export async function compressAndTrim(root: string, nowMs: number, bytesToFree: number): Promise<UpkeepResult> {
+export async function compressAndTrim(
+  root: string,
+  nowMs: number,
+  bytesToFree: number,
+): Promise<UpkeepResult> {
   // Compression needs room.
   if (bytesToFree > 0) trim(root, nowMs, bytesToFree);
   const links = serviceFolders(root)

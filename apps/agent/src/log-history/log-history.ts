@@ -83,7 +83,9 @@ export class LogHistory {
       const bytesToFree = this.#bytes > reservedBytes ? await this.#options.bytesToFree() : 0;
       if (bytesToFree === 0 && nowMs() < this.#dueAtMs) return;
       this.#dueAtMs = nowMs() + expiryIntervalMs;
-      const { bytes, emptyFolders } = await this.#thread.use((call) => call('compressAndTrim', nowMs(), bytesToFree));
+      const { bytes, emptyFolders } = await this.#thread.use((call) =>
+        call('compressAndTrim', nowMs(), bytesToFree),
+      );
       this.#bytes = bytes;
       for (const folder of emptyFolders)
         if (filesIn(folder).length === 0) rmSync(folder, { recursive: true });

@@ -76,7 +76,9 @@ async function directoryOf(api: ApiClient, volume: string): Promise<string | und
 async function untilDone(api: ApiClient, { id }: { id: string }): Promise<void> {
   for (;;) {
     await sleep(pollMs);
-    const { state, error } = await retryDuringOutage(() => api.call('getVolumeOperation', { params: { id } }));
+    const { state, error } = await retryDuringOutage(() =>
+      api.call('getVolumeOperation', { params: { id } }),
+    );
     if (state === 'failed') throw new Error(error);
     if (state === 'done') return;
   }

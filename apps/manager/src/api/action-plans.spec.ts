@@ -1,9 +1,9 @@
 import { supportedFeatures, type ServiceSpec, type Task } from '#libs/model';
 import { expect } from 'chai';
-import { consequenceNotes } from '../deployments/consequences.js';
-import type { NewDeployment } from '../deployments/deployment-table.js';
-import type { UpdatePlanDto } from '../services/admission/update-plan.dto.js';
-import { TokenApi } from '../tokens/testing/token-api.js';
+import { consequenceNotes } from '../releases/deployments/consequences.js';
+import type { NewDeployment } from '../releases/deployments/deployment-table.js';
+import type { UpdatePlanDto } from '../objects/services/admission/update-plan.dto.js';
+import { TokenApi } from '../access/tokens/testing/token-api.js';
 import { managerId } from './testing/test-api.js';
 
 describe("the plans that the dashboard's dialogs show", function () {

@@ -1,8 +1,8 @@
 import type { Change, NetworkId, ServiceId, TaskState } from '#libs/model';
 import type { PlainObjects } from '#libs/store';
 import { expect } from 'chai';
-import { EventPublisher } from '../events/event-publisher.js';
-import { presentNetwork } from '../networks/network.presenter.js';
+import { EventPublisher } from '../problems/events/event-publisher.js';
+import { presentNetwork } from '../objects/networks/network.presenter.js';
 import {
   managerId,
   openTestApi,

@@ -31,7 +31,13 @@ import {
   withDefaultTag,
   type Reference,
 } from '../reference/reference.js';
-import { checkParts, publish, unpackLayer, type ImageParts, type ImageStorage } from '../store/finish-image.js';
+import {
+  checkParts,
+  publish,
+  unpackLayer,
+  type ImageParts,
+  type ImageStorage,
+} from '../store/finish-image.js';
 import { ArchiveFiles, invalid } from './archive-files.js';
 import { hasOldImages, readOldImages } from './old-images.js';
 

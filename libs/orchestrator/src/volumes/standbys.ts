@@ -1,4 +1,4 @@
-/** The cluster's records of standby copies and their promotions. `apps/manager/src/standbys` writes them. */
+/** The cluster's records of standby copies and their promotions. `apps/manager/src/data/standbys` writes them. */
 import {
   FeatureTable,
   standbysFeature,

@@ -48,7 +48,13 @@ describe('a kept record', () => {
   beforeEach(() => {
     disk = new SlowDisk();
     const config = {} as ContainerRecord['config'];
-    kept = new StoredRecord(disk, { format: 1, config, phase: 'created', launching: false, health: noHealth });
+    kept = new StoredRecord(disk, {
+      format: 1,
+      config,
+      phase: 'created',
+      launching: false,
+      health: noHealth,
+    });
   });
 
   it('does one write at a time, and a queued write saves the newest state', async () => {

@@ -12,12 +12,12 @@ import type {
   SwarmCounts,
 } from '#libs/model';
 import type { Telemetry } from '#libs/telemetry';
-import type { Clock } from '../../clock.js';
-import type { EventHistory } from '../../events/event-history.js';
-import type { Duty } from '../../leader-duties.js';
-import type { NodeReports } from '../../sessions/node-reports.js';
-import type { StatsCollector } from '../../stats/stats-collector.js';
-import type { TrafficFeed } from '../../stats/traffic-feed.js';
+import type { Clock } from '../../timing/clock.js';
+import type { EventHistory } from '../../problems/events/event-history.js';
+import type { Duty } from '../../cluster/leader-duties.js';
+import type { NodeReports } from '../../cluster/sessions/node-reports.js';
+import type { StatsCollector } from '../../inspection/stats/stats-collector.js';
+import type { TrafficFeed } from '../../inspection/stats/traffic-feed.js';
 
 export const storeToken = Symbol('ClusterStore');
 /** The store for leader loops: it refuses a write that would commit after this manager's term as leader. */

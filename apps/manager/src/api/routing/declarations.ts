@@ -8,7 +8,7 @@ import {
   ROUTE_ARGS_METADATA,
 } from '@nestjs/common/constants.js';
 import { RouteParamtypes } from '@nestjs/common/enums/route-paramtypes.enum.js';
-import { LeaderLoop } from '../../leader-loop.js';
+import { LeaderLoop } from '../../timing/leader-loop.js';
 import {
   operationKey,
   permissionKey,

@@ -19,13 +19,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { request as httpRequest } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createApiListener, type ApiListener } from '../api-listener.js';
+import { createApiListener, type ApiListener } from '../../api-listener.js';
 import type { ApiDependencies, EngineDirectory } from '../edge/providers.js';
-import { EventHistory } from '../../events/event-history.js';
-import type { Duty } from '../../leader-duties.js';
-import { NodeReports } from '../../sessions/node-reports.js';
-import { StatsCollector } from '../../stats/stats-collector.js';
-import { TrafficFeed } from '../../stats/traffic-feed.js';
+import { EventHistory } from '../../problems/events/event-history.js';
+import type { Duty } from '../../cluster/leader-duties.js';
+import { NodeReports } from '../../cluster/sessions/node-reports.js';
+import { StatsCollector } from '../../inspection/stats/stats-collector.js';
+import { TrafficFeed } from '../../inspection/stats/traffic-feed.js';
 
 export const testTimeMs = Date.parse('2026-03-01T12:00:00.250Z');
 

@@ -1,0 +1,468 @@
+/**
+ * The leader's side of every agent's session: which nodes are connected, what is sent to them and what they report.
+ * Nothing here is persistent. A new leader rebuilds it from the store and from the agents that register again.
+ */
+import type { Reconciler } from '#libs/concurrency';
+import type { Log } from '#libs/log';
+import {
+  EnxameError,
+  heartbeatPeriodDefault,
+  nanosecondsPerMillisecond,
+  siteOf,
+  type AppliedChange,
+  type ClusterStore,
+  type Node,
+  type NodeId,
+  type TaskId,
+} from '#libs/model';
+import { isWriter } from '#libs/orchestrator';
+import type { CertifiedIdentity } from '#libs/pki';
+import {
+  hostOf,
+  readyAgentSessionService,
+  readyMessage,
+  type ReadyMessage,
+  type RpcService,
+  type session,
+  toServiceError,
+} from '#libs/rpc';
+import type { Telemetry } from '#libs/telemetry';
+import type { ServerDuplexStream } from '@grpc/grpc-js';
+import type { Leaders } from '../group/leaders.js';
+import { certifiedCaller } from '../membership/certificate-service.js';
+import type { Membership } from '../membership/membership.js';
+import type { Clock } from '../../timing/clock.js';
+import {
+  checkLinkKey,
+  isLinkKeyTaken,
+  requireOwnAddresses,
+  type Claimant,
+} from '../membership/node-claims.js';
+import { roleOf } from '../membership/role.js';
+import { AttachmentWriter } from './attachment-writer.js';
+import { Dispatcher, type Feed } from './dispatcher.js';
+import { builtImageItems } from './built-images.js';
+import { ImageDirectory } from './image-directory.js';
+import type { ItemKind } from './item-kinds.js';
+import { networkAnswer } from './network-answer.js';
+import { noteFact, type NodeFact } from './node-facts.js';
+import { NodeObserver } from './node-observer.js';
+import type { NodeReports } from './node-reports.js';
+import { isAgentAway, missedPeriodsMax } from './node-states.js';
+import { historyMessage, redirectToLeader } from './redirect.js';
+import { protocolError, SessionStream, type AgentBody } from './session-stream.js';
+import { DirectiveSender, type DirectedSession } from './directive-sender.js';
+import { StatusWriter } from './status-writer.js';
+import { decodeClaims, decodeEvent, decodeRegistration, decodeReport } from './wire.js';
+
+export interface SessionServerOptions {
+  store: ClusterStore;
+  membership: Pick<Membership, 'requireMember'>;
+  leaders: Pick<Leaders, 'whenKnown'>;
+  telemetry: Pick<Telemetry, 'publishEvent'>;
+  featureKinds?: readonly ItemKind[];
+  onStats?(nodeId: NodeId, report: Buffer): void;
+  reports?: Pick<NodeReports, 'receive'>;
+  /** Monotonic: see `steadyClock`. */
+  clock: Clock;
+  log: Log;
+}
+
+interface LiveSession extends DirectedSession, Claimant {
+  stream: SessionStream;
+  feed: Feed;
+  /** Address of the node's engine port. */
+  engine: { host: string; port: number };
+  lastHeardMs: number;
+  /** The heartbeat period that was last sent to the agent. */
+  periodMs: number;
+}
+
+type Call = ServerDuplexStream<session.AgentMessage, session.LeaderMessage>;
+
+const registerTimeoutMs = 5_000;
+const checkIntervalMsMax = 1_000;
+/**
+ * In a cluster large enough to exceed this rate, the heartbeat period is lengthened. At this rate, heartbeats alone
+ * cost a seventh of a CPU core.
+ */
+export const heartbeatsPerSecondMax = 1_000;
+
+export class SessionServer {
+  readonly #options: SessionServerOptions;
+  readonly #dispatcher: Dispatcher;
+  readonly #statuses: StatusWriter;
+  readonly #attachments: AttachmentWriter;
+  readonly #images: ImageDirectory;
+  readonly #sessions = new Map<NodeId, LiveSession>();
+  readonly #nodes: NodeObserver;
+  readonly #directiveSender: DirectiveSender;
+  #leading = false;
+  #timer: NodeJS.Timeout | undefined;
+  #unsubscribe: (() => void)[] = [];
+  #lastCheckMs = 0;
+  #answer: { periodMs: number; message: ReadyMessage } | undefined;
+
+  constructor(options: SessionServerOptions) {
+    this.#options = options;
+    const { store, clock, log } = options;
+    const heartbeatPeriodMs = (): number => this.heartbeatPeriodMs();
+    this.#nodes = new NodeObserver({ store, clock, log, heartbeatPeriodMs });
+    this.#directiveSender = new DirectiveSender({ store, clock, sessions: this.#sessions });
+    this.#images = new ImageDirectory({ store, engineOf: (nodeId) => this.#sessions.get(nodeId)?.engine });
+    this.#dispatcher = new Dispatcher({
+      store,
+      clock,
+      log,
+      gateWaitMsMax: () => missedPeriodsMax * heartbeatPeriodMs(),
+      isAgentAway: (nodeId) => isAgentAway(this.#nodes.of(nodeId), clock.nowMs()),
+      featureKinds: [...(options.featureKinds ?? []), builtImageItems()],
+    });
+    this.#attachments = new AttachmentWriter({ store, clock, log });
+    this.#statuses = new StatusWriter({
+      store,
+      clock,
+      log,
+      onUnknown: (nodeId, taskId) => this.#forget(nodeId, taskId),
+    });
+  }
+
+  get reconcilers(): Reconciler[] {
+    return [this.#statuses.reconciler, this.#attachments.reconciler];
+  }
+
+  /**
+   * Returns the gRPC service for every manager's cluster port. A manager that is not the leader redirects agents to the
+   * leader.
+   */
+  service(): RpcService {
+    return {
+      definition: readyAgentSessionService,
+      implementation: {
+        connect: (call: Call) => {
+          if (this.#leading) this.#connect(call);
+          else
+            redirectToLeader(call, this.#options).catch((error: unknown) =>
+              call.emit('error', toServiceError(error)),
+            );
+        },
+      },
+    };
+  }
+
+  /**
+   * Called at the start of a term, once the store has caught up. Sessions are accepted, and the agents' time to
+   * reconnect starts, only when the dispatcher is ready.
+   */
+  async start(term: number, lost: AbortSignal): Promise<void> {
+    const { clock, store } = this.#options;
+    await this.#dispatcher.start(term, lost);
+    if (lost.aborted) return;
+    this.#lastCheckMs = clock.nowMs();
+    this.#nodes.start();
+    this.#statuses.start();
+    this.#attachments.start();
+    this.#unsubscribe.push(store.watch((event) => this.#follow(event.changes)));
+    this.#leading = true;
+    this.#scheduleCheck();
+  }
+
+  #follow(changes: readonly AppliedChange[]): void {
+    const nodes = changes.filter((change) => change.table === 'nodes');
+    // Nodes renew their certificates for a new root in turns: each renewal may give another node its turn.
+    const isRotating = this.#options.store.view().cluster?.rootRotation !== undefined;
+    const concernsAll =
+      changes.some(({ table }) => table === 'clusters') ||
+      nodes.some(({ before, after }) => isRotating || isManager(before) || isManager(after));
+    if (nodes.length === 0 && !concernsAll) return;
+    for (const { id, after } of nodes) if (after === undefined) this.#endRemoved(id);
+    if (concernsAll) this.#directiveSender.sendAll();
+    else for (const { id } of nodes) this.#directiveSender.send(id);
+    this.#dispatcher.checkGates();
+  }
+
+  /** See `Dispatcher.isLeaving`. */
+  isLeaving(taskId: Parameters<Dispatcher['isLeaving']>[0]): boolean {
+    return this.#dispatcher.isLeaving(taskId);
+  }
+
+  /** Called when leadership is lost. Ends all sessions, so that the agents look for the next leader. */
+  stop(): void {
+    this.#leading = false;
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe();
+    this.#dispatcher.stop();
+    this.#statuses.stop();
+    this.#attachments.stop();
+    const sessions = [...this.#sessions.values()];
+    this.#sessions.clear();
+    this.#images.clear();
+    this.#nodes.stop();
+    this.#directiveSender.stop();
+    for (const { stream } of sessions) stream.end(notLeading());
+  }
+
+  connectedNodes(): NodeId[] {
+    return [...this.#sessions.keys()].sort();
+  }
+
+  heartbeatPeriodMs(): number {
+    const { cluster, nodes } = this.#options.store.view();
+    const period = cluster?.spec.Dispatcher?.HeartbeatPeriod || heartbeatPeriodDefault;
+    // Rounded to whole seconds, because each new period must be sent to every node.
+    const shortestMs = Math.floor(nodes.size / heartbeatsPerSecondMax) * 1_000;
+    return Math.max(period / nanosecondsPerMillisecond, shortestMs);
+  }
+
+  /** Returns the reply to a heartbeat, which is encoded once per period value. */
+  #heartbeat(periodMs: number): ReadyMessage {
+    if (this.#answer?.periodMs !== periodMs) {
+      const message = readyMessage({ body: { $case: 'heartbeat', heartbeat: { periodMs } } });
+      this.#answer = { periodMs, message };
+    }
+    return this.#answer.message;
+  }
+
+  #connect(call: Call): void {
+    let caller: CertifiedIdentity;
+    try {
+      const certified = certifiedCaller(call);
+      if (!certified)
+        throw new EnxameError('unauthorized', 'a node certificate is required to connect to the leader');
+      caller = certified;
+      this.#options.membership.requireMember(caller);
+    } catch (error) {
+      call.emit('error', toServiceError(error));
+      return;
+    }
+    const stream = new SessionStream(call);
+    let live: LiveSession | undefined;
+    const waiting = setTimeout(
+      () => stream.end(protocolError('the node connected to the leader but did not register in time')),
+      registerTimeoutMs,
+    );
+    stream.open({
+      message: (body) => {
+        if (live) {
+          this.#receive(live, body);
+          return;
+        }
+        if (body.$case !== 'register')
+          throw protocolError(`the node sent a "${body.$case}" message before it registered with the leader`);
+        clearTimeout(waiting);
+        live = this.#register(caller.nodeId, stream, body.register, hostOf(call));
+      },
+      drained: () => live && this.#dispatcher.drained(live.feed),
+      ended: (reason, by) => {
+        clearTimeout(waiting);
+        if (live) this.#ended(live, reason, by);
+      },
+    });
+  }
+
+  #register(nodeId: NodeId, stream: SessionStream, register: session.Register, remote: string): LiveSession {
+    const { clock, log } = this.#options;
+    const site = siteOf(register.address, remote);
+    const registration = { ...decodeRegistration(register), ...(site === undefined ? {} : { site }) };
+    requireOwnAddresses(this.#options.store.view(), { nodeId, remote }, registration);
+    if (registration.linkKey !== undefined && !this.#mayUseKey({ nodeId, remote }, registration.linkKey))
+      delete registration.linkKey;
+    const previous = this.#sessions.get(nodeId);
+    if (previous) {
+      this.#sessions.delete(nodeId);
+      previous.stream.end(
+        new EnxameError(
+          'unavailable',
+          'the leader closed this connection, because the same node opened a newer one',
+        ),
+      );
+    }
+    this.#nodes.registered(nodeId, registration);
+    const periodMs = this.heartbeatPeriodMs();
+    const registered = {
+      heartbeatPeriodMs: periodMs,
+      history: historyMessage(this.#options.store.view()),
+      checksImageAccess: true,
+    };
+    stream.send({ $case: 'registered', registered });
+    const feed = this.#dispatcher.attach(nodeId, {
+      appliedGeneration: register.appliedGeneration,
+      readsChanges: register.readsChanges,
+      unpacks: register.unpacks,
+      send: (message) => stream.sendReady(message),
+    });
+    const live: LiveSession = {
+      nodeId,
+      remote,
+      stream,
+      feed,
+      directives: '',
+      engine: { host: register.address, port: register.enginePort },
+      lastHeardMs: clock.nowMs(),
+      periodMs,
+    };
+    this.#sessions.set(nodeId, live);
+    this.#directiveSender.send(nodeId);
+    log('info', 'node registered', { node: nodeId, address: register.address });
+    void this.#nodes.reconcile(nodeId);
+    return live;
+  }
+
+  /** Machines cloned from one image share a key until their first renewal, so a duplicate is ignored, not refused. */
+  #mayUseKey(claimant: Claimant, linkKey: string): boolean {
+    const { store, log } = this.#options;
+    if (!isLinkKeyTaken(store.view(), claimant, linkKey)) return true;
+    log('warn', "ignoring a node's WireGuard key: another node has the same key", { node: claimant.nodeId });
+    return false;
+  }
+
+  #receive(live: LiveSession, body: AgentBody): void {
+    const { clock, telemetry } = this.#options;
+    live.lastHeardMs = clock.nowMs();
+    const observation = this.#nodes.of(live.nodeId);
+    if (observation) observation.lastHeardMs = live.lastHeardMs;
+    switch (body.$case) {
+      case 'register':
+        throw protocolError('the node registered twice on one connection');
+      case 'heartbeat':
+        live.periodMs = this.heartbeatPeriodMs();
+        live.stream.sendReady(this.#heartbeat(live.periodMs));
+        return;
+      case 'statuses':
+        for (const report of body.statuses.reports) {
+          const { taskId, status } = decodeReport(report);
+          this.#statuses.add({ taskId, status, nodeId: live.nodeId });
+        }
+        return;
+      case 'applied':
+        this.#dispatcher.acknowledge(live.feed, body.applied.generation, body.applied.busyTaskIds);
+        return;
+      case 'images':
+        this.#images.set(live.nodeId, body.images);
+        return;
+      case 'events':
+        for (const event of body.events.events.map(decodeEvent)) {
+          if (event !== undefined) telemetry.publishEvent({ ...event, nodeId: live.nodeId });
+        }
+        return;
+      case 'stats':
+        this.#options.onStats?.(live.nodeId, body.stats.report);
+        return;
+      case 'report':
+        this.#options.reports?.receive(live.nodeId, body.report);
+        return;
+      case 'linkKey':
+        checkLinkKey(body.linkKey.linkKey);
+        if (this.#mayUseKey(live, body.linkKey.linkKey)) this.#noteFact(live.nodeId, body);
+        return;
+      case 'tls':
+      case 'startFault':
+      case 'described':
+      case 'stopping':
+        this.#noteFact(live.nodeId, body);
+        return;
+      case 'farewell':
+        if (observation) observation.left = true;
+        return;
+      case 'restart':
+        if (observation) observation.restarting = true;
+        return;
+      case 'imageQuery':
+        live.stream.send({
+          $case: 'imageLocations',
+          imageLocations: this.#images.locate(live.nodeId, body.imageQuery),
+        });
+        return;
+      case 'imageCleanupQuery':
+        live.stream.send({
+          $case: 'imageCleanup',
+          imageCleanup: this.#images.cleanup(live.nodeId, body.imageCleanupQuery),
+        });
+        return;
+      case 'imageAccessQuery':
+        live.stream.send({ $case: 'imageAccess', imageAccess: this.#images.access(body.imageAccessQuery) });
+        return;
+      case 'attachments':
+        this.#attachments.set(live.nodeId, decodeClaims(body.attachments.claims));
+        return;
+      case 'networkQuery':
+        live.stream.send({
+          $case: 'networkAnswer',
+          networkAnswer: networkAnswer(this.#options.store.view(), body.networkQuery),
+        });
+        return;
+    }
+  }
+
+  #noteFact(nodeId: NodeId, fact: NodeFact): void {
+    const observation = this.#nodes.of(nodeId);
+    if (observation) noteFact(observation, fact);
+    void this.#nodes.reconcile(nodeId);
+  }
+
+  #forget(nodeId: NodeId, taskId: TaskId): void {
+    this.#sessions.get(nodeId)?.stream.send({
+      $case: 'unknownTasks',
+      unknownTasks: { taskIds: [taskId] },
+    });
+  }
+
+  #ended(live: LiveSession, reason: string, by: 'agent' | 'manager'): void {
+    this.#dispatcher.detach(live.feed);
+    // The end of a replaced session does not affect its node's state.
+    if (this.#sessions.get(live.nodeId) !== live) return;
+    this.#sessions.delete(live.nodeId);
+    this.#images.disconnect(live.nodeId);
+    this.#attachments.delete(live.nodeId);
+    const observation = this.#nodes.of(live.nodeId);
+    if (observation) {
+      observation.connected = false;
+      observation.hungUp = by === 'agent';
+    }
+    this.#options.log('warn', 'session ended', { node: live.nodeId, reason });
+    void this.#nodes.reconcile(live.nodeId);
+  }
+
+  #endRemoved(nodeId: NodeId): void {
+    const live = this.#sessions.get(nodeId);
+    // Replacements start on other nodes, so this node must stop the tasks that write data.
+    const view = this.#options.store.view();
+    for (const task of view.tasksOfNode(nodeId)) if (isWriter(view, task)) this.#forget(nodeId, task.id);
+    live?.stream.end(new EnxameError('forbidden', `node ${nodeId} is not part of this cluster`));
+    this.#nodes.forget(nodeId);
+    this.#images.forget(nodeId);
+  }
+
+  #scheduleCheck(): void {
+    const intervalMs = Math.min(this.heartbeatPeriodMs() / 4, checkIntervalMsMax);
+    this.#timer = setTimeout(() => {
+      this.#check(intervalMs);
+      this.#scheduleCheck();
+    }, intervalMs);
+  }
+
+  #check(intervalMs: number): void {
+    const nowMs = this.#options.clock.nowMs();
+    const lateMs = nowMs - this.#lastCheckMs - intervalMs;
+    this.#lastCheckMs = nowMs;
+    // If this process itself was stalled, heartbeats may be waiting unread, so do not time out any node yet.
+    if (lateMs > this.heartbeatPeriodMs()) return;
+    for (const live of this.#sessions.values()) {
+      // Use the period that was last sent to this node, which may not know the current one yet.
+      if (nowMs - live.lastHeardMs < missedPeriodsMax * live.periodMs) continue;
+      live.stream.end(new EnxameError('unavailable', 'heartbeat failure'));
+    }
+    this.#dispatcher.checkGates();
+    this.#directiveSender.timePassed();
+    void this.#nodes.timePassed();
+  }
+}
+
+function isManager(node: Readonly<Node> | undefined): boolean {
+  return node !== undefined && roleOf(node) === 'manager';
+}
+
+function notLeading(): EnxameError {
+  return new EnxameError('not-manager', 'this manager is not the leader');
+}

@@ -1,0 +1,134 @@
+/**
+ * Writes the task statuses that agents report to the store. A status is proposed at once if no write is in progress,
+ * and otherwise batched with those that arrive meanwhile. A task's newest status wins, until the task has ended.
+ */
+import { Reconciler } from '#libs/concurrency';
+import type { Log } from '#libs/log';
+import {
+  hasVolumeNews,
+  isEnxameError,
+  managersWithout,
+  mayFollow,
+  type Change,
+  type ClusterStore,
+  type ClusterView,
+  type NodeId,
+  type TaskId,
+  type TaskStatus,
+  type TaskStatusReport,
+} from '#libs/model';
+import type { Clock } from '../../timing/clock.js';
+
+export interface ReportedStatus extends TaskStatusReport {
+  nodeId: NodeId;
+}
+
+export interface AcceptedReports {
+  changes: Change[];
+  /** Tasks that the cluster does not know, or that belong to another node. The reporting node must remove them. */
+  unknown: { nodeId: NodeId; taskId: TaskId }[];
+}
+
+const changesPerProposalMax = 2000;
+const retryMs = { first: 50, max: 2_000 };
+
+/**
+ * Accepts a report only if the task is known, the report comes from the task's own node, and it moves the status
+ * forward.
+ */
+export function acceptReports(
+  view: Pick<ClusterView, 'tasks' | 'managers'>,
+  reports: Iterable<ReportedStatus>,
+): AcceptedReports {
+  const accepted: AcceptedReports = { changes: [], unknown: [] };
+  for (const { nodeId, taskId, status } of reports) {
+    const task = view.tasks.get(taskId);
+    if (!task || task.nodeId !== nodeId) {
+      accepted.unknown.push({ nodeId, taskId });
+      continue;
+    }
+    const hasRunLonger = status.state === 'running' && (status.upMs ?? 0) > (task.status.upMs ?? 0);
+    const isAmended =
+      status.state === task.status.state && (hasRunLonger || hasVolumeNews(task.status, status));
+    if (!isAmended && !mayFollow(status.state, task.status.state)) continue;
+    accepted.changes.push({
+      op: 'patch',
+      table: 'tasks',
+      id: taskId,
+      fields: { status: storable(view, status) },
+    });
+  }
+  return accepted;
+}
+
+function storable(view: Pick<ClusterView, 'managers'>, status: TaskStatus): TaskStatus {
+  if (status.failure === undefined || managersWithout(view, 'failure-kinds').length === 0) return status;
+  const { failure: _unsupported, ...rest } = status;
+  return rest;
+}
+
+/** The key includes the node, so that a report about another node's task cannot displace that node's own report. */
+function keyOf({ nodeId, taskId }: ReportedStatus): string {
+  return `${nodeId} ${taskId}`;
+}
+
+export class StatusWriter {
+  readonly #store: ClusterStore;
+  readonly #onUnknown: (nodeId: NodeId, taskId: TaskId) => void;
+  readonly #pending = new Map<string, ReportedStatus>();
+  readonly reconciler: Reconciler;
+
+  constructor(options: {
+    store: ClusterStore;
+    clock: Clock;
+    log: Log;
+    onUnknown: (nodeId: NodeId, taskId: TaskId) => void;
+  }) {
+    this.#store = options.store;
+    this.#onUnknown = options.onUnknown;
+    this.reconciler = new Reconciler({
+      name: 'task statuses',
+      run: () => this.#write(),
+      retryMs,
+      failed: (error) => options.log('warn', 'cannot store task statuses; retrying', { error }),
+      nowMs: options.clock.nowMs,
+    });
+  }
+
+  start(): void {
+    this.reconciler.start();
+  }
+
+  stop(): void {
+    this.#pending.clear();
+    void this.reconciler.stop();
+  }
+
+  add(report: ReportedStatus): void {
+    const waiting = this.#pending.get(keyOf(report))?.status.state;
+    const { state } = report.status;
+    if (waiting !== undefined && state !== waiting && !mayFollow(state, waiting)) return;
+    this.#pending.set(keyOf(report), report);
+    this.reconciler.kick('status reported');
+  }
+
+  async #write(): Promise<void> {
+    while (this.#pending.size > 0 && this.reconciler.isOn) {
+      const batch: ReportedStatus[] = [];
+      for (const report of this.#pending.values()) if (batch.push(report) === changesPerProposalMax) break;
+      for (const report of batch) this.#pending.delete(keyOf(report));
+      const { changes, unknown } = acceptReports(this.#store.view(), batch);
+      for (const { nodeId, taskId } of unknown) this.#onUnknown(nodeId, taskId);
+      if (changes.length === 0) continue;
+      try {
+        await this.#store.propose(changes);
+      } catch (error) {
+        for (const report of batch)
+          if (!this.#pending.has(keyOf(report))) this.#pending.set(keyOf(report), report);
+        // A task that was deleted meanwhile fails the whole batch. The next attempt uses a newer view, and skips that
+        // task.
+        if (!isEnxameError(error) || error.code !== 'not-found') throw error;
+      }
+    }
+  }
+}

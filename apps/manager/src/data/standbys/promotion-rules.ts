@@ -1,0 +1,185 @@
+/** Decides whether a standby can be promoted and what that loses, and what is stored when it has been. Pure. */
+import {
+  EnxameError,
+  isTerminal,
+  serviceLabels,
+  type Change,
+  type ClusterView,
+  type Service,
+} from '#libs/model';
+import {
+  completeStandbysOf,
+  dataMountsOf,
+  dataNodesOf,
+  isNode,
+  isSameNode,
+  planFound,
+  promotions,
+  referenceTo,
+  resolveNode,
+  standbys,
+  volumeMoves,
+  type NodeReference,
+  type Promotion,
+  type StandbyCopy,
+} from '#libs/orchestrator';
+import { isTold } from '../../cluster/sessions/assignment-items.js';
+import { relocate, storeMove } from '../volumes/move-rules.js';
+import { takesTasks, whyUnsuitable } from './standby-nodes.js';
+import { groupsOf, isUp, overlap, sourceOf, usersOf } from './volume-groups.js';
+
+export type PromotionRequest = Pick<Promotion, 'id' | 'volumes' | 'from' | 'to' | 'cause' | 'isDataMissing'>;
+
+export interface PromotionPlan {
+  request: PromotionRequest;
+  services: Readonly<Service>[];
+  copiedAtMs: number;
+  /** Why the last changes cannot be sent. Absent if nothing is lost. */
+  lossReason?: string;
+  /** The old node may still be writing, for all that the cluster knows. */
+  needsOldNodeOff: boolean;
+  warnings: string[];
+}
+
+export function planPromotion(view: ClusterView, volume: string): PromotionPlan {
+  const refuse = (reason: string): EnxameError =>
+    new EnxameError('conflict', `cannot promote the standby of volume ${volume}: ${reason}`);
+  const [home] = dataNodesOf(view, volume);
+  const complete = completeStandbysOf(view, volume).filter(
+    ({ node }) => !home || !isSameNode(view, node, home),
+  );
+  const row = complete.find(({ node }) => isUp(resolveNode(view, node))) ?? complete[0];
+  const group = groupsOf(view).find(({ volumes }) => volumes.includes(volume));
+  if (row === undefined && group !== undefined) throw refuse('it has no complete copy yet');
+  if (row === undefined)
+    throw new EnxameError(
+      'not-found',
+      `volume ${volume} has no standby. To keep one, add the label ${serviceLabels.standby.intervalMs.name}=1m to its service`,
+    );
+  const node = resolveNode(view, row.node);
+  if (!isUp(node)) throw refuse(`its node ${row.node.hostname} cannot be reached`);
+  const copied = Object.keys(row.copy.volumes).filter(
+    (name) => home && dataNodesOf(view, name).some(({ id }) => id === home.id),
+  );
+  const source = sourceOf(view, copied);
+  if (source.state === 'unclear' || source.state === 'busy') throw refuse(source.reason);
+  const volumes = source.state === 'usable' ? (group?.volumes ?? copied) : copied;
+  const services = usersOf(view, volumes);
+  const obstacle = takesTasks(node)
+    ? whyUnsuitable(view, services, node)
+    : `it takes no tasks. Run "docker node update --availability active ${row.node.hostname}"`;
+  const cannotRun = `the services cannot run on ${row.node.hostname}: ${obstacle}`;
+  const request = { id: row.id, volumes, from: source.home, to: referenceTo(node) };
+  const plan = { services, copiedAtMs: row.copy.atMs };
+  if (source.state === 'usable') {
+    if (obstacle !== undefined) throw refuse(cannotRun);
+    return { ...plan, request: { ...request, cause: 'request' }, needsOldNodeOff: false, warnings: [] };
+  }
+  const uncopied = group?.volumes.filter((name) => !volumes.includes(name)) ?? [];
+  return {
+    ...plan,
+    request: { ...request, cause: 'failover', ...(source.state === 'missing' && { isDataMissing: true }) },
+    lossReason: source.reason,
+    needsOldNodeOff: source.state === 'down' && !hasStoppedWriting(view, source.home, volumes),
+    warnings: [
+      ...(obstacle === undefined ? [] : [cannotRun]),
+      ...uncopied.map(
+        (name) => `the standby has no copy of volume ${name}, so the tasks that mount it will wait`,
+      ),
+      ...(row.imageError === undefined ? [] : [`${row.node.hostname} lacks an image: ${row.imageError}`]),
+    ],
+  };
+}
+
+/** True if the node announced its shutdown, and reported the end of every task with these volumes. */
+function hasStoppedWriting(view: ClusterView, home: NodeReference, volumes: readonly string[]): boolean {
+  const node = resolveNode(view, home);
+  if (node?.status.stopping === undefined) return false;
+  return view
+    .tasksOfNode(node.id)
+    .filter((task) => dataMountsOf(view, task).some(({ localVolume = '' }) => volumes.includes(localVolume)))
+    .every((task) => task.status.state !== 'orphaned' && (!isTold(task) || isTerminal(task.status.state)));
+}
+
+export interface Consent {
+  acceptsLoss?: boolean | undefined;
+  isOldNodeOff?: boolean | undefined;
+}
+
+/** Returns no change if the promotion is under way already, so a request can be repeated. */
+export function planRequest(
+  view: ClusterView,
+  volume: string,
+  { acceptsLoss, isOldNodeOff }: Consent,
+): Change[] {
+  const { request, lossReason, needsOldNodeOff } = planPromotion(view, volume);
+  if ([...promotions.rows(view).all()].some((each) => each.state === 'running' && overlap(each, request)))
+    return [];
+  if (lossReason !== undefined && !acceptsLoss)
+    throw new EnxameError(
+      'conflict',
+      `promoting the standby of volume ${volume} loses the latest writes, because ${lossReason}. Review the plan again, and confirm the loss`,
+    );
+  if (needsOldNodeOff && !isOldNodeOff)
+    throw new EnxameError(
+      'conflict',
+      `node ${request.from.hostname} may still be writing to volume ${volume}. Switch it off, and confirm that it is off`,
+    );
+  return [storePromotion(view, request)];
+}
+
+export function storePromotion(view: ClusterView, request: PromotionRequest): Change {
+  const last = promotions.rows(view).get(request.id);
+  const row = { ...request, state: 'running' } as const;
+  return last === undefined
+    ? promotions.put(row)
+    : promotions.patch(last, { isDataMissing: undefined, ...row, error: undefined });
+}
+
+export interface Promoted {
+  standbyId: string;
+  from: NodeReference;
+  to: NodeReference;
+  /** The round that was sent after the tasks had stopped. Absent for a failover. */
+  lastRound?: StandbyCopy;
+  nextStandbyId: string;
+  nowMs: number;
+}
+
+/** The one transaction that changes the home of all volumes. Throws if the promotion has ended meanwhile. */
+export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
+  const { standbyId, from, to, lastRound, nextStandbyId, nowMs } = promoted;
+  const [promotion, row] = [promotions.rows(view).get(standbyId), standbys.rows(view).get(standbyId)];
+  if (promotion?.state !== 'running' || row?.copy === undefined)
+    throw new EnxameError('conflict', 'the promotion was given up');
+  const volumes = lastRound === undefined ? promotion.volumes : Object.keys(lastRound.volumes);
+  const next = { id: nextStandbyId, volumes, epoch: row.epoch + 1 };
+  const changes = [
+    // Every other copy is older than the promoted one, or has writes that it lacks.
+    ...[...standbys.rows(view).all()]
+      .filter((each) => !each.isDiscarded && overlap(each, next))
+      .map((each) => standbys.patch(each, { isDiscarded: true, takesOver: undefined, failure: undefined })),
+    standbys.put(lastRound === undefined ? next : { ...next, node: from, handedOver: lastRound }),
+  ];
+  for (const id of volumes) {
+    const move = { id, moveId: standbyId, from, to, replace: true };
+    changes.push(...relocate(view, move), ...planFound(view, id));
+    const last = volumeMoves.rows(view).get(id);
+    // The record of a move closes the old volume until it has become the standby.
+    if (lastRound !== undefined) {
+      const sourceCreatedByMs = lastRound.volumes[id];
+      changes.push(
+        storeMove(view, { ...move, state: 'done', copiedBytes: 0, totalBytes: 0, sourceCreatedByMs }),
+      );
+    } else if (last !== undefined && isNode(view, last.from, to.id))
+      changes.push(volumeMoves.delete(id, last.version));
+  }
+  if (lastRound !== undefined) return [...changes, promotions.patch(promotion, { state: 'done', volumes })];
+  const time = new Date(nowMs).toISOString().replace(/\D/g, '').slice(0, 14);
+  const diverged = {
+    createdByMs: Math.max(nowMs, ...Object.values(row.copy.volumes)),
+    volumes: volumes.map((name) => ({ name, keptAs: `${name}-diverged-${time}` })),
+  };
+  const loss = { sinceMs: row.copy.atMs, untilMs: nowMs };
+  return [...changes, promotions.patch(promotion, { state: 'done', loss, diverged })];
+}

@@ -1,0 +1,329 @@
+/** Carries out the jobs of `plan-standbys.ts` on the nodes. The agent's `standby-routes.ts` describes a round. */
+import {
+  describeError,
+  EnxameError,
+  errorCodeOf,
+  formatBytes,
+  promotedAlready,
+  type Change,
+  type ClusterStore,
+  type IdSource,
+  type RoundOffer,
+  type RoundResult,
+  type TaskId,
+} from '#libs/model';
+import {
+  promotions,
+  referenceTo,
+  standbys,
+  type NodeReference,
+  type Standby,
+  type StandbyCopy,
+} from '#libs/orchestrator';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { proposeInSequence } from '../../api/edge/in-sequence.js';
+import type { Clock } from '../../timing/clock.js';
+import { checkOnlyTasksUse } from '../volumes/move-rules.js';
+import type { NodeVolumes } from '../volumes/node-volumes.js';
+import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
+import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
+import { planPromoted } from './promotion-rules.js';
+import { candidatesOf } from './standby-nodes.js';
+import { overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
+
+export interface JobDependencies {
+  store: ClusterStore;
+  nodes: Pick<NodeVolumes, 'ask' | 'facts' | 'addressOf'>;
+  locks: Pick<VolumeLocks, 'hold'>;
+  /** True while a node may still send connections to this task, which is no longer wanted. */
+  isLeaving(taskId: TaskId): boolean;
+  clock: Clock;
+  newId: IdSource;
+}
+
+type JobOf<Kind> = Extract<Job, { kind: Kind }>;
+type Round = Extract<Job, { group: unknown; to: unknown }>;
+type NodeJob = Extract<Job, { from?: undefined }>;
+
+const candidatesAskedMax = 8;
+const refusalsShownMax = 3;
+const pollMs = 50;
+const divergedCheckMs = 2_000;
+/** The node may have cleaned up an image that no container uses. */
+const imageCheckMs = 3_600_000;
+const imageRetryMs = 60_000;
+const pullMsMax = 600_000;
+/** The source keeps its hashes through a short outage of the standby's node. */
+const keepMarginMs = 600_000;
+
+export class StandbyJobs {
+  readonly #deps: JobDependencies;
+  /** By standby: the revisions whose images were last pulled, and when to look again. */
+  readonly #pulls = new Map<string, { revisions: string; untilMs: number }>();
+
+  constructor(deps: JobDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Stores the job's outcome, also if it is a failure. An aborted job stores nothing more. */
+  async run(job: Job, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#runPlanStep(job, signal);
+    } catch (error) {
+      if (!signal.aborted) await this.#write(job, signal, (row) => this.#planFailure(job, row, error));
+    }
+  }
+
+  #runPlanStep(job: Job, signal: AbortSignal): Promise<void> {
+    switch (job.kind) {
+      case 'place':
+        return this.#place(job, signal);
+      case 'round':
+        return this.#update(job, signal);
+      case 'handover':
+        return this.#handOver(job, signal);
+      case 'failover':
+        return this.#failOver(job, signal);
+      case 'take-over':
+        return this.#takeOver(job, signal);
+      case 'check-diverged':
+        return this.#checkDiverged(job, signal).catch(() => sleep(divergedCheckMs, undefined, { signal }));
+      case 'discard':
+        return this.#discard(job, signal);
+    }
+  }
+
+  #planFailure({ kind, standbyId }: Job, row: Readonly<Standby>, cause: unknown): Change[] {
+    const { store, clock } = this.#deps;
+    const [error, code] = [describeError(cause), errorCodeOf(cause)];
+    const promotion = promotions.rows(store.view()).get(standbyId);
+    const ends = promotion?.state === 'running' && (kind === 'handover' || kind === 'failover');
+    const changes = ends ? [promotions.patch(promotion, { state: 'failed', error })] : [];
+    // The node has promoted the copy, but the leader could not record that. The tasks may have written more since.
+    if (error.endsWith(promotedAlready) && (kind === 'round' || kind === 'handover'))
+      return [...changes, discard(row)];
+    // The old volumes are gone or in use, so the first round copies everything.
+    if (kind === 'take-over' && code !== 'unavailable')
+      return [standbys.patch(row, { handedOver: undefined })];
+    const isFull =
+      kind !== 'place' && (code === 'resource-exhausted' || error.includes('No space left on device'));
+    const failure = {
+      atMs: clock.nowMs(),
+      error,
+      code,
+      ...(isFull && !error.includes('source node') && { isFull }),
+    };
+    return [...changes, standbys.patch(row, { failure })];
+  }
+
+  /** Chooses the node with the most free space. */
+  async #place(job: JobOf<'place'>, signal: AbortSignal): Promise<void> {
+    const { store, nodes } = this.#deps;
+    const [view, { group, from }] = [store.view(), job];
+    const others = [...standbys.rows(view).all()].filter((row) => !row.isDiscarded && overlap(row, group));
+    const candidates = candidatesOf(view, { group, home: view.nodes.get(from.id)!, others });
+    const refusals = candidates.flatMap(({ node, refusal }) =>
+      refusal ? `${node.description.hostname}: ${refusal}` : [],
+    );
+    const asked = candidates
+      .flatMap(({ node, refusal }) => (refusal ? [] : node))
+      .sort((a, b) => view.tasksOfNode(a.id).length - view.tasksOfNode(b.id).length)
+      .slice(0, candidatesAskedMax)
+      .map(referenceTo);
+    let neededBytes = 0;
+    for (const name of asked.length > 0 ? group.volumes : [])
+      neededBytes += (await nodes.facts(from, name, signal)).volume?.diskBytes ?? 0;
+    let best: { node: NodeReference; freeBytes: number } | undefined;
+    for (const node of asked) {
+      // No volume has the standby's ID as its name, so the node measures nothing.
+      const facts = await nodes.facts(node, job.standbyId, signal).catch(() => undefined);
+      if (facts === undefined) refusals.unshift(`${node.hostname}: it does not answer`);
+      else if (facts.freeBytes <= neededBytes)
+        refusals.unshift(
+          `${node.hostname}: ${formatBytes(neededBytes)} are needed, and ${formatBytes(facts.freeBytes)} are free`,
+        );
+      else if (facts.freeBytes > (best?.freeBytes ?? 0)) best = { node, freeBytes: facts.freeBytes };
+    }
+    if (best === undefined)
+      throw new EnxameError(
+        'conflict',
+        refusals.slice(0, refusalsShownMax).join('; ') || 'the cluster has no other node',
+      );
+    const { node } = best;
+    await this.#write(job, signal, (row) => [standbys.patch(row, { node, failure: undefined })]);
+  }
+
+  async #update(job: Round, signal: AbortSignal): Promise<void> {
+    const copy = await this.#sendRound(job, false, signal);
+    await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure: undefined })]);
+    const [last, nowMs] = [this.#pulls.get(job.standbyId), this.#deps.clock.nowMs()];
+    const revisions = job.group.services.map(({ revisionId }) => revisionId).join();
+    if (last?.revisions === revisions && nowMs < last.untilMs) return;
+    const imageError = await this.#pullImages(job.group, job.to, signal).then(() => undefined, describeError);
+    if (imageError !== this.#rowOf(job).imageError)
+      await this.#write(job, signal, (row) => [standbys.patch(row, { imageError })]);
+    this.#pulls.set(job.standbyId, {
+      revisions,
+      untilMs: nowMs + (imageError ? imageRetryMs : imageCheckMs),
+    });
+  }
+
+  async #sendRound(job: Round, isLast: boolean, signal: AbortSignal): Promise<StandbyCopy> {
+    const { store, nodes, clock, newId } = this.#deps;
+    const { standbyId, group, from, to } = job;
+    const [row, roundId, beganAtMs] = [this.#rowOf(job), newId(), clock.nowMs()];
+    const ask = <T>(node: NodeReference, step: string, body: object): Promise<T> =>
+      nodes.ask({
+        node,
+        method: 'POST',
+        path: `/${standbyId}/standby/${step}`,
+        body: { roundId, ...body },
+        signal,
+      });
+    const offer = await ask<RoundOffer>(from, 'offer', {
+      targetId: to.id,
+      volumes: group.volumes,
+      copiedVolumes: row.copy?.volumes ?? {},
+      maxPauseMs: group.maxPauseMs,
+      keepMs: Math.ceil(2 * stretchedIntervalMs(row, group)) + keepMarginMs,
+      isLast,
+    });
+    const fetch = { ...offer, sourceId: from.id, ...nodes.addressOf(from) };
+    const { takenAfterMs, pauseMs, sentBytes } = await ask<RoundResult>(to, 'fetch', fetch);
+    // A round from a former home, or from the middle of a restore, must not replace the copy.
+    const source = sourceOf(store.view(), group.volumes);
+    if (source.state !== 'usable' || source.home.id !== from.id)
+      throw new EnxameError('conflict', 'reason' in source ? source.reason : 'the volumes have moved');
+    await ask(to, 'commit', {});
+    return {
+      atMs: Math.floor(beganAtMs + takenAfterMs),
+      volumes: Object.fromEntries(offer.volumes.map(({ name, createdAtMs }) => [name, createdAtMs])),
+      pauseMs,
+      durationMs: Math.round(clock.nowMs() - beganAtMs),
+      sentBytes,
+    };
+  }
+
+  async #pullImages({ services }: VolumeGroup, node: NodeReference, cancelled: AbortSignal): Promise<void> {
+    const { store, nodes } = this.#deps;
+    const signal = AbortSignal.any([cancelled, AbortSignal.timeout(pullMsMax)]);
+    for (const { revisionId, spec } of services) {
+      const auth = store.view().revisions.get(revisionId)?.registryAuth;
+      const body = { image: spec.TaskTemplate.ContainerSpec?.Image, auth };
+      await nodes.ask({ node, method: 'POST', path: '/standby/image', body, signal });
+    }
+  }
+
+  /** The tasks stop only for the last changes. After a failure at any step they start again on the old node. */
+  #handOver(job: Round, cancelled: AbortSignal): Promise<void> {
+    const { nodes } = this.#deps;
+    const { group, from, to } = job;
+    return this.#hold(group.volumes, cancelled, async (lock) => {
+      const { signal } = lock;
+      for (const name of group.volumes)
+        checkOnlyTasksUse(from, (await nodes.facts(from, name, signal)).volume);
+      await this.#pullImages(group, to, signal);
+      const copy = await this.#sendRound(job, false, signal);
+      await this.#write(job, signal, (row) => [standbys.patch(row, { copy })]);
+      await lock.stopTasks([from, to]);
+      await this.#promote(job, lock, group.volumes, await this.#sendRound(job, true, signal));
+    });
+  }
+
+  #failOver(job: JobOf<'failover'>, cancelled: AbortSignal): Promise<void> {
+    const { store, isLeaving } = this.#deps;
+    const { volumes } = promotions.rows(store.view()).get(job.standbyId)!;
+    const hasEndpoint = (): boolean =>
+      usersOf(store.view(), volumes).some(({ id }) =>
+        store
+          .view()
+          .tasksOfService(id)
+          .some((task) => isLeaving(task.id)),
+      );
+    return this.#hold(volumes, cancelled, async (lock) => {
+      await lock.stopTasks([job.from, job.to]);
+      while (hasEndpoint()) await sleep(pollMs, undefined, { signal: lock.signal });
+      await this.#promote(job, lock, volumes);
+    });
+  }
+
+  #hold(
+    volumes: readonly string[],
+    signal: AbortSignal,
+    work: (lock: HeldLock) => Promise<void>,
+  ): Promise<void> {
+    return this.#deps.locks.hold({ volumes, operation: 'promotion', signal, waitsForBackup: true }, work);
+  }
+
+  async #promote(
+    { standbyId, from, to }: Round | JobOf<'failover'>,
+    lock: HeldLock,
+    volumes: readonly string[],
+    lastRound?: StandbyCopy,
+  ): Promise<void> {
+    const { store, nodes, clock, newId } = this.#deps;
+    // The operation that held the lock before may have moved or restored the volumes.
+    const source = sourceOf(store.view(), volumes);
+    const isUsable =
+      source.state === 'usable' && !promotions.rows(store.view()).get(standbyId)?.isDataMissing;
+    if (source.home?.id !== from.id || (isUsable && lastRound === undefined))
+      throw new EnxameError(
+        'conflict',
+        `the state of the volumes on ${from.hostname} has changed. Try again`,
+      );
+    const path = `/${standbyId}/standby/promote`;
+    await nodes.ask({ node: to, method: 'POST', path, body: { volumes }, signal: lock.signal });
+    const promoted = { standbyId, from, to, ...(lastRound && { lastRound }), nextStandbyId: newId() };
+    await lock.finish(() => planPromoted(store.view(), { ...promoted, nowMs: clock.nowMs() }));
+  }
+
+  async #takeOver(job: NodeJob, signal: AbortSignal): Promise<void> {
+    const copy = this.#rowOf(job).handedOver!;
+    const volumes = Object.entries(copy.volumes).map(([name, createdAtMs]) => ({ name, createdAtMs }));
+    const path = `/${job.standbyId}/standby/take-over`;
+    await this.#deps.nodes.ask({ node: job.to, method: 'POST', path, body: { volumes }, signal });
+    await this.#write(job, signal, (row) => [
+      standbys.patch(row, { copy, handedOver: undefined, failure: undefined }),
+    ]);
+  }
+
+  async #discard(job: NodeJob, signal: AbortSignal): Promise<void> {
+    const { store, nodes } = this.#deps;
+    const call = { method: 'DELETE', path: `/${job.standbyId}/standby`, signal };
+    await nodes.ask({ ...call, node: job.to });
+    const source = sourceOf(store.view(), this.#rowOf(job).volumes);
+    // Otherwise the source gives up its hashes only after a while.
+    if (source.state === 'usable') await nodes.ask({ ...call, node: source.home }).catch(() => undefined);
+    this.#pulls.delete(job.standbyId);
+    await this.#write(job, signal, ({ id }) => [standbys.delete(id)]);
+  }
+
+  /** The node renames the volumes by itself. This records which of them it still had. Throws if it is not done yet. */
+  async #checkDiverged({ standbyId, to: node }: NodeJob, signal: AbortSignal): Promise<void> {
+    const { store, nodes } = this.#deps;
+    const promotion = promotions.rows(store.view()).get(standbyId)!;
+    const { createdByMs, volumes: all } = promotion.diverged!;
+    const volumes = [];
+    for (const each of all) {
+      const { createdAtMs = Infinity } = (await nodes.facts(node, each.name, signal)).volume ?? {};
+      if (createdAtMs <= createdByMs)
+        throw new EnxameError('conflict', `volume ${each.name} has not been renamed`);
+      if ((await nodes.facts(node, each.keptAs, signal)).volume !== undefined) volumes.push(each);
+    }
+    const diverged = volumes.length === 0 ? undefined : { createdByMs, volumes };
+    await store.propose([promotions.patch(promotion, { diverged, isSetAside: true })]);
+  }
+
+  #rowOf({ standbyId }: Job): Readonly<Standby> {
+    const row = standbys.rows(this.#deps.store.view()).get(standbyId);
+    if (row === undefined) throw new EnxameError('not-found', 'the standby no longer exists');
+    return row;
+  }
+
+  #write(job: Job, signal: AbortSignal, plan: (row: Readonly<Standby>) => Change[]): Promise<void> {
+    return proposeInSequence(this.#deps.store, () => {
+      signal.throwIfAborted();
+      return plan(this.#rowOf(job));
+    });
+  }
+}

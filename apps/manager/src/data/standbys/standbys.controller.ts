@@ -1,0 +1,150 @@
+import { EnxameError, isJob, isWanted, taskNameOf, type ClusterStore, type ClusterView } from '#libs/model';
+import { lostSecondsOf, operationOn, promotions } from '#libs/orchestrator';
+import { Body, Controller, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
+import { proposeInSequence } from '../../api/edge/in-sequence.js';
+import { clockToken, storeToken } from '../../api/edge/providers.js';
+import { Caller, inScope, Operation, Permission, type Access } from '../../api/routing/index.js';
+import type { Clock } from '../../timing/clock.js';
+import { checkName } from '../volumes/volume-access.js';
+import { obstacleOf } from '../volumes/volumes.presenter.js';
+import { stretchedIntervalMs } from './plan-standbys.js';
+import { planPromotion, planRequest } from './promotion-rules.js';
+import { standbyStates, type StandbyState } from './standby-states.js';
+import {
+  PromotionDto,
+  PromotionPlanDto,
+  PromotionRequestDto,
+  StandbyListDto,
+  type StandbyDto,
+} from './standbys.dto.js';
+import { usersOf } from './volume-groups.js';
+
+@Controller('enxame/v1')
+export class StandbysController {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+  ) {}
+
+  @Get('volume-standbys')
+  @Permission('viewer', { scoped: true })
+  @Operation({
+    summary: 'List the standby copies of volumes, with their nodes and ages',
+    response: StandbyListDto,
+  })
+  listVolumeStandbys(@Caller() access: Access): StandbyListDto {
+    const [view, nowMs] = [this.store.view(), this.clock.nowMs()];
+    const isShown = (name: string): boolean => {
+      const users = usersOf(view, [name]);
+      return users.length === 0
+        ? inScope(access, { Name: name })
+        : users.some(({ spec }) => inScope(access, spec));
+    };
+    return {
+      standbys: standbyStates(view, nowMs)
+        .filter(({ volumes }) => volumes.every(isShown))
+        .map((state) => presentStandby(state, nowMs)),
+    };
+  }
+
+  @Get('volumes/:name/promotion-plan')
+  @Permission('viewer')
+  @Operation({
+    summary: "Show what promoting a volume's standby would move and lose",
+    response: PromotionPlanDto,
+  })
+  planVolumePromotion(@Param('name') name: string): PromotionPlanDto {
+    const { request, services, copiedAtMs, ...rest } = planPromotion(this.store.view(), checkName(name));
+    return {
+      volumes: request.volumes,
+      services: services.map(({ spec }) => spec.Name),
+      from: request.from.hostname,
+      to: request.to.hostname,
+      ...presentAge(copiedAtMs, this.clock.nowMs()),
+      ...rest,
+    };
+  }
+
+  @Post('volumes/:name/promotion')
+  @HttpCode(202)
+  @Permission('admin')
+  @Operation({
+    summary: "Start making a volume's standby its home, with all volumes and services that share it",
+    response: PromotionDto,
+  })
+  async promoteVolume(
+    @Param('name') name: string,
+    @Body() consent: PromotionRequestDto,
+  ): Promise<PromotionDto> {
+    const plan = () => planRequest(this.store.view(), checkName(name), consent);
+    if (plan().length > 0) await proposeInSequence(this.store, plan);
+    return presentPromotion(this.store.view(), name);
+  }
+
+  @Get('volumes/:name/promotion')
+  @Permission('viewer')
+  @Operation({ summary: "Get the progress of a volume's latest promotion", response: PromotionDto })
+  getVolumePromotion(@Param('name') name: string): PromotionDto {
+    return presentPromotion(this.store.view(), name);
+  }
+}
+
+const presentAge = (atMs: number, nowMs: number): { copiedAt: string; ageSeconds: number } => ({
+  copiedAt: new Date(atMs).toISOString(),
+  ageSeconds: Math.max(0, Math.ceil((nowMs - atMs) / 1_000)),
+});
+
+function presentStandby(
+  { volumes, group, source, standby, condition, reason }: StandbyState,
+  nowMs: number,
+): StandbyDto {
+  const copy = standby?.copy;
+  return {
+    volumes,
+    home: source.home?.hostname,
+    node: standby?.node?.hostname,
+    condition,
+    reason,
+    ...(copy && {
+      ...presentAge(copy.atMs, nowMs),
+      pauseMs: Math.round(copy.pauseMs),
+      sentBytes: copy.sentBytes,
+    }),
+    intervalSeconds: standby && group && Math.ceil(stretchedIntervalMs(standby, group) / 1_000),
+    epoch: standby?.epoch,
+  };
+}
+
+function presentPromotion(view: ClusterView, volume: string): PromotionDto {
+  const [promotion] = [...promotions.rows(view).all()]
+    .filter(({ volumes }) => volumes.includes(volume))
+    .sort((a, b) => Number(b.state === 'running') - Number(a.state === 'running') || b.version - a.version);
+  if (promotion === undefined)
+    throw new EnxameError('not-found', `no promotion is recorded for volume ${volume}`);
+  const { volumes, from, to, state, error, loss, diverged } = promotion;
+  const ahead = volumes.map((name) => operationOn(view, name)).find((each) => each && each !== 'promotion');
+  const waitingTasks = usersOf(view, volumes)
+    .filter(({ spec }) => !isJob(spec))
+    .flatMap(({ id, spec }) =>
+      view
+        .tasksOfService(id)
+        .filter((task) => isWanted(task) && task.status.state !== 'complete')
+        .filter(({ status, nodeId }) => status.state !== 'running' || nodeId === from.id)
+        .map((task) => ({
+          name: taskNameOf(spec.Name, task),
+          state: task.status.state,
+          ...obstacleOf(view, task),
+        })),
+    );
+  return {
+    volumes,
+    from: from.hostname,
+    to: to.hostname,
+    state,
+    waitsFor: state === 'running' ? ahead : undefined,
+    error,
+    ...(loss && { lostSince: new Date(loss.sinceMs).toISOString(), lostSeconds: lostSecondsOf(loss) }),
+    divergedVolumes: diverged?.volumes.map(({ keptAs }) => keptAs) ?? [],
+    waitingTasks,
+  };
+}

@@ -1,0 +1,220 @@
+import { EnxameError, type NodeId, type ServiceId, type ServiceSpec, type Task } from '#libs/model';
+import { promotions, standbys, volumeDataOf } from '#libs/orchestrator';
+import { expect } from 'chai';
+import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
+import { planForgetting } from '../volumes/home-changes.js';
+import { planPromotion } from './promotion-rules.js';
+import { standbyRule } from './standby-rule.js';
+import { StandbyWorld } from './testing/standby-world.js';
+
+describe('the standby of a database on n1', () => {
+  let cluster: StandbyWorld;
+  const view = () => cluster.world.view;
+  const epochs = () => Array.from(standbys.rows(view()).all(), ({ epoch }) => epoch);
+  const holders = () => [...cluster.machines].flatMap(([name, { copies }]) => (copies.size > 0 ? name : []));
+  const consent = { acceptsLoss: true, isOldNodeOff: true };
+
+  function failAt(step: string): void {
+    cluster.disturb = (now) => {
+      if (now === step) throw new EnxameError('unavailable', 'the connection was lost');
+    };
+  }
+
+  async function start(prepare: () => void = () => undefined): Promise<void> {
+    cluster = new StandbyWorld(['n1', 'n2', 'n3']);
+    cluster.deploy();
+    cluster.world.runFor(5_000);
+    cluster.commit([]);
+    prepare();
+    await cluster.runFor(30_000);
+  }
+
+  beforeEach(() => start());
+
+  it('has all volumes that share the home, on the node with the most room', () => {
+    expect([cluster.home, cluster.standby, cluster.findings]).to.deep.equal(['n1', 'n2', []]);
+    expect(planPromotion(view(), 'uploads').request).to.deep.include({
+      volumes: ['rows', 'uploads'],
+      cause: 'request',
+    });
+  });
+
+  it('takes over from a drained node, which keeps the tasks until then and becomes the standby', async () => {
+    cluster.setAvailability('n1', 'drain');
+    cluster.world.runFor(10_000);
+    expect(cluster.places).to.deep.equal(['n1', 'n1']);
+    await cluster.runFor(30_000);
+    expect([cluster.places, cluster.standby, epochs(), holders()]).to.deep.equal([
+      ['n2', 'n2'],
+      'n1',
+      [2],
+      ['n1'],
+    ]);
+    expect(cluster.findings.join()).to.match(/^advice: .* is on n1, which takes no tasks/);
+  });
+
+  it('does not hold up a drain that it cannot serve, and takes over when it can', async () => {
+    failAt('before fetch');
+    cluster.setAvailability('n1', 'drain');
+    await cluster.runFor(30_000);
+    expect(cluster.places[0]).to.contain('the node is drained');
+    expect(cluster.findings.join()).to.match(/^wrong: .* is not ready: the connection was lost/);
+    failAt('nothing');
+    await cluster.runFor(30_000);
+    expect(cluster.places).to.deep.equal(['n2', 'n2']);
+  });
+
+  it('is not used again if the leader was lost after the node had promoted it', async () => {
+    cluster.disturb = (step) => step === 'after promote' && (cluster.loseLeader(), failAt('nothing'));
+    cluster.promote();
+    await cluster.runFor(60_000);
+    expect([cluster.places, cluster.findings]).to.deep.equal([['n1', 'n1'], []]);
+    expect([...promotions.rows(view()).all()].map(({ state }) => state)).to.deep.equal(['failed']);
+  });
+
+  it('is offered when the node is lost, needs both confirmations, and leaves the old data alone', async () => {
+    cluster.kill('n1');
+    await cluster.runFor(600_000);
+    expect(cluster.places[0]).to.contain('promote the standby on n2: enxame volume promote rows');
+    expect(cluster.findings).to.deep.equal([
+      'wrong: The standby of volumes rows, uploads can take over, because node n1 is down.',
+    ]);
+    expect(() => planForgetting(view(), 'rows')).to.throw('has a standby on n2');
+    expect(() => cluster.promote({ isOldNodeOff: true })).to.throw('loses the latest writes');
+    expect(() => cluster.promote({ acceptsLoss: true })).to.throw('may still be writing');
+    cluster.promote(consent);
+    const [before] = promotions.rows(view()).all();
+    await cluster.runFor(30_000);
+    expect([cluster.places, cluster.standby, epochs()]).to.deep.equal([['n2', 'n2'], 'n3', [2]]);
+    const [after] = promotions.rows(view()).all();
+    const [event] = describeVolumeWork(
+      { table: promotions.name, id: after!.id, before, after } as never,
+      view(),
+    );
+    expect(event!.message).to.match(/taken over from n1\. At most 6\d\d seconds of writes were lost/);
+    expect(event!.alert?.key).to.equal('promoted/volume/rows');
+
+    cluster.revive('n1');
+    await cluster.runFor(10_000);
+    const kept = [...cluster.machines.get('n1')!.volumes.keys()];
+    expect(kept.join()).to.match(/^rows-diverged-\d{14},uploads-diverged-\d{14}$/);
+    expect(volumeDataOf(view(), 'rows').copies.at(-1)).to.include({ role: 'diverged', name: kept[0] });
+    expect([cluster.places, cluster.findings.length]).to.deep.equal([['n2', 'n2'], 2]);
+  });
+
+  it('loses nothing if the old node is back before the failover begins', async () => {
+    cluster.kill('n1');
+    cluster.promote(consent);
+    cluster.revive('n1');
+    await cluster.runFor(30_000);
+    expect([cluster.home, cluster.standby]).to.deep.equal(['n2', 'n1']);
+    expect([...promotions.rows(view()).all()].map(({ loss }) => loss)).to.deep.equal([undefined]);
+  });
+
+  it('is not overwritten, and takes over, if the node is up but has lost the data', async () => {
+    const [{ id, status }] = view().tasksOfService('db' as ServiceId) as [Task];
+    const fields = { status: { ...status, state: 'preparing', volumeFault: { volume: 'rows' } } } as const;
+    cluster.world.agents.disconnect(view(), 'n1' as NodeId);
+    cluster.commit([
+      { op: 'delete', table: 'tasks', id },
+      {
+        op: 'put',
+        table: 'tasks',
+        object: { ...view().tasks.get(id)!, id: cluster.world.newId(), ...fields },
+      },
+    ]);
+    await cluster.runFor(100_000);
+    expect(cluster.findings.join()).to.contain(
+      'can take over, because the data of volume rows is missing on n1',
+    );
+    cluster.promote({ acceptsLoss: true });
+    cluster.disturb = (step) => step === 'after a write' && cluster.world.agents.revive('n1' as NodeId);
+    await cluster.runFor(30_000);
+    expect(cluster.places).to.deep.equal(['n2', 'n2']);
+    expect([...promotions.rows(view()).all()][0]!.loss).to.not.equal(undefined);
+  });
+
+  it('cannot be promoted before a round is complete', async () => {
+    await start(() => failAt('before commit'));
+    cluster.kill('n1');
+    expect(() => cluster.promote(consent)).to.throw('no complete copy yet');
+    expect(volumeDataOf(view(), 'rows').standby).to.equal(undefined);
+  });
+
+  it('waits for a node that reboots, and replaces one that stays down', async () => {
+    cluster.kill('n2');
+    await cluster.runFor(200_000);
+    expect([cluster.standby, cluster.findings.join()]).to.deep.equal([
+      'n2',
+      'wrong: The standby of volumes rows, uploads is not ready: node n2 is down.',
+    ]);
+    await cluster.runFor(200_000);
+    expect([cluster.standby, cluster.findings]).to.deep.equal(['n3', []]);
+    cluster.revive('n2');
+    await cluster.runFor(10_000);
+    expect(holders()).to.deep.equal(['n3']);
+  });
+
+  it('follows the constraints, and keeps the old copy until the new one is complete', async () => {
+    failAt('before commit');
+    cluster.deploy(undefined, ['node.hostname!=n2']);
+    await cluster.runFor(30_000);
+    expect(cluster.standby).to.equal('n2');
+    failAt('nothing');
+    await cluster.runFor(30_000);
+    expect(holders()).to.deep.equal(['n3']);
+  });
+
+  it('says why no node can hold it', async () => {
+    await start(() => {
+      cluster.machines.get('n2')!.freeBytes = 1_500;
+      cluster.setAvailability('n3', 'pause');
+      cluster.addNode('n4', ['volume-homes']);
+    });
+    expect(cluster.findings.join()).to.match(
+      /^wrong: No node can hold .*: n2: 2.*B are needed, and 1.5.*B are free; n3: it takes no tasks; n4: it needs Enxame 0.7.0/,
+    );
+  });
+
+  it('moves away from a full disk', async () => {
+    cluster.machines.get('n2')!.freeBytes = 0;
+    await cluster.runFor(100_000);
+    expect([holders(), cluster.findings]).to.deep.equal([['n3'], []]);
+  });
+
+  it('pauses the services for under 1% of the time, and says when that stretches the interval', async () => {
+    cluster.pauseMs = 3_000;
+    let pauses = 0;
+    cluster.disturb = (step) => step === 'after fetch' && pauses++;
+    await cluster.runFor(1_200_000);
+    expect(pauses).to.equal(4);
+    expect(cluster.findings.join()).to.match(/^advice: .* updated only every 5 minutes/);
+  });
+
+  it('is deleted with its services, but not while it may be the only copy', async () => {
+    cluster.kill('n1');
+    cluster.commit(['db', 'web'].map((id) => ({ op: 'delete', table: 'services', id: id as ServiceId })));
+    await cluster.runFor(30_000);
+    expect(planPromotion(view(), 'rows').request.to.id).to.equal('n2' as NodeId);
+    cluster.revive('n1');
+    await cluster.runFor(30_000);
+    expect([holders(), epochs()]).to.deep.equal([[], []]);
+  });
+
+  it('is refused for a service without one directory to copy', () => {
+    const objections = (Source: string, more: Partial<ServiceSpec> = {}): string => {
+      const Mounts = [{ Type: Source.startsWith('/') ? 'bind' : 'volume', Source, Target: '/data' } as const];
+      const spec = {
+        Name: 'new',
+        Labels: { 'enxame.standby': '1m' },
+        TaskTemplate: { ContainerSpec: { Mounts } },
+        ...more,
+      };
+      return Array.from(standbyRule({ view: view(), spec } as never), String).join();
+    };
+    expect(objections('data')).to.equal('');
+    expect(objections('/srv')).to.contain('no named local volume');
+    expect(objections('data-{{.Task.Slot}}')).to.contain('a template');
+    expect(objections('data', { Mode: { Global: {} } })).to.contain('a global or per-node service');
+  });
+});

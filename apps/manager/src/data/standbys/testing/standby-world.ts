@@ -1,0 +1,315 @@
+/**
+ * The real planner, jobs, lock and orchestrator, on simulated nodes. A database and its uploads get each write together,
+ * and the checks know what was written.
+ */
+import {
+  EnxameError,
+  isWanted,
+  promotedAlready,
+  supportedFeatures,
+  type Change,
+  type ClusterStore,
+  type DivergedItem,
+  type NodeId,
+  type ServiceSpec,
+} from '#libs/model';
+import { completeStandbysOf, homeOf, promotions, volumeLocks, type NodeReference } from '#libs/orchestrator';
+import { expect } from 'chai';
+import { World } from '../../../cluster/leader/testing/world.js';
+import type { NodeVolumes } from '../../volumes/node-volumes.js';
+import { VolumeLocks } from '../../volumes/volume-locks.js';
+import { divergedVolumes } from '../diverged-items.js';
+import { mayGoOn, planStandbys, type Job } from '../plan-standbys.js';
+import { planRequest, type Consent } from '../promotion-rules.js';
+import { StandbyJobs } from '../standby-jobs.js';
+import { standbyFindings } from '../standby-states.js';
+
+/** `writes` are times. */
+type Volumes = Map<string, { createdAtMs: number; writes: readonly number[]; promotedFrom?: string }>;
+
+interface Machine {
+  volumes: Volumes;
+  copies: Map<string, { complete?: Volumes; received?: Volumes; isPromoted?: true }>;
+  freeBytes: number;
+}
+
+export const names = ['rows', 'uploads'];
+const volumeBytes = 1_000;
+
+export class StandbyWorld {
+  readonly world = new World({
+    prepareMs: () => 100,
+    startMs: () => 100,
+    stopMs: () => 500,
+    lifeMs: () => 100,
+  });
+  readonly machines = new Map<string, Machine>();
+  /** Called before and after each call to a node and each write of a job. It may throw, or change the world. */
+  disturb: (step: string) => void = () => undefined;
+  /** The jobs catch errors, so a failed check is kept here. */
+  readonly #violations: unknown[] = [];
+  readonly #jobs: StandbyJobs;
+  #running: { job: Job; controller: AbortController; isOrphan?: true } | undefined;
+  pauseMs = 20;
+
+  constructor(nodes: readonly string[]) {
+    const { world } = this;
+    for (const name of nodes) this.addNode(name);
+    const store: ClusterStore = {
+      view: () => world.view,
+      watch: () => () => undefined,
+      propose: async (changes) => {
+        this.#step('before a write');
+        if (this.#running?.isOrphan) throw new EnxameError('unavailable', 'this manager is not the leader');
+        this.commit(changes);
+        this.#step('after a write');
+        return { index: world.view.index };
+      },
+    };
+    const nodeCalls: Pick<NodeVolumes, 'ask' | 'facts' | 'addressOf'> = {
+      addressOf: () => ({ host: '', port: 0 }),
+      ask: ({ node, path, body, signal }) =>
+        this.#call(node, path, signal, () => this.#answer(node, path, body) as never),
+      facts: (node, name, signal) =>
+        this.#call(node, 'facts', signal, () => {
+          const { volumes, freeBytes } = this.machines.get(node.id)!;
+          const createdAtMs = volumes.get(name)?.createdAtMs;
+          const facts = { name, driver: 'local', isLocal: true, users: [], labels: {}, isEmpty: false };
+          return {
+            freeBytes,
+            ...(createdAtMs && { volume: { ...facts, diskBytes: volumeBytes, createdAtMs } }),
+          };
+        }),
+    };
+    const [clock, newId] = [{ nowMs: () => world.nowMs }, world.newId];
+    const locks = new VolumeLocks(store, nodeCalls as NodeVolumes, newId, clock);
+    this.#jobs = new StandbyJobs({ store, nodes: nodeCalls, locks, isLeaving: () => false, clock, newId });
+  }
+
+  addNode(name: string, features = supportedFeatures): void {
+    const id = this.world.addNode(name);
+    const description = { ...this.world.view.nodes.get(id)!.description, features: [...features] };
+    this.world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
+    this.machines.set(name, { volumes: new Map(), copies: new Map(), freeBytes: 1e9 - this.machines.size });
+  }
+
+  /** Only the database has the label. The web server mounts its volume too, and so belongs to its group. */
+  deploy(Labels: Record<string, string> = { 'enxame.standby': '1m' }, Constraints: string[] = []): void {
+    for (const [Name, sources] of [
+      ['db', ['rows']],
+      ['web', names],
+    ] as const) {
+      const Mounts = sources.map((Source) => ({ Type: 'volume' as const, Source, Target: `/${Source}` }));
+      const spec: ServiceSpec = {
+        Name,
+        Labels: { 'enxame.volumes': 'pinned', ...(Name === 'db' && Labels) },
+        Mode: { Replicated: { Replicas: 1 } },
+        TaskTemplate: { ContainerSpec: { Image: 'demo:1', Mounts }, Placement: { Constraints } },
+      };
+      const known = this.world.view.serviceByName(Name);
+      if (known === undefined) this.world.createService(spec);
+      else this.world.updateService(known.id, spec);
+    }
+  }
+
+  get home(): string {
+    return homeOf(this.world.view, 'rows')!.node!.id;
+  }
+
+  get standby(): string | undefined {
+    return completeStandbysOf(this.world.view, 'rows')[0]?.node.id;
+  }
+
+  /** The node of each running task, or why the task waits. */
+  get places(): string[] {
+    return [...this.world.view.tasks.all()]
+      .filter(isWanted)
+      .map(({ nodeId, status }) => (status.state === 'running' ? nodeId! : (status.error ?? status.state)));
+  }
+
+  get findings(): string[] {
+    return standbyFindings(this.world.view, this.world.nowMs).map(({ kind, what }) => `${kind}: ${what}`);
+  }
+
+  setAvailability(node: string, Availability: 'active' | 'pause' | 'drain'): void {
+    this.world.patchNode(node as NodeId, { spec: { Role: 'worker', Availability } });
+  }
+
+  kill(node: string): void {
+    for (const copy of this.machines.get(node)!.copies.values()) delete copy.received;
+    this.world.killNode(node as NodeId);
+    this.world.declareDown(node as NodeId);
+  }
+
+  revive(node: string): void {
+    this.world.reviveNode(node as NodeId);
+    this.#setDivergedAside();
+  }
+
+  /** The running job can no longer store anything, and its lock expires. */
+  loseLeader(): void {
+    if (this.#running === undefined) return;
+    this.#running.isOrphan = true;
+    this.#running.controller.abort();
+  }
+
+  promote(consent: Consent = {}): void {
+    this.commit(planRequest(this.world.view, 'rows', consent));
+  }
+
+  /** Stores the changes, and lets a second pass. */
+  commit(changes: readonly Change[]): void {
+    const { world } = this;
+    const [before, home] = [world.view, homeOf(world.view, 'rows')?.node?.id];
+    world.commit(changes);
+    try {
+      if (home !== undefined && home !== this.home) this.#checkPromotion(home);
+      else if (
+        home !== undefined &&
+        world.agents.isDead(home) &&
+        completeStandbysOf(before, 'rows').length > 0
+      )
+        expect(this.standby, 'the standby of a node that is down').to.not.equal(undefined);
+    } catch (error) {
+      this.#violations.push(error);
+    }
+    world.settle();
+    this.#pass(1_000);
+  }
+
+  /** Does what the leader's loop would do in this time. */
+  async runFor(ms: number): Promise<void> {
+    const { world } = this;
+    for (const untilMs = world.nowMs + ms; world.nowMs < untilMs; ) {
+      const job = this.#plan().find(({ dueAtMs }) => dueAtMs <= world.nowMs);
+      if (job === undefined) this.#pass(5_000);
+      else {
+        this.#running = { job, controller: new AbortController() };
+        await this.#jobs.run(job, this.#running.controller.signal).catch(() => undefined);
+        this.#running = undefined;
+        this.commit(Array.from(volumeLocks.rows(world.view).all(), ({ id }) => volumeLocks.delete(id)));
+      }
+      if (this.#violations.length > 0) throw this.#violations[0];
+    }
+  }
+
+  #plan(): Job[] {
+    const { world } = this;
+    for (let pass = 0; pass < 20; pass++) {
+      const { changes, jobs } = planStandbys({ view: world.view, nowMs: world.nowMs, newId: world.newId });
+      if (changes.length === 0) return jobs;
+      this.commit(changes);
+    }
+    this.#violations.push(new Error('the planner never comes to rest'));
+    return [];
+  }
+
+  #pass(ms: number): void {
+    const { world } = this;
+    for (const { nodeId, status, serviceId } of world.view.tasks.all()) {
+      if (status.state !== 'running' || serviceId !== 'db' || world.agents.isDead(nodeId!)) continue;
+      const { volumes } = this.machines.get(nodeId!)!;
+      // A task that a returning node kills has lost its volumes already.
+      if (nodeId !== this.home) continue;
+      for (const name of names) {
+        const volume = volumes.get(name) ?? { createdAtMs: world.nowMs, writes: [] };
+        volumes.set(name, { ...volume, writes: [...volume.writes, world.nowMs] });
+      }
+    }
+    world.runFor(ms);
+    this.#setDivergedAside();
+    const strays = [...world.view.tasks.all()].filter(
+      (task) => isWanted(task) && task.status.state === 'running' && task.nodeId !== this.home,
+    );
+    if (strays.length > 0)
+      this.#violations.push(new Error(`a task runs on ${strays[0]!.nodeId}, away from its data`));
+  }
+
+  #checkPromotion(formerHome: string): void {
+    const [promotion] = [...promotions.rows(this.world.view).all()].sort((a, b) => b.version - a.version);
+    const written = this.machines.get(formerHome)!.volumes.get('rows')!.writes;
+    const [rows, uploads] = names.map((name) => this.machines.get(this.home)!.volumes.get(name)!.writes);
+    expect(uploads, 'both volumes are of one instant').to.deep.equal(rows);
+    expect(rows, 'the writes are an unbroken prefix').to.deep.equal(written.slice(0, rows!.length));
+    const { sinceMs = Infinity, untilMs = 0 } = promotion!.loss ?? {};
+    const unreported = written.slice(rows!.length).filter((atMs) => atMs < sinceMs || atMs > untilMs);
+    expect(unreported, 'writes that were lost and not reported').to.deep.equal([]);
+    if (promotion!.cause !== 'failover')
+      expect(promotion!.loss, 'a loss without consent').to.equal(undefined);
+  }
+
+  #setDivergedAside(): void {
+    const { view, agents } = this.world;
+    for (const id of divergedVolumes.ids(view)) {
+      const item = divergedVolumes.build(view, id) as DivergedItem | undefined;
+      if (item === undefined || agents.isDead(item.nodeId)) continue;
+      const { volumes } = this.machines.get(item.nodeId)!;
+      for (const { name, keptAs } of item.volumes) {
+        const volume = volumes.get(name);
+        if (volume === undefined || volume.createdAtMs > item.createdByMs) continue;
+        volumes.set(keptAs, volume).delete(name);
+      }
+    }
+  }
+
+  /** The loop plans after every change, and aborts a job that is no longer wanted. */
+  #step(name: string): void {
+    this.disturb(name);
+    const running = this.#running;
+    if (running === undefined || running.isOrphan) return;
+    const wanted = this.#plan().find(({ standbyId }) => standbyId === running.job.standbyId);
+    if (!mayGoOn(running.job, wanted)) running.controller.abort();
+  }
+
+  async #call<T>(node: NodeReference, path: string, signal: AbortSignal, work: () => T): Promise<T> {
+    const step = path.split('/').at(-1);
+    this.#step(`before ${step}`);
+    signal.throwIfAborted();
+    if (this.world.agents.isDead(node.id))
+      throw new EnxameError('unavailable', `node ${node.id} does not answer`);
+    const result = work();
+    this.#pass(100);
+    this.#step(`after ${step}`);
+    return result;
+  }
+
+  #answer(node: NodeReference, path: string, body: unknown): unknown {
+    const [, id = '', , step = 'discard'] = path.split('/');
+    if (id === 'standby') return null;
+    const { volumes, copies, freeBytes } = this.machines.get(node.id)!;
+    const request = body as { volumes: never[]; sourceId: NodeId };
+    if (step === 'offer')
+      return {
+        ticket: '',
+        volumes: request.volumes.map((name) => ({ name, labels: {}, ...volumes.get(name)! })),
+      };
+    if (step === 'discard') return copies.delete(id);
+    const copy = copies.get(id) ?? {};
+    copies.set(id, copy);
+    if (step === 'fetch') {
+      if (copy.isPromoted) throw new EnxameError('failed-precondition', promotedAlready);
+      if (freeBytes < volumeBytes) throw new EnxameError('resource-exhausted', 'not enough disk space');
+      if (this.world.agents.isDead(request.sourceId))
+        throw new EnxameError('unavailable', 'the connection was lost');
+      const source = this.machines.get(request.sourceId)!.volumes;
+      copy.received = new Map(names.map((name) => [name, source.get(name)!]));
+      return { takenAfterMs: 0, pauseMs: this.pauseMs, sentBytes: 1 };
+    }
+    if (step === 'commit') {
+      if (copy.received === undefined) throw new EnxameError('conflict', 'the copy was interrupted');
+      return (copy.complete = copy.received);
+    }
+    if (step === 'take-over') {
+      if (node.id === this.home) this.#violations.push(new Error('the volumes in use were made a standby'));
+      copy.complete ??= new Map(names.map((name) => [name, volumes.get(name)!]));
+      return names.map((name) => volumes.delete(name));
+    }
+    // A real node refuses too, but the leader must not rely on that.
+    if (copy.complete === undefined) this.#violations.push(new Error('an incomplete copy was promoted'));
+    copy.isPromoted = true;
+    for (const [name, { writes }] of copy.complete!)
+      if (volumes.get(name)?.promotedFrom !== id)
+        volumes.set(name, { writes, createdAtMs: this.world.nowMs, promotedFrom: id });
+    return null;
+  }
+}

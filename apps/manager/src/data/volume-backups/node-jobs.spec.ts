@@ -1,0 +1,55 @@
+import { supportedFeatures } from '#libs/model';
+import { expect } from 'chai';
+import type { SelfNode } from '../../api/edge/self-node.js';
+import { MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
+import { repositoryRecordOf, updateRepository } from '../backup/repository-records.js';
+import { backupTargets, targetId } from '../backup/target-table.js';
+import type { NodeVolumes } from '../volumes/node-volumes.js';
+import { NodeJobs } from './node-jobs.js';
+import type { BackupOperation } from './tables.js';
+
+async function storeWithTarget(): Promise<MemoryStore> {
+  const cluster = await smallCluster();
+  const features = [...supportedFeatures];
+  const store = new MemoryStore({
+    ...cluster,
+    nodes: cluster.nodes!.map((each) => ({ ...each, description: { ...each.description, features } })),
+  });
+  await store.propose([
+    backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' }),
+  ]);
+  return store;
+}
+
+describe('damage that a check finds during a backup', () => {
+  it('is reported until the next backup, which knows of it', async () => {
+    const store = await storeWithTarget();
+    const nodes = {
+      facts: async ({ id }: { id: string }) => (id === workerId ? { volume: {} } : {}),
+      async ask() {
+        await updateRepository(store, store.view(), 'volumes/data', { damage: 'wrong contents' });
+        return [{ volume: 'data' }];
+      },
+    };
+    const jobs = new NodeJobs(nodes as unknown as NodeVolumes, {} as SelfNode, store);
+    const operation = { volumes: ['data'], isManual: true } as BackupOperation;
+    for (const expected of ['wrong contents', undefined]) {
+      await jobs.backUp(store.view(), operation, 0, new AbortController().signal);
+      expect(repositoryRecordOf(store.view(), 'volumes/data')?.damage).to.equal(expected);
+    }
+  });
+});
+
+describe('a staged restore', () => {
+  it("is not taken for the volume's data while the volume holds another restored backup", async () => {
+    const store = await storeWithTarget();
+    const jobs = new NodeJobs({ ask: async () => ({}) } as unknown as NodeVolumes, {} as SelfNode, store);
+    const recorded = [];
+    for (const backupId of ['old', 'old', 'latest']) {
+      const backup = { volume: 'data', into: 'data', backupId };
+      await jobs.stage(store.view(), {} as never, backup as never, new AbortController().signal);
+      recorded.push(repositoryRecordOf(store.view(), 'volumes/data')?.restoredFrom);
+    }
+    expect(recorded).to.deep.equal(['old', 'old', '']);
+  });
+});

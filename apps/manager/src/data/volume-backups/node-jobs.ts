@@ -1,0 +1,221 @@
+/** Sends backup jobs to nodes. A job carries the keys of its own volumes and no others, and the node does not store them. */
+import {
+  backupLinesFeature,
+  EnxameError,
+  isJob,
+  settingsOf,
+  writerOf,
+  type ClusterStore,
+  type BackupJob,
+  type BackupResult,
+  type ClusterView,
+  type DrillJob,
+  type DrillResult,
+  type Mount,
+  type RestoreJob,
+  type StagedRestore,
+  type TransferFacts,
+  type VolumeBackup,
+} from '#libs/model';
+import { forEachLimited } from '#libs/concurrency';
+import { isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
+import { stateBackupOf, type RepositoryAccess } from '#libs/restic';
+import { Inject, Injectable } from '@nestjs/common';
+import { SelfNode } from '../../api/edge/self-node.js';
+import { storeToken } from '../../api/edge/providers.js';
+import {
+  repairedFields,
+  stagedFields,
+  repositoryRecordOf,
+  updateRepository,
+} from '../backup/repository-records.js';
+import { repositoryAccess, requireWritable } from '../backup/target-table.js';
+import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
+import { payloadsOf } from '../../cluster/sessions/assignment-items.js';
+import { NodeVolumes } from '../volumes/node-volumes.js';
+import { dataNodesOf, runningTasksWith, sourceNodeOf, whyUnusable } from './backup-sources.js';
+import { exclusionsOf } from './exclusions.js';
+import { isPruneDue } from './operation-rules.js';
+import { chooseNode } from './restore-rules.js';
+import { retentionOf } from './retention-rule.js';
+import { recordOf, type BackupOperation, type RestorePlan } from './tables.js';
+
+/** Shorter than the CLI's response timeout. */
+const answerWaitMs = 45_000;
+const nodesAtOnce = 32;
+
+export type Copy = TransferFacts['volume'];
+
+const repositoryOf = (view: ClusterView, volume: string): RepositoryAccess =>
+  repositoryAccess(view, `volumes/${volume}`);
+
+@Injectable()
+export class NodeJobs {
+  constructor(
+    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+    @Inject(SelfNode) private readonly self: SelfNode,
+    @Inject(storeToken) private readonly store: ClusterStore,
+  ) {}
+
+  /**
+   * Lists the backups of all lines, in the order in which they were written. This manager's own node reads the target,
+   * because the volume's node may be gone.
+   */
+  async list(view: ClusterView, volume: string): Promise<VolumeBackup[]> {
+    const node = view.nodes.get(this.self.idIn(view) ?? '');
+    if (node === undefined)
+      throw new EnxameError('unavailable', 'this manager has not joined the cluster yet');
+    const signal = AbortSignal.timeout(answerWaitMs);
+    try {
+      return await this.#post(referenceTo(node), `/${volume}/backups`, repositoryOf(view, volume), signal);
+    } catch (error) {
+      throw signal.aborted
+        ? new EnxameError('unavailable', `the backup target did not answer within ${answerWaitMs / 1_000} s`)
+        : error;
+    }
+  }
+
+  /** The nodes that have a volume of which the cluster has no record, such as one that `docker run` has filled. */
+  async search(view: ClusterView, volume: string): Promise<NodeReference[]> {
+    if (dataNodesOf(view, volume).length > 0) return [];
+    const signal = AbortSignal.timeout(answerWaitMs);
+    const usable = [...view.nodes.all()].filter((node) => whyUnusable(node) === undefined);
+    const found: NodeReference[] = [];
+    await forEachLimited(usable.map(referenceTo), nodesAtOnce, async (node) => {
+      const facts = await this.nodes.facts(node, volume, signal).catch(() => undefined);
+      if (facts?.volume !== undefined) found.push(node);
+    });
+    return found;
+  }
+
+  async backUp(
+    view: ClusterView,
+    operation: Readonly<BackupOperation>,
+    atMs: number,
+    signal: AbortSignal,
+  ): Promise<BackupResult[]> {
+    const { volumes, isManual } = operation;
+    requireWritable(view);
+    const node = sourceNodeOf(view, volumes, await this.search(view, volumes[0]!));
+    const service = view.serviceByName(operation.service ?? '');
+    const { command, maxPauseMs } = settingsOf(service?.spec ?? {}).backup;
+    // An older node would remove the backups of other lines too.
+    const knowsLines = view.nodes.get(node.id)?.description.features?.includes(backupLinesFeature);
+    const job: BackupJob<RepositoryAccess> = {
+      volumes: volumes.map((name) => ({
+        name,
+        repository: repositoryOf(view, name),
+        exclude: exclusionsOf(view, name),
+        ...retentionOf(view, name, operation, atMs),
+        ...(operation.accepts === name && { isAccepted: true as const }),
+        mayBeLocked: recordOf(view, name)?.isUnlocked !== true,
+        shouldPrune: isPruneDue(view, name, atMs),
+        ...historyOf(view, name),
+        ...(!knowsLines && { keep: [] }),
+      })),
+      writer: writerOf(requireCluster(view), node.hostname),
+      isAppendOnly: stateBackupOf(view)?.access === 'append-only',
+      isManual,
+      maxPauseMs,
+      command,
+      service: service?.spec.Name,
+      image: service?.spec.TaskTemplate.ContainerSpec?.Image,
+      taskId: service && runningTasksWith(view, service, volumes)[0]?.id,
+    };
+    const results = await this.#post<BackupResult[]>(node, `/${volumes[0]}/backup`, job, signal);
+    for (const { volume, lostBackups, unrepaired } of knowsLines ? results : []) {
+      const fields = {
+        ...repairedFields(view, `volumes/${volume}`, unrepaired),
+        lostBackups,
+        restoredFrom: undefined,
+      };
+      await updateRepository(this.store, view, `volumes/${volume}`, fields);
+    }
+    return results;
+  }
+
+  drill(
+    view: ClusterView,
+    { volumes, service = '' }: Readonly<BackupOperation>,
+    signal: AbortSignal,
+  ): Promise<DrillResult> {
+    const user = view.serviceByName(service);
+    const revision = view.revisions.get(user?.revisionId ?? '');
+    const mounts = revision?.taskTemplate.ContainerSpec?.Mounts ?? [];
+    const job: DrillJob<RepositoryAccess> = {
+      volumes: volumes.map((name) => ({
+        name,
+        repository: repositoryOf(view, name),
+        target: templatedTarget(mounts, name),
+      })),
+      writer: writerOf(requireCluster(view)),
+      revision,
+      isJob: user !== undefined && (isJob(user.spec) || isScheduled(view, user)),
+      payloads: revision === undefined ? [] : payloadsOf(view, revision),
+    };
+    return this.#post(referenceTo(chooseNode(view, volumes)), `/${volumes[0]}/drill`, job, signal);
+  }
+
+  /** Returns the node's copy of each volume, or undefined where it has none. */
+  copiesOn(node: NodeReference, volumes: readonly string[], signal: AbortSignal): Promise<Copy[]> {
+    return Promise.all(volumes.map(async (name) => (await this.nodes.facts(node, name, signal)).volume));
+  }
+
+  async stage(
+    view: ClusterView,
+    node: NodeReference,
+    { volume, into, backupId }: RestorePlan['backups'][number],
+    signal: AbortSignal,
+  ): Promise<StagedRestore> {
+    const job: RestoreJob<RepositoryAccess> = {
+      repository: repositoryOf(view, volume),
+      backupId,
+      mustBeNew: into !== volume,
+    };
+    const staged = await this.#post<StagedRestore>(node, `/${into}/restore`, job, signal);
+    // If the swap fails, the node ignores this, because the volume is still the copy that it backed up last.
+    if (into === volume)
+      await updateRepository(
+        this.store,
+        view,
+        `volumes/${volume}`,
+        stagedFields(this.store.view(), `volumes/${volume}`, backupId),
+      );
+    return staged;
+  }
+
+  /** A node that cannot be reached removes its staged copies at its next start. */
+  async discard(node: NodeReference, volumes: readonly string[]): Promise<void> {
+    const signal = AbortSignal.timeout(answerWaitMs);
+    await Promise.allSettled(volumes.map((volume) => this.nodes.discardCopy(node, volume, signal)));
+  }
+
+  #post<T>(node: NodeReference, path: string, body: object, signal: AbortSignal): Promise<T> {
+    return this.nodes.ask({ node, method: 'POST', path, body, signal });
+  }
+}
+
+/** Returns the facts about the volume's repository that the cluster knows and the node does not. */
+function historyOf(
+  view: ClusterView,
+  volume: string,
+): Pick<BackupJob<unknown>['volumes'][number], 'hasBackups' | 'restoredFrom' | 'isSuspect'> {
+  const { lastBackup, lastDrill } = recordOf(view, volume) ?? {};
+  const { damage, restoredFrom } = repositoryRecordOf(view, `volumes/${volume}`) ?? {};
+  const hasFailedDrill = lastDrill?.result === 'failed' && lastDrill.atMs > (lastBackup?.atMs ?? 0);
+  return {
+    hasBackups: lastBackup !== undefined,
+    restoredFrom,
+    isSuspect: damage !== undefined || hasFailedDrill,
+  };
+}
+
+function templatedTarget(mounts: readonly Mount[], volume: string): string | undefined {
+  if (mounts.some(({ Source }) => Source === volume)) return undefined;
+  const literalsOf = ({ Source = '' }: Mount): string[] => Source.split(/\{\{[^}]*\}\}/);
+  return mounts
+    .filter(
+      (mount) => mount.Source?.includes('{{') && literalsOf(mount).every((part) => volume.includes(part)),
+    )
+    .sort((a, b) => literalsOf(b).join('').length - literalsOf(a).join('').length)[0]?.Target;
+}

@@ -1,0 +1,199 @@
+import { eventually } from '#libs/concurrency/testing';
+import { supportedFeatures, type VolumeUser } from '#libs/model';
+import { lostVolumes } from '#libs/orchestrator';
+import { expect } from 'chai';
+import type { SelfNode } from '../../api/edge/self-node.js';
+import { countingIds, MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
+import { backupTargets, targetId } from '../backup/target-table.js';
+import type { NodeVolumes } from '../volumes/node-volumes.js';
+import { VolumeLocks } from '../volumes/volume-locks.js';
+import { NodeJobs } from './node-jobs.js';
+import { OperationRunner } from './operation-runner.js';
+import { planUndo, undoWarnings } from './restore-rules.js';
+import { backupOperations, recordOf } from './tables.js';
+
+/** A node with the volumes `one` and `two`. */
+class FakeNode {
+  readonly moveIds = new Map<string, string>();
+  readonly users = new Map<string, VolumeUser[]>();
+  isReachable = true;
+  afterDownload = (): unknown => undefined;
+  beforeSwap = (_name: string): unknown => undefined;
+  afterSwap = (): unknown => undefined;
+
+  async facts(_node: unknown, name: string): Promise<object> {
+    if (!this.isReachable) throw new Error('no route');
+    return { volume: { name, moveId: this.moveIds.get(name), users: this.users.get(name) ?? [] } };
+  }
+
+  async ask(): Promise<object> {
+    this.afterDownload();
+    return { digest: 'receipt', labels: {} };
+  }
+
+  async commit(_node: unknown, name: string, { moveId }: { moveId: string }): Promise<string> {
+    this.beforeSwap(name);
+    this.moveIds.set(name, moveId);
+    this.afterSwap();
+    return `${name}-replaced-1`;
+  }
+
+  async discardCopy(): Promise<void> {}
+}
+
+describe('a restore of two volumes', () => {
+  let store: MemoryStore;
+  let node: FakeNode;
+  let restores = 0;
+  const newId = countingIds();
+  const refuse = (): never => expect.fail('refused');
+
+  async function restore(
+    volumes = ['one', 'two'],
+  ): Promise<{ swapped: string[]; lost: string[]; error: string | undefined }> {
+    const [nodes, clock] = [node as unknown as NodeVolumes, { nowMs: () => 0 }];
+    const locks = new VolumeLocks(store, nodes, newId, clock);
+    const runner = new OperationRunner(
+      store,
+      new NodeJobs(nodes, {} as SelfNode, store),
+      nodes,
+      locks,
+      clock,
+      () => undefined,
+    );
+    const id = `restore-${++restores}`;
+    const backups = volumes.map((volume) => ({
+      volume,
+      into: volume,
+      backupId: `${volume}-backup-id`,
+      at: 'NOON',
+    }));
+    const plan = { node: { id: workerId, hostname: 'node-2' }, backups };
+    await store.propose([
+      backupOperations.put({
+        id,
+        kind: 'restore',
+        volumes,
+        restore: plan,
+        isManual: true,
+        state: 'waiting',
+      }),
+    ]);
+    runner.start();
+    const { error } = await eventually('the end', 5_000, async () =>
+      [...backupOperations.rows(store.view()).all()].find(
+        (each) => each.id === id && each.endedAtMs !== undefined,
+      ),
+    ).finally(() => runner.stop());
+    const lost = Array.from(lostVolumes.rows(store.view()).all(), ({ id }) => id).sort();
+    return { swapped: [...node.moveIds.keys()], lost, error };
+  }
+
+  beforeEach(async () => {
+    const cluster = await smallCluster();
+    const features = [...supportedFeatures];
+    store = new MemoryStore({
+      ...cluster,
+      nodes: cluster.nodes!.map((each) => ({ ...each, description: { ...each.description, features } })),
+    });
+    await store.propose([
+      backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' }),
+    ]);
+    node = new FakeNode();
+  });
+
+  it('swaps both', async () => {
+    expect(await restore()).to.deep.equal({ swapped: ['one', 'two'], lost: [], error: undefined });
+  });
+
+  it('swaps neither if a container has begun to use the second', async () => {
+    node.afterDownload = () => node.users.set('two', [{ name: 'reader', isRunning: true }]);
+    const error = 'volume two on node node-2 is in use by container reader. Stop the container first';
+    expect(await restore()).to.deep.equal({ swapped: [], lost: [], error });
+  });
+
+  it('lets the tasks run on the old data if the first swap is refused', async () => {
+    node.beforeSwap = refuse;
+    expect(await restore()).to.deep.equal({ swapped: [], lost: [], error: 'refused' });
+  });
+
+  it('leaves a volume marked as lost if it was lost before', async () => {
+    await store.propose([lostVolumes.put({ id: 'two' })]);
+    node.beforeSwap = refuse;
+    expect(await restore()).to.deep.include({ swapped: [], lost: ['two'] });
+    expect(lostVolumes.rows(store.view()).get('two')?.backupAt).to.equal(undefined);
+  });
+
+  it('holds the tasks if the first swap has happened without an answer', async () => {
+    node.afterSwap = refuse;
+    expect(await restore()).to.deep.include({ swapped: ['one'], lost: ['one', 'two'] });
+  });
+
+  it('holds the tasks if the node cannot say what it has', async () => {
+    node.beforeSwap = () => {
+      node.isReachable = false;
+      refuse();
+    };
+    expect(await restore()).to.deep.include({ swapped: [], lost: ['one', 'two'] });
+  });
+
+  it('records how to undo the first swap if the second is refused, and undoes no unfinished restore', async () => {
+    node.beforeSwap = (name) => name === 'two' && refuse();
+    await restore();
+    expect(recordOf(store.view(), 'one')?.lastRestore?.replacedVolume).to.equal('one-replaced-1');
+    expect(() => planUndo(store.view(), ['one', 'two'])).to.throw('volume two is not finished');
+  });
+
+  it('warns for a day that another restore would take the earlier data out of reach', async () => {
+    expect(undoWarnings(store.view(), 'one', 0)).to.deep.equal([]);
+    await restore();
+    expect(undoWarnings(store.view(), 'one', 0).join()).to.contain(
+      'no longer reaches one-replaced-1 on node-2',
+    );
+    expect(undoWarnings(store.view(), 'one', 2 * 86_400_000)).to.deep.equal([]);
+  });
+
+  it('undoes a restore that was finished later', async () => {
+    node.beforeSwap = (name) => name === 'two' && refuse();
+    await restore();
+    node.beforeSwap = () => undefined;
+    await restore(['two']);
+    expect(planUndo(store.view(), ['one', 'two']).plan.backups).to.have.length(2);
+  });
+
+  it('keeps the undo of an earlier restore after a refused swap, but not after one without an answer', async () => {
+    await restore(['one']);
+    node.beforeSwap = refuse;
+    await restore(['one']);
+    expect(planUndo(store.view(), ['one']).plan.backups[0]?.fromVolume).to.equal('one-replaced-1');
+    [node.beforeSwap, node.afterSwap] = [() => undefined, refuse];
+    await restore(['one']);
+    expect(() => planUndo(store.view(), ['one'])).to.throw('did not confirm the last restore');
+  });
+
+  const repeats: [string, () => unknown, string[]][] = [
+    ['a swap without an answer was repeated', () => (node.afterSwap = refuse), ['one', 'two']],
+    [
+      'a swapped volume was restored again',
+      () => (node.beforeSwap = (name) => name === 'two' && refuse()),
+      ['one', 'two'],
+    ],
+    ['one volume was restored again later', () => undefined, ['one']],
+  ];
+  for (const [title, disturb, again] of repeats)
+    it(`does not mix ages in an undo if ${title}`, async () => {
+      disturb();
+      await restore();
+      node.beforeSwap = node.afterSwap = () => undefined;
+      expect(await restore(again)).to.deep.include({ lost: [], error: undefined });
+      expect(() => planUndo(store.view(), ['one', 'two'])).to.throw('set aside at different times');
+    });
+
+  it('holds the tasks if the second swap is refused, and says how to finish', async () => {
+    node.beforeSwap = (name) => name === 'two' && refuse();
+    const error =
+      'only one was restored: refused. No task starts until the restore is finished: enxame volume restore two --id two-back --node node-2';
+    expect(await restore()).to.deep.equal({ swapped: ['one'], lost: ['two'], error });
+    expect(lostVolumes.rows(store.view()).get('two')?.backupId).to.equal('two-backup-id');
+  });
+});

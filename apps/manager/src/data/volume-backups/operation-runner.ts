@@ -1,0 +1,316 @@
+/**
+ * Executes backups, drills and restores on the leader. A node works on a job only while the leader's request is open,
+ * so a job ends with the leader's term, and the new leader starts it again.
+ */
+import { untilAborted } from '#libs/concurrency';
+import type { Log } from '#libs/log';
+import { describeError, errorCodeOf, type Change, type ClusterStore, type ClusterView } from '#libs/model';
+import { dataNodesOf, volumeLocks, type NodeReference } from '#libs/orchestrator';
+import { Inject, Injectable } from '@nestjs/common';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { proposeInSequence } from '../../api/edge/in-sequence.js';
+import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
+import { catchUpState } from '../backup/catch-up.js';
+import { requireTarget, targetOf } from '../backup/target-table.js';
+import type { Clock } from '../../timing/clock.js';
+import { LeaderLoop } from '../../timing/leader-loop.js';
+import { checkOnlyTasksUse } from '../volumes/move-rules.js';
+import { NodeVolumes } from '../volumes/node-volumes.js';
+import { VolumeLocks, type HeldLock, type Swap } from '../volumes/volume-locks.js';
+import { operationAhead } from '../volumes/volume-queue.js';
+import { refusal } from './backup-sources.js';
+import { afterInspection, afterListing, referenceOf, type Knowledge } from './doubts.js';
+import { firstUsedAtMs } from './first-backup.js';
+import { NodeJobs, type Copy } from './node-jobs.js';
+import {
+  howToFinish,
+  planEnd,
+  planRefused,
+  planRestored,
+  planStart,
+  planSwap,
+  planUnconfirmed,
+  planUnswapped,
+  startable,
+  type Outcome,
+} from './operation-rules.js';
+import { restorePlanAtStart } from './restore-rules.js';
+import { withRoomAdvice } from './room-advice.js';
+import {
+  canJudge,
+  changeRecord,
+  recordOf,
+  activeOperations,
+  backupOperations,
+  isActive,
+  touchedBy,
+  type BackupOperation,
+  type RestorePlan,
+} from './tables.js';
+import { readTarget } from './target-survey.js';
+
+const retryMs = 1_000;
+/** How long a client can read the result of an operation. */
+const resultLifeMs = 3_600_000;
+const errorLengthMax = 4_000;
+
+type Operation = Readonly<BackupOperation>;
+
+interface Run {
+  signal: AbortSignal;
+  /** Throws once the operation has been cancelled. */
+  write(plan: (view: ClusterView, current: Operation) => Change[]): Promise<void>;
+  end(outcome: Outcome): Promise<void>;
+}
+
+@Injectable()
+export class OperationRunner extends LeaderLoop {
+  readonly #running = new Map<Operation, AbortController>();
+  /** The holders of the locks that the previous leader has left for its backups. */
+  #formerHolders: string[] = [];
+
+  constructor(
+    @Inject(leaderStoreToken) private readonly store: ClusterStore,
+    @Inject(NodeJobs) private readonly jobs: NodeJobs,
+    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+    @Inject(VolumeLocks) private readonly locks: VolumeLocks,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(logToken) private readonly log: Log,
+  ) {
+    super({
+      store,
+      clock,
+      log,
+      name: 'volume backups',
+      failure: 'cannot start a volume backup, drill or restore',
+      runsAfter: ({ table }) => table === backupOperations.name,
+    });
+  }
+
+  protected override begin(): (() => void)[] {
+    this.#formerHolders = [...volumeLocks.rows(this.store.view()).all()].flatMap(({ operation, holderId }) =>
+      operation === 'backup' ? holderId : [],
+    );
+    return [
+      () => {
+        for (const controller of this.#running.values()) controller.abort();
+      },
+    ];
+  }
+
+  protected async run(): Promise<void> {
+    const left = [...volumeLocks.rows(this.store.view()).all()].filter(({ holderId }) =>
+      this.#formerHolders.includes(holderId),
+    );
+    if (left.length > 0)
+      await this.store.propose(left.map(({ id, version }) => volumeLocks.delete(id, version)));
+    const view = this.store.view();
+    const rows = backupOperations.rows(view);
+    for (const [{ id }, controller] of this.#running) if (!isActive(rows.get(id))) controller.abort();
+    for (const operation of startable(view, [...this.#running.keys()])) {
+      const controller = new AbortController();
+      this.#running.set(operation, controller);
+      void this.#runPlanStep(operation, controller.signal).finally(() => {
+        this.#running.delete(operation);
+        this.reconciler.kick('an operation ended');
+      });
+    }
+    const nowMs = this.clock.nowMs();
+    const isWaiting = activeOperations(view).length > this.#running.size;
+    this.wakeAt(rows.size === 0 ? undefined : nowMs + (isWaiting ? retryMs : resultLifeMs));
+    const expired = [...rows.all()].filter(({ endedAtMs = nowMs }) => nowMs - endedAtMs >= resultLifeMs);
+    if (expired.length > 0) await this.store.propose(expired.map(({ id }) => backupOperations.delete(id)));
+  }
+
+  async #runPlanStep(operation: Operation, signal: AbortSignal): Promise<void> {
+    const { kind, volumes, restore } = operation;
+    const startedAtMs = this.clock.nowMs();
+    const run = this.#runOf(operation, startedAtMs, signal);
+    const touched = touchedBy(operation);
+    let isQueued = false;
+    try {
+      // The service may have run on the restored data since, and a second restore would discard its writes.
+      if (restore !== undefined && operation.state === 'swapping') {
+        await this.jobs.discard(restore.node, touched);
+        throw refusal(
+          'the leader changed while the restored data was being swapped in. Check which data the service has, or restore again',
+        );
+      }
+      const request = {
+        volumes: touched,
+        operation: restore ? 'restore' : 'backup',
+        turnId: operation.id,
+        signal,
+      } as const;
+      isQueued = true;
+      await this.locks.hold(request, async (lock) => {
+        isQueued = false;
+        if (restore !== undefined) await this.#restore(restore, lock, run);
+        else if (kind === 'drill') await this.#drill(operation, lock, run);
+        else await this.#backUp(operation, startedAtMs, lock, run);
+      });
+    } catch (error) {
+      // A move or an import took the lock first. The operation keeps its place in the queue.
+      if (isQueued && operationAhead(this.store.view(), touched, operation.id) !== undefined) return;
+      if (!signal.aborted) this.log('warn', `a volume ${kind} failed`, { volumes: volumes.join(), error });
+      await run.end({
+        error: describeError(error).slice(0, errorLengthMax) + howToFinish(this.store.view(), operation),
+        errorCode: errorCodeOf(error),
+      });
+    }
+  }
+
+  async #drill(operation: Operation, { signal }: HeldLock, run: Run): Promise<void> {
+    await run.write(planStart);
+    await run.end({ drill: await this.jobs.drill(this.store.view(), operation, signal) });
+  }
+
+  async #backUp(operation: Operation, startedAtMs: number, { signal }: HeldLock, run: Run): Promise<void> {
+    await run.write((_view, current) => [backupOperations.patch(current, { state: 'running' })]);
+    for (const volume of canJudge(this.store.view()) ? operation.volumes : [])
+      await this.#examine(operation, volume, signal, run);
+    // Read before the start is stored, because that marks the repositories as possibly locked.
+    const view = this.store.view();
+    await run.write(planStart);
+    const backups = await this.jobs.backUp(view, operation, startedAtMs, signal);
+    if (operation.isManual) await catchUpState(this.store, signal);
+    await run.end({ backups });
+  }
+
+  /**
+   * Checks for signs of data loss before a backup, because the new backup would hide them, and its retention would make
+   * the loss permanent.
+   */
+  async #examine({ isManual, service }: Operation, id: string, signal: AbortSignal, run: Run): Promise<void> {
+    const before = this.store.view();
+    const listed = await Promise.race([readTarget(this.jobs, before, id), untilAborted(signal)]);
+    if (!listed) throw signal.reason;
+    const listedAtMs = this.clock.nowMs();
+    const known = (view: ClusterView): Knowledge => ({
+      ...recordOf(view, id),
+      ...afterListing(recordOf(view, id), listed, listedAtMs),
+    });
+    const { lastBackup, doubt } = known(before);
+    const reference = referenceOf(known(before));
+    // A mistyped name must not leave a record behind.
+    if (reference === undefined && recordOf(before, id) === undefined && service === undefined) return;
+    // The node must measure the volume to answer, so it is not asked before every scheduled backup.
+    const mayBeNew =
+      isManual || doubt?.kind === 'replaced' || firstUsedAtMs(before, id) >= (lastBackup?.atMs ?? 0);
+    const [node] = reference && mayBeNew ? dataNodesOf(before, id) : [];
+    const [copy] = node ? await this.jobs.copiesOn(node, [id], signal).catch(() => []) : [];
+    await run.write((view) => {
+      const target = requireTarget(view).address;
+      if (target !== targetOf(before)?.address) throw refusal('the backup target has changed');
+      const { listing, doubt: listedDoubt } = known(view);
+      const inspected = copy && afterInspection(known(view), copy);
+      return [changeRecord(view, { id, target, listing, doubt: listedDoubt, ...inspected })];
+    });
+  }
+
+  #runOf({ id }: Operation, startedAtMs: number, signal: AbortSignal): Run {
+    const target = targetOf(this.store.view())?.address ?? '';
+    const read = (): Operation | undefined => backupOperations.rows(this.store.view()).get(id);
+    const isOurs = (): boolean => !signal.aborted && isActive(read());
+    const write: Run['write'] = (plan) =>
+      proposeInSequence(this.store, () => {
+        if (!isOurs()) throw refusal('the operation was cancelled');
+        return plan(this.store.view(), read()!);
+      });
+    const end: Run['end'] = async (outcome) => {
+      const attempt = { target, startedAtMs, nowMs: this.clock.nowMs() };
+      while (isOurs())
+        await write((view, current) => planEnd(view, current, outcome, attempt)).catch((error: unknown) => {
+          this.log('warn', 'cannot store the result of a volume operation', { error });
+          return sleep(retryMs);
+        });
+    };
+    return { signal, write, end };
+  }
+
+  /** No task is stopped until all volumes have been restored and verified. */
+  async #restore(requested: RestorePlan, lock: HeldLock, run: Run): Promise<void> {
+    const plan = restorePlanAtStart(this.store.view(), requested);
+    await run.write((view, current) => planStart(view, current, plan));
+    const { node, backups } = plan;
+    const volumes = backups.map(({ into }) => into);
+    try {
+      await this.#replaceable(node, volumes, lock.signal);
+      const staged: Swap[] = [];
+      for (const backup of backups) {
+        const { into, fromVolume } = backup;
+        const receipt = await (fromVolume === undefined
+          ? this.jobs.stage(this.store.view(), node, backup, lock.signal)
+          : this.nodes.stageReplaced(node, into, fromVolume, lock.signal));
+        staged.push({ volume: into, node, ...receipt });
+      }
+      await run.end({ replacedVolumes: await this.#swap(plan, staged, lock, run) });
+    } catch (error) {
+      await this.jobs.discard(node, volumes);
+      throw await withRoomAdvice({ jobs: this.jobs, nodes: this.nodes }, this.store.view(), plan, error);
+    }
+  }
+
+  async #replaceable(node: NodeReference, volumes: string[], signal: AbortSignal): Promise<Copy[]> {
+    const copies = await this.jobs.copiesOn(node, volumes, signal);
+    for (const copy of copies) checkOnlyTasksUse(node, copy);
+    return copies;
+  }
+
+  /** Returns the new names of the replaced volumes. */
+  async #swap(plan: RestorePlan, staged: Swap[], lock: HeldLock, { write }: Run): Promise<string[]> {
+    const { node, backups } = plan;
+    const volumes = staged.map(({ volume }) => volume);
+    // A container may have begun to use a volume during the download.
+    const copies = await this.#replaceable(node, volumes, lock.signal);
+    const before = this.store.view();
+    await write(planSwap);
+    const replaced: (string | undefined)[] = [];
+    try {
+      for (const [index, swap] of staged.entries()) {
+        await write((view, current) => planUnconfirmed(view, current, swap.volume, this.clock.nowMs()));
+        replaced.push((await lock.swapIn(swap)).replacedVolume);
+        // If a later volume fails, an undo must not take this one back to the data from before an earlier restore.
+        if (index < staged.length - 1)
+          await write((view) =>
+            planRestored(
+              view,
+              { restore: { ...plan, backups: [backups[index]!] } },
+              { replacedVolumes: replaced.flatMap((name) => name ?? []) },
+              { target: requireTarget(view).address, nowMs: this.clock.nowMs() },
+            ),
+          );
+        const { fromVolume } = backups[index]!;
+        // The set-aside volume's files now belong to the restored volume. If this removal fails, the leftover takes no
+        // space, and can safely be removed later.
+        if (fromVolume !== undefined)
+          await this.nodes
+            .removeReplaced(node, fromVolume, lock.signal)
+            .catch((error: unknown) =>
+              this.log('warn', 'cannot remove a volume', { volume: fromVolume, error }),
+            );
+      }
+      return replaced.flatMap((name) => name ?? []);
+    } catch (error) {
+      // The swap may have succeeded although its response was lost. Once the staged copies are discarded, the node's
+      // answer is definitive.
+      await this.jobs.discard(node, volumes);
+      const failed = volumes[replaced.length]!;
+      const isUnchanged = await this.jobs.copiesOn(node, [failed], lock.signal).then(
+        ([now]) => now?.moveId === copies[replaced.length]?.moveId,
+        () => false,
+      );
+      const isUntouched = replaced.length === 0 && volumes.length > 1;
+      if (isUnchanged)
+        await write((view) => [
+          ...planRefused(view, before, failed),
+          ...(isUntouched ? planUnswapped(view, before, volumes) : []),
+        ]);
+      if (replaced.length > 0)
+        throw refusal(
+          `only ${volumes.slice(0, replaced.length).join(', ')} was restored: ${describeError(error)}`,
+        );
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * Downloads a file from a backup, and marks a backup to be kept permanently. This manager's own node reads the target,
+ * because the volume's node may be gone.
+ */
+import type { ApiRequest, ApiResponse } from '#libs/docker-api';
+import {
+  chooseVolumeBackup,
+  EnxameError,
+  invalidArgument,
+  writerOf,
+  type ClusterStore,
+  type ClusterView,
+  type FileJob,
+  type KeepJob,
+  type VolumeBackup,
+} from '#libs/model';
+import { referenceTo, type NodeReference } from '#libs/orchestrator';
+import { whyReadOnly, type RepositoryAccess } from '#libs/restic';
+import { Body, Controller, HttpCode, Inject, Param, Post, Put } from '@nestjs/common';
+import { posix } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { clockToken, storeToken } from '../../api/edge/providers.js';
+import { SelfNode } from '../../api/edge/self-node.js';
+import {
+  Caller,
+  Field,
+  Operation,
+  parseQuery,
+  Permission,
+  Raw,
+  type Access,
+} from '../../api/routing/index.js';
+import { repositoryAccess } from '../backup/target-table.js';
+import type { Clock } from '../../timing/clock.js';
+import { NodeVolumes } from '../volumes/node-volumes.js';
+import { requireVolumeAccess } from '../volumes/volume-access.js';
+import { VolumeLocks } from '../volumes/volume-locks.js';
+import { refusal } from './backup-sources.js';
+import { NodeJobs } from './node-jobs.js';
+import { parseLimitMs, withIds } from './restore-rules.js';
+import { activeOperationsOn, recordOf } from './tables.js';
+import { readTarget, storeListing } from './target-survey.js';
+import { VolumeBackupDto } from './volume-backups.dto.js';
+import { presentBackup } from './volume-backups.presenter.js';
+
+/** Shorter than the CLI's response timeout. */
+const answerWaitMs = 45_000;
+
+export class BackupFileQueryDto {
+  @Field('string', { description: 'From the top of the volume' }) path!: string;
+  @Field('string', {
+    optional: true,
+    description: 'The ID of the backup, which may be shortened. By default, the latest',
+  })
+  id?: string;
+  @Field('string', {
+    optional: true,
+    description: 'Use the latest backup up to this time (ISO 8601), or at least this old (`2h`)',
+  })
+  at?: string;
+}
+
+export class KeepRequestDto {
+  @Field('boolean', { description: 'False lets the backup expire again' }) isKept!: boolean;
+}
+
+@Controller('enxame/v1/volumes')
+export class SingleBackupController {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(NodeJobs) private readonly jobs: NodeJobs,
+    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+    @Inject(VolumeLocks) private readonly locks: VolumeLocks,
+    @Inject(SelfNode) private readonly self: SelfNode,
+    @Inject(clockToken) private readonly clock: Clock,
+  ) {}
+
+  // A POST, because it reads the volume's data and belongs in the audit log.
+  @Post(':name/backup-file')
+  @HttpCode(200)
+  @Raw()
+  @Permission('deployer', { scoped: true })
+  @Operation({
+    summary:
+      'Get a file out of a backup, or a directory as a tar archive. If reading fails, the connection is cut',
+    query: BackupFileQueryDto,
+  })
+  async getBackupFile(
+    { params: { name = '' }, query, signal }: ApiRequest,
+    response: ApiResponse,
+    access: Access,
+  ): Promise<void> {
+    const view = this.store.view();
+    requireVolumeAccess(view, access, name);
+    const { path, id, at } = parseQuery(BackupFileQueryDto, query);
+    if (path.includes('\0')) throw invalidArgument('a path cannot contain a null byte');
+    if (id !== undefined && at !== undefined)
+      throw invalidArgument('choose the backup by its ID or by a time, not both');
+    const limitMs = at === undefined ? undefined : parseLimitMs(at, this.clock.nowMs());
+    const backups = await this.jobs.list(view, name);
+    const backup =
+      id === undefined
+        ? chooseVolumeBackup(name, backups, { writer: writerOf(view.cluster!), limitMs }).backup
+        : withIds(name, backups, [id])[0]!;
+    if (backup.isEmpty)
+      throw new EnxameError('not-found', `volume ${name} was empty at the time of this backup`);
+    const body: FileJob<RepositoryAccess> = {
+      repository: repositoryAccess(view, `volumes/${name}`),
+      backupId: backup.id,
+      path: posix.resolve('/', path),
+    };
+    const call = { node: this.#ownNode(view), method: 'POST', path: `/${name}/backup-file`, body, signal };
+    const content = await this.nodes.open({ ...call, startsSilently: true });
+    // The client may read slowly, as a pager does. The node ends a download that has stalled.
+    content.socket.setTimeout(0);
+    const output = response.stream(200, { 'Content-Type': 'application/octet-stream' });
+    await pipeline(content, output).catch(() => output.destroy());
+  }
+
+  @Put(':name/backups/:id/keep')
+  @Permission('deployer', { scoped: true })
+  @Operation({
+    summary: 'Keep a backup for good, or let it expire again. Either gives it a new ID',
+    response: VolumeBackupDto,
+  })
+  async keepVolumeBackup(
+    @Caller() access: Access,
+    @Param('name') name: string,
+    @Param('id') id: string,
+    @Body() { isKept }: KeepRequestDto,
+  ): Promise<VolumeBackupDto> {
+    const view = this.store.view();
+    requireVolumeAccess(view, access, name);
+    const readOnly = whyReadOnly(view);
+    if (readOnly !== undefined) throw new EnxameError('failed-precondition', readOnly);
+    const request = {
+      volumes: [name],
+      operation: 'backup',
+      signal: AbortSignal.timeout(answerWaitMs),
+    } as const;
+    return this.locks.hold(request, async ({ signal }) => {
+      // A restore refers to its backup by ID, which this request would change.
+      if (activeOperationsOn(this.store.view(), [name]).some(({ kind }) => kind === 'restore'))
+        throw refusal(`volume ${name} is being restored. Try again when the restore has ended`);
+      const backup = withIds(name, await this.jobs.list(view, name), [id])[0]!;
+      if ((backup.isKept ?? false) === isKept) return presentBackup(name, backup);
+      const body: KeepJob<RepositoryAccess> = {
+        repository: repositoryAccess(view, `volumes/${name}`),
+        backup,
+        isKept,
+      };
+      const call = { node: this.#ownNode(view), method: 'POST', path: `/${name}/keep`, body, signal };
+      const changed = await this.nodes.ask<VolumeBackup>(call);
+      // The status may suggest a restore by the backup's old ID.
+      const now = this.store.view();
+      if (recordOf(now, name)?.doubt !== undefined)
+        await storeListing(this.store, now, name, await readTarget(this.jobs, now, name), this.clock.nowMs());
+      return presentBackup(name, changed);
+    });
+  }
+
+  #ownNode(view: ClusterView): NodeReference {
+    const node = view.nodes.get(this.self.idIn(view) ?? '');
+    if (node === undefined)
+      throw new EnxameError('unavailable', 'this manager has not joined the cluster yet');
+    return referenceTo(node);
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * Periodically lists each scheduled volume's backups at the target, so that lost backups are noticed before they are
+ * needed.
+ */
+import type { Log } from '#libs/log';
+import {
+  describeError,
+  ownBackups,
+  restoreCandidates,
+  writerOf,
+  type ClusterStore,
+  type ClusterView,
+  type VolumeBackup,
+} from '#libs/model';
+import { Inject, Injectable } from '@nestjs/common';
+import { proposeInSequence } from '../../api/edge/in-sequence.js';
+import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
+import { backupTargets, targetOf } from '../backup/target-table.js';
+import type { Clock } from '../../timing/clock.js';
+import { LeaderLoop } from '../../timing/leader-loop.js';
+import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
+import { backupStates } from './backup-states.js';
+import { afterListing, type Listed } from './doubts.js';
+import { planForgottenRecords } from './forgotten-records.js';
+import { NodeJobs } from './node-jobs.js';
+import { activeOperationsOn, canJudge, changeRecord, recordOf } from './tables.js';
+
+const passMs = 60_000;
+const listEveryMs = 3_600_000;
+
+export async function readTarget(jobs: NodeJobs, view: ClusterView, volume: string): Promise<Listed> {
+  try {
+    return listedOf(view, await jobs.list(view, volume));
+  } catch (error) {
+    return { error: describeError(error) };
+  }
+}
+
+function listedOf(view: ClusterView, backups: readonly VolumeBackup[]): Listed {
+  const writer = writerOf(requireCluster(view));
+  return { backups, latest: restoreCandidates(backups, { writer }).at(-1), own: ownBackups(backups, writer) };
+}
+
+/** `before` is the view from before the target was read. */
+export function storeListing(
+  store: ClusterStore,
+  before: ClusterView,
+  id: string,
+  listed: Listed,
+  nowMs: number,
+): Promise<void> {
+  return proposeInSequence(store, () => {
+    const view = store.view();
+    const [record, target] = [recordOf(view, id), targetOf(view)?.address];
+    // A backup that has ended meanwhile may be missing from this list.
+    if (target === undefined || target !== targetOf(before)?.address) return [];
+    if (record?.version !== recordOf(before, id)?.version) return [];
+    return [changeRecord(view, { id, target, ...afterListing(record, listed, nowMs) })];
+  });
+}
+
+/**
+ * For a list of backups that was read for another purpose. Returns whether it lacks a backup that the cluster has on
+ * record, and stores that, so that the status does not contradict the list until the next survey.
+ */
+export async function noticeVanished(
+  store: ClusterStore,
+  before: ClusterView,
+  { volume, backups, nowMs }: { volume: string; backups: readonly VolumeBackup[]; nowMs: number },
+): Promise<boolean> {
+  const [record, listed] = [recordOf(before, volume), listedOf(before, backups)];
+  if (afterListing(record, listed, nowMs).doubt?.kind !== 'vanished') return false;
+  if (record?.doubt?.kind !== 'vanished') await storeListing(store, before, volume, listed, nowMs);
+  return true;
+}
+
+@Injectable()
+export class TargetSurvey extends LeaderLoop {
+  #startedAtMs = 0;
+
+  constructor(
+    @Inject(leaderStoreToken) private readonly store: ClusterStore,
+    @Inject(NodeJobs) private readonly jobs: NodeJobs,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(logToken) log: Log,
+  ) {
+    super({
+      store,
+      clock,
+      log,
+      name: 'volume backup survey',
+      failure: 'cannot store which volume backups the target has',
+      everyMs: passMs,
+      mayOutlastTerm: true,
+      runsAfter: ({ table }) => table === backupTargets.name,
+    });
+  }
+
+  protected override begin(): (() => void)[] {
+    this.#startedAtMs = this.clock.nowMs();
+    return [];
+  }
+
+  protected async run(): Promise<void> {
+    const view = this.store.view();
+    const forgotten = planForgottenRecords(view, this.clock.nowMs());
+    if (forgotten.length > 0) await this.store.propose(forgotten);
+    // After a restart, this manager's own node may not be able to read the target yet.
+    if (Math.abs(this.clock.nowMs() - this.#startedAtMs) < passMs / 2) return;
+    if (targetOf(view) === undefined || !canJudge(view)) return;
+    for (const { volume, schedule } of backupStates(view, this.clock.nowMs()))
+      if (schedule !== undefined && this.reconciler.isOn && this.#isDue(volume)) await this.#survey(volume);
+  }
+
+  #isDue(volume: string): boolean {
+    const view = this.store.view();
+    const { listing } = recordOf(view, volume) ?? {};
+    if (activeOperationsOn(view, [volume]).length > 0) return false;
+    return (
+      listing === undefined ||
+      listing.error !== undefined ||
+      Math.abs(this.clock.nowMs() - listing.atMs) >= listEveryMs
+    );
+  }
+
+  async #survey(id: string): Promise<void> {
+    const before = this.store.view();
+    await storeListing(this.store, before, id, await readTarget(this.jobs, before, id), this.clock.nowMs());
+  }
+}

@@ -1,0 +1,218 @@
+/** Checks and stores requests for backups, drills and restores, on any manager. */
+import {
+  chooseVolumeBackup,
+  dumpFileName,
+  EnxameError,
+  invalidArgument,
+  warningsAbout,
+  writerOf,
+  type Change,
+  type ClusterStore,
+  type ClusterView,
+  type IdSource,
+  type VolumeBackup,
+} from '#libs/model';
+import { operationOn, referenceTo, restoreWarnings } from '#libs/orchestrator';
+import { Inject, Injectable } from '@nestjs/common';
+import type { ActionPlanDto } from '../../api/action-plan.dto.js';
+import { proposeInSequence } from '../../api/edge/in-sequence.js';
+import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
+import type { Access } from '../../api/routing/index.js';
+import { requireTarget } from '../backup/target-table.js';
+import type { Clock } from '../../timing/clock.js';
+import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
+import { requireVolumeAccess } from '../volumes/volume-access.js';
+import { waitingMoveOf } from '../volumes/volume-queue.js';
+import { findNode } from '../volumes/volumes.service.js';
+import { describeBackup } from './backup-plan.js';
+import { dataNodesOf, refusal, setWith } from './backup-sources.js';
+import { knownBackup } from './doubts.js';
+import { NodeJobs } from './node-jobs.js';
+import {
+  checkForLoss,
+  checkRestore,
+  chooseNode,
+  parseLimitMs,
+  planUndo,
+  requireUsable,
+  undoWarnings,
+  withIds,
+} from './restore-rules.js';
+import { activeOperationsOn, backupOperations, type BackupOperation, type RestorePlan } from './tables.js';
+import type { RestorePlanDto, RestoreRequestDto } from './volume-backups.dto.js';
+import { presentBackup, presentPlan } from './volume-backups.presenter.js';
+
+const volumesPerRestoreMax = 16;
+
+@Injectable()
+export class VolumeBackupsService {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(NodeJobs) private readonly jobs: NodeJobs,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(clockToken) private readonly clock: Clock,
+  ) {}
+
+  /** Returns the operation's ID. A request never joins a backup that has started, which may lack the caller's latest writes. */
+  async request(
+    access: Access,
+    kind: 'backup' | 'drill',
+    volume: string,
+    isAccepted?: true,
+  ): Promise<string> {
+    const accepts = isAccepted && volume;
+    const view = this.store.view();
+    const set = setWith(view, volume);
+    requireAccessAndTarget(view, access, [volume, ...set.volumes]);
+    const same = activeOperationsOn(view, [volume]).find(
+      (other) =>
+        other.kind === kind &&
+        other.isManual &&
+        other.state === 'waiting' &&
+        other.service === set.service &&
+        other.accepts === accepts,
+    );
+    if (same !== undefined) return same.id;
+    const id = this.newId();
+    await this.store.propose([
+      backupOperations.put({ id, kind, ...set, accepts, isManual: true, state: 'waiting' }),
+    ]);
+    return id;
+  }
+
+  async planBackup(access: Access, volume: string): Promise<ActionPlanDto> {
+    const view = this.store.view();
+    const set = setWith(view, volume);
+    requireAccessAndTarget(view, access, [volume, ...set.volumes]);
+    const found = await this.jobs.search(view, set.volumes[0]!);
+    return describeBackup(view, set, { found, nowMs: this.clock.nowMs() });
+  }
+
+  async planRestore(
+    access: Access,
+    request: RestoreRequestDto,
+  ): Promise<{ plan: RestorePlan; shown: RestorePlanDto }> {
+    const view = this.store.view();
+    const volumes = [...new Set(request.volumes)];
+    // JSON clients may send null for an omitted field.
+    const [at, as] = [request.at ?? undefined, request.as ?? undefined];
+    if (volumes.length === 0 || volumes.length > (as === undefined ? volumesPerRestoreMax : 1))
+      throw invalidArgument(`name 1 to ${volumesPerRestoreMax} volumes, and only one with --as`);
+    requireAccessAndTarget(view, access, as === undefined ? volumes : [...volumes, as]);
+    if (request.undo) {
+      if ((at ?? as ?? request.line ?? request.node ?? request.backupIds ?? undefined) !== undefined)
+        throw invalidArgument('an undo takes only the names of the volumes');
+      const { plan, node } = planUndo(view, volumes);
+      return { plan, shown: presentPlan(view, plan, [], checkRestore(view, volumes, node)) };
+    }
+    const limitMs = at === undefined ? Infinity : parseLimitMs(at, this.clock.nowMs());
+    const into = as === undefined ? volumes : [as];
+    const found = await this.jobs.search(view, into[0]!);
+    if (as !== undefined && found.length + dataNodesOf(view, as).length > 0)
+      throw refusal(`volume ${as} already exists. Choose another name`);
+    const node = request.node
+      ? requireUsable(findNode(view, request.node))
+      : chooseNode(view, volumes, found);
+    const warnings = checkRestore(view, into, node);
+    const backups: { volume: string; backup: VolumeBackup }[] = [];
+    for (const volume of volumes) {
+      const all = await this.jobs.list(view, volume);
+      const listed = request.backupIds ? withIds(volume, all, request.backupIds) : all;
+      const writer = writerOf(requireCluster(view));
+      const { backup } = chooseVolumeBackup(volume, listed, {
+        writer,
+        limitMs,
+        line: request.line ?? undefined,
+      });
+      warnings.push(...warningsAbout(volume, backup, all, writer));
+      if (backup.kind === 'command' && (as ?? volume) === volume)
+        throw refusal(
+          `this backup of volume ${volume} is a command's output, which cannot replace the volume's files. To get it as the file "${dumpFileName}" in a new volume: enxame volume restore ${volume} --as ${volume}-dump`,
+        );
+      const isChosen = (at ?? request.backupIds ?? undefined) !== undefined;
+      warnings.push(...checkForLoss(view, volume, { backup, all, isChosen }));
+      if (as === undefined)
+        warnings.push(
+          ...restoreWarnings(view, volume, backup),
+          ...undoWarnings(view, volume, this.clock.nowMs()),
+        );
+      backups.push({ volume, backup });
+    }
+    const [{ backup: first }] = backups as [(typeof backups)[number]];
+    if (as === undefined && first.set?.volumes.some((name) => !volumes.includes(name)))
+      warnings.push(
+        `to restore all volumes of that instant: enxame volume restore ${first.set.volumes.join(' ')} --at ${new Date(first.atMs).toISOString()}`,
+      );
+    if (new Set(backups.map(({ backup }) => backup.atMs)).size > 1)
+      warnings.push('these backups were not taken at the same instant');
+    const plan: RestorePlan = {
+      node: referenceTo(node),
+      ...(!request.node && { followsData: true }),
+      backups: backups.map(({ volume, backup }) => ({
+        volume,
+        into: as ?? volume,
+        backupId: backup.id,
+        at: new Date(backup.atMs).toISOString(),
+        backup: knownBackup(backup),
+      })),
+    };
+    const shown = backups.map(({ volume, backup }) => presentBackup(volume, backup));
+    return { plan, shown: presentPlan(view, plan, shown, warnings) };
+  }
+
+  /**
+   * Cancels scheduled operations on the volumes. They may take hours, and a backup's retention could remove the backup
+   * that was chosen.
+   */
+  async restore(access: Access, request: RestoreRequestDto): Promise<string> {
+    const { plan } = await this.planRestore(access, request);
+    const volumes = plan.backups.map(({ volume }) => volume);
+    const id = this.newId();
+    await proposeInSequence(this.store, () => {
+      const others = activeOperationsOn(this.store.view(), volumes);
+      const restoring = others.find(({ kind }) => kind === 'restore');
+      if (restoring !== undefined)
+        throw refusal(`volume ${restoring.volumes.join(' and ')} is already being restored`);
+      return [
+        ...others.filter(({ isManual }) => !isManual).map((other) => this.#cancellation(other)),
+        backupOperations.put({
+          id,
+          kind: 'restore',
+          volumes,
+          restore: plan,
+          isManual: true,
+          state: 'waiting',
+        }),
+      ];
+    });
+    return id;
+  }
+
+  cancel(access: Access, volume: string): Promise<void> {
+    return proposeInSequence(this.store, () => {
+      const view = this.store.view();
+      const operations = activeOperationsOn(view, [volume]);
+      for (const name of [volume, ...operations.flatMap(({ volumes }) => volumes)])
+        requireVolumeAccess(view, access, name);
+      // During a move, `enxame volume cancel` means the move, and not the other operations in the queue.
+      if (operations.length === 0 || operationOn(view, volume) === 'move' || waitingMoveOf(view, volume))
+        throw new EnxameError('not-found', `volume ${volume} has no backup, drill or restore to cancel`);
+      if (operations.some(({ state }) => state === 'swapping'))
+        throw refusal(`too late to cancel: the restored data of volume ${volume} is being swapped in`);
+      return operations.map((operation) => this.#cancellation(operation));
+    });
+  }
+
+  #cancellation(operation: Readonly<BackupOperation>): Change {
+    return backupOperations.patch(operation, {
+      state: 'failed',
+      error: 'it was cancelled',
+      endedAtMs: this.clock.nowMs(),
+    });
+  }
+}
+
+function requireAccessAndTarget(view: ClusterView, access: Access, volumes: readonly string[]): void {
+  for (const volume of volumes) requireVolumeAccess(view, access, volume);
+  requireTarget(view);
+}

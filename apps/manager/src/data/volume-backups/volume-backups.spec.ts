@@ -1,0 +1,546 @@
+import {
+  labelErrors,
+  settingsOf,
+  supportedFeatures,
+  type Change,
+  type Mount,
+  type NodeId,
+  type ServiceId,
+  type ServiceSpec,
+  type VolumeBackup,
+} from '#libs/model';
+import { formatInstant, referenceTo, replicaNodes, volumeHomes, restoreWarnings } from '#libs/orchestrator';
+import { expect } from 'chai';
+import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
+import { World } from '../../cluster/leader/testing/world.js';
+import { planForgetting } from '../volumes/home-changes.js';
+import { backupFindings, backupGauges } from './backup-findings.js';
+import { backupRule } from './backup-rule.js';
+import { sourceNodeOf } from './backup-sources.js';
+import { backupStates, protectionOf } from './backup-states.js';
+import { afterListing } from './doubts.js';
+import { exclusionsOf } from './exclusions.js';
+import { planEnd, planRestored, planStart, startable, type Outcome } from './operation-rules.js';
+import {
+  checkForLoss,
+  checkRestore,
+  chooseNode,
+  parseLimitMs,
+  restorePlanAtStart,
+  withIds,
+} from './restore-rules.js';
+import { retentionOf } from './retention-rule.js';
+import { planForgottenRecords } from './forgotten-records.js';
+import { changeRepository } from '../backup/repository-records.js';
+import { roomAdvice } from './room-advice.js';
+import { planSchedule } from './schedule.js';
+import { activeOperations, backupOperations, backupSchedules, changeRecord, recordOf } from './tables.js';
+
+const hourMs = 3_600_000;
+const hourly = { 'enxame.backup': '@every 1h' };
+const pinned = { 'enxame.volumes': 'pinned' };
+const putTarget = (): Change =>
+  backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' });
+
+function specOf(Labels: Record<string, string>, sources = ['data'], Replicas = 1): ServiceSpec {
+  const Mounts = sources.map(
+    (Source): Mount => ({
+      Type: Source.startsWith('/') ? 'bind' : 'volume',
+      Source,
+      Target: `/at-${Source.replace(/\W/g, '')}`,
+    }),
+  );
+  return {
+    Name: 'db',
+    Labels,
+    Mode: { Replicated: { Replicas } },
+    TaskTemplate: { ContainerSpec: { Image: 'db:1', Mounts } },
+  };
+}
+
+describe('volume backups on the leader', () => {
+  let world: World;
+  const db = 'db' as ServiceId;
+  const requested = (): string[] =>
+    activeOperations(world.view).map(({ kind, volumes }) => `${kind} ${volumes.join()}`);
+  const findings = (): string[] =>
+    backupFindings(world.view, world.nowMs).map(({ kind, key }) => `${kind} ${key}`);
+  const protection = (): string => protectionOf(backupStates(world.view, world.nowMs)[0]!);
+  const objections = (spec: ServiceSpec): string =>
+    [...labelErrors(spec), ...backupRule({ view: world.view, spec, before: world.view.services.get(db) })]
+      .map((each) => (typeof each === 'string' ? `warning: ${each}` : each.message))
+      .join('\n');
+
+  function pass(ms: number): void {
+    world.runFor(ms);
+    for (let step = 0; step < 3; step++) world.commit(planSchedule(world.view, db, world).changes);
+  }
+
+  function deploy(...spec: Parameters<typeof specOf>): void {
+    world.createService(specOf(...spec));
+    pass(29_000);
+    pass(1_000);
+  }
+
+  function finish(outcome?: Outcome, sizeBytes = 9): void {
+    const { nowMs } = world;
+    world.commit(planStart(world.view, activeOperations(world.view)[0]!));
+    const operation = activeOperations(world.view)[0]!;
+    const backup = { atMs: nowMs, kind: 'files', sizeBytes, addedBytes: 5, pauseMs: 20 } as const;
+    const backups = operation.volumes.map((volume) => ({ volume, backup }));
+    world.commit(
+      planEnd(world.view, operation, outcome ?? { backups }, {
+        target: '/backups',
+        startedAtMs: nowMs,
+        nowMs,
+      }),
+    );
+  }
+
+  function loseNode(id: NodeId): void {
+    world.killNode(id);
+    world.declareDown(id);
+    world.runFor(60_000);
+  }
+
+  beforeEach(() => {
+    world = new World({ prepareMs: () => 100, startMs: () => 100, stopMs: () => 1000, lifeMs: () => 100 });
+    for (const id of ['n1', 'n2'].map((name) => world.addNode(name))) {
+      const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
+      world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
+    }
+    world.commit([putTarget()]);
+  });
+
+  it('backs up a service’s volumes together, and merges missed or overlapping runs into one', () => {
+    deploy(hourly, ['data', 'wal']);
+    finish();
+    pass(hourMs / 2);
+    expect(requested()).to.deep.equal([]);
+    pass(5 * hourMs);
+    pass(hourMs);
+    expect(requested()).to.deep.equal(['backup data,wal']);
+    finish();
+    pass(1_000);
+    expect(backupOperations.rows(world.view).size).to.equal(0);
+    world.removeService(db);
+    pass(hourMs);
+    expect([backupSchedules.rows(world.view).size, findings()]).to.deep.equal([0, []]);
+  });
+
+  it('backs up each replica’s own volume, also after it was scaled away, until the volume is forgotten', () => {
+    deploy(hourly, ['data-{{.Task.Slot}}'], 2);
+    pass(hourMs);
+    expect(requested()).to.deep.equal(['backup data-1', 'backup data-2']);
+    finish();
+    finish();
+    world.updateService(db, specOf(hourly, ['data-{{.Task.Slot}}'], 0));
+    pass(hourMs);
+    expect(requested()).to.deep.equal(['backup data-1', 'backup data-2']);
+    finish();
+    finish({ error: 'volume data-2 is missing' });
+    expect(findings()).to.deep.equal(['wrong backup-failed/volume/data-2']);
+    world.commit(planForgetting(world.view, 'data-2'));
+    pass(hourMs);
+    expect([requested(), findings()]).to.deep.equal([['backup data-1'], []]);
+  });
+
+  it('runs no backup command for a replica that was scaled away', () => {
+    const labels = { ...hourly, 'enxame.backup.command': 'pg_dumpall' };
+    deploy(labels, ['data-{{.Task.Slot}}'], 2);
+    finish();
+    finish();
+    world.updateService(db, specOf(labels, ['data-{{.Task.Slot}}'], 1));
+    pass(hourMs);
+    expect(requested()).to.have.length(1);
+  });
+
+  it('drills weekly, never during a backup of the same repository, and reports a failed drill', () => {
+    deploy(hourly);
+    pass(hourMs);
+    finish();
+    pass(7 * 24 * hourMs);
+    expect(requested()).to.deep.equal(['backup data', 'drill data']);
+    const running = startable(world.view, []);
+    expect([running.length, startable(world.view, running)]).to.deep.equal([1, []]);
+    finish();
+    finish({ error: 'db exited' });
+    expect(findings()).to.deep.equal(['wrong drill-failed/volume/data']);
+    expect(backupGauges(world.view, world.nowMs)).to.deep.include([
+      'enxame_volume_drill_failed',
+      { volume: 'data' },
+      1,
+    ]);
+    loseNode(sourceNodeOf(world.view, ['data']).id);
+    pass(7 * 24 * hourMs);
+    expect(requested()).to.deep.equal(['backup data']);
+  });
+
+  it('reports late and failed backups without a command’s output, and retries after an hour', () => {
+    deploy({ 'enxame.backup': '@every 24h', 'enxame.backup.drill': 'off' });
+    finish();
+    pass(24 * hourMs);
+    expect(findings()).to.deep.equal([]);
+    pass(2 * hourMs);
+    expect(findings()).to.deep.equal(['wrong backup-late/volume/data']);
+    finish({ error: 'exited with code 1\nhunter2' });
+    expect(findings()).to.deep.equal(['wrong backup-failed/volume/data']);
+    expect(JSON.stringify(backupFindings(world.view, world.nowMs)))
+      .to.contain('code 1')
+      .and.not.contain('hunter2');
+    pass(hourMs);
+    finish();
+    expect(findings()).to.deep.equal([]);
+    world.commit([backupTargets.patch(targetOf(world.view)!, { address: '/other' })]);
+    expect(recordOf(world.view, 'data')).to.equal(undefined);
+    world.commit([backupTargets.delete(targetId)]);
+    expect(findings()).to.deep.equal(['wrong backup-failed/volume/data']);
+  });
+
+  it('reports a label that was dropped, until it is back or off', () => {
+    const after = (labels: Record<string, string>): string[] => {
+      world.updateService(db, specOf(labels));
+      pass(30_000);
+      return findings();
+    };
+    deploy(hourly);
+    finish();
+    expect(after({})).to.deep.equal(['wrong backup-stopped/volume/data']);
+    expect(after(hourly)).to.deep.equal([]);
+    expect(objections(specOf({ 'enxame.backup': 'off' }))).to.equal('');
+    expect(after({ 'enxame.backup': 'off' })).to.deep.equal([]);
+    pass(2 * hourMs);
+    expect([requested(), after({})]).to.deep.equal([[], ['advice no-backup/volume/data']]);
+  });
+
+  it('stops alerting about a failed drill once drills are off', () => {
+    deploy(hourly);
+    pass(8 * 24 * hourMs);
+    finish();
+    pass(1_000);
+    finish({ error: 'no network' });
+    world.updateService(db, specOf({ ...hourly, 'enxame.backup.drill': 'off' }));
+    expect(findings()).to.deep.equal(['advice drill-failed/volume/data']);
+  });
+
+  it('never backs up the empty volume of a displaced task', () => {
+    deploy(hourly);
+    const { id } = sourceNodeOf(world.view, ['data']);
+    loseNode(id);
+    expect(() => sourceNodeOf(world.view, ['data'])).to.throw('is down');
+    world.reviveNode(id);
+    expect(() => sourceNodeOf(world.view, ['data'])).to.throw('runs on another node with a separate copy');
+  });
+
+  it('refuses a volume that has several copies', () => {
+    deploy(hourly, ['data'], 2);
+    expect(() => sourceNodeOf(world.view, ['data'])).to.throw('on several nodes (n1, n2)');
+  });
+
+  it('backs up at once when the task has settled, also after a change of target, and reports the lack of a backup', () => {
+    world.createService(specOf({ 'enxame.backup': '@every 24h' }));
+    pass(5_000);
+    expect([requested(), findings()]).to.deep.equal([[], ['advice backup-pending/volume/data']]);
+    pass(10_000);
+    expect([requested(), protection()]).to.deep.equal([['backup data'], 'pending']);
+    finish();
+    expect([findings(), protection()]).to.deep.equal([[], 'protected']);
+    pass(hourMs);
+    world.commit([backupTargets.patch(targetOf(world.view)!, { address: '/other' })]);
+    pass(1_000);
+    expect(requested()).to.deep.equal(['backup data']);
+    pass(2 * hourMs);
+    expect([findings(), protection()]).to.deep.equal([['wrong backup-late/volume/data'], 'missing']);
+  });
+
+  it('repeats a failed first backup at growing intervals', () => {
+    deploy({ 'enxame.backup': '@every 24h' });
+    const minutes: number[] = [];
+    for (let minute = 0; minute < 150; minute++) {
+      if (requested().length > 0) {
+        minutes.push(minute);
+        finish({ error: 'the database is starting up' });
+      }
+      pass(60_000);
+    }
+    expect(minutes).to.deep.equal([0, 1, 5, 21, 81, 141]);
+  });
+
+  it('does not wait for a clock that was ahead', () => {
+    deploy({ 'enxame.backup': '@every 24h' });
+    finish();
+    const nowMs = world.nowMs - 72 * hourMs;
+    expect(backupStates(world.view, nowMs)[0]!.faults).to.deep.equal(['future']);
+    expect(retentionOf(world.view, 'data', {}, nowMs).keep).to.deep.equal([]);
+    for (const atMs of [nowMs, nowMs + 600_000])
+      world.commit(planSchedule(world.view, db, { nowMs: atMs, newId: world.newId }).changes);
+    expect(requested()).to.deep.equal(['backup data']);
+  });
+
+  it('keeps all backups of an emptied volume and offers the good one, until the user accepts the loss', () => {
+    const retention = (accepts?: string) => retentionOf(world.view, 'data', { accepts }, world.nowMs);
+    deploy({ ...hourly, 'enxame.backup.keep': '2' });
+    finish(undefined, 20_000_000);
+    const goodAt = formatInstant(recordOf(world.view, 'data')!.lastBackup!.atMs);
+    expect(retention()).to.deep.equal({ keep: [{ last: 2 }], keepsAllBelowBytes: 5_000_000 });
+    for (let round = 0; round < 3; round++) {
+      pass(hourMs);
+      finish(undefined, 0);
+      expect([findings(), retention()]).to.deep.equal([['wrong backup-collapsed/volume/data'], { keep: [] }]);
+    }
+    expect(backupFindings(world.view, world.nowMs)[0]!.commands).to.deep.equal([
+      `enxame volume restore data --at ${goodAt}`,
+      'enxame volume backups data',
+    ]);
+    expect(retention('data')).to.deep.equal({ keep: [{ last: 2 }], keepsAllBelowBytes: 0 });
+    const manual = { kind: 'backup', isManual: true, accepts: 'data', state: 'waiting' } as const;
+    world.commit([backupOperations.put({ id: 'manual', volumes: ['data'], ...manual })]);
+    finish(undefined, 0);
+    expect(findings()).to.deep.equal([]);
+  });
+
+  it('accepts the loss only of the volume that the user named', () => {
+    deploy({ ...hourly, 'enxame.backup.keep': '2' }, ['data', 'cache']);
+    finish(undefined, 20_000_000);
+    pass(hourMs);
+    finish(undefined, 0);
+    const manual = { kind: 'backup', isManual: true, accepts: 'cache', state: 'waiting' } as const;
+    const keepOf = (volume: string) => retentionOf(world.view, volume, manual, world.nowMs).keep;
+    expect([keepOf('data'), keepOf('cache')]).to.deep.equal([[], [{ last: 2 }]]);
+    world.commit([backupOperations.put({ id: 'manual', volumes: ['data', 'cache'], ...manual })]);
+    finish(undefined, 0);
+    expect(findings()).to.deep.equal(['wrong backup-collapsed/volume/data']);
+  });
+
+  it("restores an emptied volume's backup only if the user names it, also in a cluster that did not see the loss", () => {
+    const all = [20e6, 0].map(
+      (sizeBytes, index) =>
+        ({
+          id: `id${index}`,
+          atMs: world.nowMs + index * 9 * hourMs,
+          kind: 'files',
+          sizeBytes,
+        }) as VolumeBackup,
+    );
+    const check = (index: number, isChosen: boolean) =>
+      checkForLoss(world.view, 'data', { backup: all[index]!, all, isChosen });
+    expect(() => check(1, false)).to.throw(/may lack data.* --id id0\. .* --id id1$/);
+    deploy(hourly);
+    finish(undefined, 20e6);
+    pass(hourMs);
+    finish(undefined, 0);
+    expect(() => check(1, false)).to.throw('may lack data');
+    expect([check(0, false).length, check(1, true).length]).to.deep.equal([0, 1]);
+  });
+
+  it('forgets the records of a volume long after it has gone, and never those of one that exists', () => {
+    deploy(hourly);
+    finish();
+    world.commit([
+      changeRecord(world.view, { id: 'gone', target: '/backups' }),
+      ...changeRepository(world.view, 'volumes/gone', { checkedAtMs: 1 }),
+      ...changeRepository(world.view, 'volumes/data', { checkedAtMs: 1 }),
+      ...changeRepository(world.view, 'cluster', { checkedAtMs: 1 }),
+    ]);
+    const forgottenAfter = (days: number) =>
+      planForgottenRecords(world.view, world.nowMs + days * 24 * hourMs).map(
+        (change) => 'id' in change && change.id,
+      );
+    expect([forgottenAfter(89), forgottenAfter(91)]).to.deep.equal([[], ['gone', 'volumes/gone']]);
+  });
+
+  it('backs up at once after a restore or an undo, unless the latest backup was restored', () => {
+    deploy({ 'enxame.backup': '@every 24h', 'enxame.backup.drill': 'off' });
+    finish();
+    const latest = recordOf(world.view, 'data')!.lastBackup!;
+    const dueAfter = (choice: object): string[] => {
+      pass(60_000);
+      const backups = [{ volume: 'data', into: 'data', backupId: 'id', at: '', ...choice }];
+      const restore = { node: sourceNodeOf(world.view, ['data']), backups };
+      world.commit(planRestored(world.view, { restore }, {}, { target: '/backups', nowMs: world.nowMs }));
+      pass(60_000);
+      return requested();
+    };
+    expect(dueAfter({ backup: latest })).to.deep.equal([]);
+    expect(dueAfter({ backup: { ...latest, atMs: 1 } })).to.deep.equal(['backup data']);
+    finish();
+    expect(dueAfter({ fromVolume: 'data-replaced-1' })).to.deep.equal(['backup data']);
+    finish();
+    pass(hourMs);
+    expect([requested(), findings()]).to.deep.equal([[], []]);
+  });
+
+  it('calls a target that cannot be read a problem, and removes nothing meanwhile', () => {
+    deploy(hourly);
+    finish();
+    const fields = afterListing(recordOf(world.view, 'data'), { error: 'access denied' }, world.nowMs);
+    world.commit([changeRecord(world.view, { id: 'data', target: '/backups', ...fields })]);
+    expect(findings()).to.deep.equal(['wrong backup-unknown/volume/data']);
+    expect(retentionOf(world.view, 'data', {}, world.nowMs)).to.deep.equal({ keep: [] });
+  });
+
+  it('reports a label whose only volume turns out to be a device', () => {
+    deploy({ ...hourly, ...pinned });
+    world.commit([volumeHomes.patch(volumeHomes.rows(world.view).get('data')!, { isShared: true })]);
+    expect(findings()).to.deep.equal(['wrong backup-nothing/service/db']);
+  });
+
+  it('offers the backup first when the node of a volume is lost', () => {
+    deploy({ ...hourly, ...pinned });
+    finish();
+    loseNode(sourceNodeOf(world.view, ['data']).id);
+    const waiting = world.view.tasksOfService(db).find(({ nodeId }) => nodeId === undefined);
+    expect(waiting?.status.error).to.match(
+      /or restore the backup of \S+ \(9 ?B\): enxame volume restore data$/,
+    );
+    pass(3 * hourMs);
+    expect(backupFindings(world.view, world.nowMs)[0]!.commands[0]).to.match(/^enxame volume restore data /);
+  });
+
+  it('gives the line for the Compose file if the service is in a stack', () => {
+    deploy({ ...pinned, 'com.docker.stack.namespace': 'shop' });
+    expect(backupFindings(world.view, world.nowMs)[0]).to.deep.include({
+      commands: [],
+      details: [
+        'Under services.db in the Compose file: set enxame.backup: "@daily" in deploy.labels, and deploy again',
+      ],
+    });
+  });
+
+  it('restores where the volume is at the start, unless the user named a node', () => {
+    deploy(pinned);
+    const home = sourceNodeOf(world.view, ['data']);
+    const before = referenceTo([...world.view.nodes.all()].find(({ id }) => id !== home.id)!);
+    const plan = { node: before, backups: [{ volume: 'data', into: 'data', backupId: 'b', at: '' }] };
+    expect(restorePlanAtStart(world.view, { ...plan, followsData: true })).to.deep.include({
+      node: home,
+      formerNode: undefined,
+    });
+    expect(restorePlanAtStart(world.view, plan)).to.deep.include({ node: before, formerNode: home });
+  });
+
+  it('names the image of a backup if the service has another', () => {
+    deploy(pinned);
+    const warnings = (reference: string): string =>
+      restoreWarnings(world.view, 'data', { atMs: 0, image: { reference } } as VolumeBackup).join();
+    expect(['db:1', 'docker.io/library/db:1', 'db:1@sha256:ab'].map(warnings)).to.deep.equal(['', '', '']);
+    expect(warnings('db:0')).to.contain('made by image db:0, but service db now runs db:1');
+  });
+
+  it('leaves out the paths that all services of a volume exclude', () => {
+    const excluding = (paths: string) => ({ ...hourly, ...pinned, 'enxame.backup.exclude': paths });
+    deploy(excluding('/at-data/cache/, /at-data//tmp,/at-data2/x,/at-data,/at-walTaskSlot/old'), [
+      'data',
+      'wal-{{.Task.Slot}}',
+    ]);
+    expect(['data', 'wal-1'].map((name) => exclusionsOf(world.view, name))).to.deep.equal([
+      ['cache', 'tmp'],
+      ['old'],
+    ]);
+    world.createService({ ...specOf(excluding('/at-data/tmp')), Name: 'other' });
+    expect(exclusionsOf(world.view, 'data')).to.deep.equal(['tmp']);
+    for (const paths of ['cache', '/', '/at-data/*.log', '/at-data/../x', '/at-data/a,'])
+      expect(objections(specOf(excluding(paths)))).to.match(/^invalid label enxame.backup.exclude/);
+    expect(objections(specOf(excluding('/cache')))).to.match(/^warning.*no effect on \/cache/);
+  });
+
+  it('finds a backup by the start of its ID', () => {
+    const backups = ['abcd01', 'abcd02', 'ffff03'].map((id) => ({ id }) as VolumeBackup);
+    expect(withIds('data', backups, ['abcd02', '1234'])).to.deep.equal([backups[1]]);
+    expect(() => withIds('data', backups, ['abcd'])).to.throw('several backups');
+    expect(() => withIds('data', backups, ['1234'])).to.throw('no backup with the ID 1234');
+    expect(() => withIds('data', backups, [''])).to.throw('not the ID of a backup');
+  });
+
+  it('points out anonymous volumes, which may have the real data', () => {
+    deploy(hourly);
+    finish();
+    world.commit([replicaNodes.put({ id: 'db/1', serviceId: db, nodeId: 'n1' as NodeId })]);
+    expect(findings()).to.deep.equal(['advice backup-partial/volume/data']);
+  });
+
+  it('separates a service’s volumes in a restore only if their node is gone', () => {
+    deploy(pinned, ['data', 'wal']);
+    expect(findings()).to.deep.equal(['advice no-backup/volume/data', 'advice no-backup/volume/wal']);
+    const home = chooseNode(world.view, ['data']);
+    const other = [...world.view.nodes.all()].find(({ id }) => id !== home.id)!;
+    expect(() => checkRestore(world.view, ['data'], other)).to.throw('also needs volume wal');
+    expect(checkRestore(world.view, ['data', 'wal'], home)).to.deep.equal([]);
+    loseNode(home.id);
+    expect(chooseNode(world.view, ['data']).id).to.equal(other.id);
+    expect(checkRestore(world.view, ['data'], other)[0]).to.contain('tasks will wait');
+  });
+
+  it('names a node with room for a restore, or another way', () => {
+    deploy(hourly, ['data', 'wal']);
+    const home = chooseNode(world.view, ['data']);
+    const other = [...world.view.nodes.all()].find(({ id }) => id !== home.id)!;
+    const advise = (spareBytes: number, volumes: string[], as?: string): string => {
+      const backups = volumes.map((volume, n) => ({
+        volume,
+        into: as ?? volume,
+        backupId: `${n}`.repeat(64),
+        at: '',
+      }));
+      return roomAdvice(
+        world.view,
+        { node: referenceTo(home), backups },
+        1e9,
+        new Map([[other.id, spareBytes]]),
+      )
+        .replaceAll(home.description.hostname, 'HOME')
+        .replaceAll(other.description.hostname, 'OTHER');
+    };
+    expect([
+      advise(1e9, ['data', 'wal']),
+      advise(1e9, ['data'], 'copy'),
+      advise(1e9, ['data']),
+      advise(9e8, ['data']),
+    ]).to.deep.equal([
+      'Node OTHER has room, and the tasks would move there: enxame volume restore data wal --id 00000000,11111111 --node OTHER',
+      'Node OTHER has room: enxame volume restore data --id 00000000 --as copy --node OTHER',
+      'Node OTHER has room, but the service also needs volume wal, which is not on node OTHER. Change that, or free some space on HOME or enlarge its disk. To get at the files meanwhile: enxame volume restore data --id 00000000 --as data-restored --node OTHER',
+      'No other node was found with 1 GB to spare. Add one and name it with --node, or free some space on HOME or enlarge its disk',
+    ]);
+  });
+
+  it('admits only labels that can work, and says what they leave out', () => {
+    const command = { ...hourly, 'enxame.backup.command': 'pg_dumpall' };
+    const cases: [ServiceSpec, RegExp][] = [
+      [specOf({ 'enxame.backup': 'TZ=Europe/Lisbon 30 3 * * *' }), /^$/],
+      [specOf({ 'enxame.backup': 'true' }), /^invalid label enxame.backup=true/],
+      [specOf({ ...hourly, 'enxame.backup.drill': 'soon' }), /^invalid label enxame.backup.drill/],
+      ...['', '0', '7d,8d', '7 days', '-1'].map((keep): [ServiceSpec, RegExp] => [
+        specOf({ ...hourly, 'enxame.backup.keep': keep }),
+        /^invalid label enxame.backup.keep/,
+      ]),
+      [specOf(hourly, ['/srv']), /^invalid.*no named local volume/],
+      [specOf(hourly, ['data', '/srv']), /^warning.*leave out \/at-srv/],
+      [{ ...specOf(hourly), Mode: { Global: {} } }, /^invalid.*separate copy/],
+      [specOf(hourly, ['data'], 2), /^warning.*pinned/],
+      [specOf({ ...command, 'enxame.cron': '@daily' }), /^invalid.*needs a running task/],
+      [specOf(command, ['data', 'uploads']), /^warning.*uploads are not backed up/],
+    ];
+    for (const [spec, expected] of cases) expect(objections(spec)).to.match(expected);
+    expect(settingsOf(specOf({ 'enxame.backup.keep': ' 3, 7D 1y' })).backup.keep).to.deep.equal({
+      last: 3,
+      daily: 7,
+      yearly: 1,
+    });
+    deploy(hourly);
+    expect(objections(specOf({}))).to.match(/^warning.*no longer backs up/);
+  });
+
+  it('reads --at up to the end of its last unit', () => {
+    const limit = (text: string): string => new Date(parseLimitMs(text, Date.UTC(2026, 2, 30))).toISOString();
+    expect(
+      ['2026-03-29', '2026-03-29 14:00+01:00', '2026-03-29 14:00:05 UTC', '2h ago'].map(limit),
+    ).to.deep.equal([
+      '2026-03-29T23:59:59.999Z',
+      '2026-03-29T13:00:59.999Z',
+      '2026-03-29T14:00:05.999Z',
+      '2026-03-29T22:00:00.000Z',
+    ]);
+    for (const text of ['', 'yesterday', '2026-02-30']) expect(() => limit(text)).to.throw('invalid time');
+  });
+});

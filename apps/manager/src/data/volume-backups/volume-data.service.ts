@@ -1,0 +1,49 @@
+/** Answers "where is this volume's data?" with what the target and the nodes say now. */
+import type { ClusterStore } from '#libs/model';
+import { volumeDataOf } from '#libs/orchestrator';
+import { Inject, Injectable } from '@nestjs/common';
+import { clockToken, storeToken } from '../../api/edge/providers.js';
+import { targetOf } from '../backup/target-table.js';
+import type { Clock } from '../../timing/clock.js';
+import { NodeVolumes } from '../volumes/node-volumes.js';
+import { presentPromotable, presentRestorable } from '../volumes/volumes.presenter.js';
+import { afterListing } from './doubts.js';
+import { NodeJobs } from './node-jobs.js';
+import { recordOf } from './tables.js';
+import { readTarget } from './target-survey.js';
+import type { DataCopyDto, VolumeDataDto } from './volume-backups.dto.js';
+
+const sizeWaitMs = 5_000;
+
+@Injectable()
+export class VolumeDataService {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(NodeJobs) private readonly jobs: NodeJobs,
+    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+    @Inject(clockToken) private readonly clock: Clock,
+  ) {}
+
+  async find(volume: string): Promise<VolumeDataDto> {
+    const [view, nowMs] = [this.store.view(), this.clock.nowMs()];
+    const stored = recordOf(view, volume);
+    const listed = targetOf(view) && (await readTarget(this.jobs, view, volume));
+    const record = { ...stored, ...(listed && afterListing(stored, listed, nowMs)) };
+    const data = volumeDataOf(view, volume, record);
+    const signal = AbortSignal.timeout(sizeWaitMs);
+    const copies = data.copies.map(async ({ node, takenAtMs, ...copy }): Promise<DataCopyDto[]> => {
+      const facts = copy.isReachable
+        ? await this.nodes.facts(node, copy.name, signal).catch(() => undefined)
+        : undefined;
+      const isGone = facts !== undefined && facts.volume === undefined;
+      const takenAt = takenAtMs === undefined ? undefined : new Date(takenAtMs).toISOString();
+      return isGone ? [] : [{ ...copy, takenAt, node: node.hostname, sizeBytes: facts?.volume?.diskBytes }];
+    });
+    return {
+      copies: (await Promise.all(copies)).flat(),
+      standby: presentPromotable(data),
+      backup: presentRestorable(data),
+      targetError: record.listing?.error,
+    };
+  }
+}

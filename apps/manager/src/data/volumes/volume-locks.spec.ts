@@ -1,0 +1,115 @@
+import { eventually } from '#libs/concurrency/testing';
+import { supportedFeatures } from '#libs/model';
+import {
+  locationsOfVolume,
+  operationOn,
+  volumeLocations,
+  volumeLocks,
+  volumeMoves,
+  type NodeReference,
+} from '#libs/orchestrator';
+import { expect } from 'chai';
+import { once } from 'node:events';
+import { countingIds, managerId, MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
+import type { NodeVolumes } from './node-volumes.js';
+import { AbandonedLocks, VolumeLocks, type HeldLock } from './volume-locks.js';
+
+describe('the lock of a volume', () => {
+  const { signal } = new AbortController();
+  const [first, second] = [
+    { id: managerId, hostname: 'node-1' },
+    { id: workerId, hostname: 'node-2' },
+  ];
+  let nowMs = 0;
+  const clock = { nowMs: () => nowMs };
+  let store: MemoryStore;
+  let locks: VolumeLocks;
+  const hold = (work: (lock: HeldLock) => Promise<unknown>, ...others: string[]): Promise<string> =>
+    locks.hold({ volumes: [...others, 'data'], operation: 'import', signal }, work).then(String, String);
+
+  beforeEach(async () => {
+    const cluster = await smallCluster();
+    const features = [...supportedFeatures];
+    store = new MemoryStore({
+      ...cluster,
+      nodes: cluster.nodes!.map((node) => ({ ...node, description: { ...node.description, features } })),
+    });
+    locks = new VolumeLocks(
+      store,
+      { commit: async () => null } as unknown as NodeVolumes,
+      countingIds(),
+      clock,
+    );
+  });
+
+  it('refuses a second operation, and is released after a failure', async () => {
+    expect(await hold(() => hold(async () => 'ran', 'other'))).to.contain('volume data is being imported');
+    expect(await hold(() => Promise.reject(new Error('broken')))).to.contain('broken');
+    expect(await hold(async () => 'ran', 'other')).to.equal('ran');
+  });
+
+  it('lets a request wait for a backup, and never run at the same time', async () => {
+    const steps: string[] = [];
+    let waiting!: Promise<unknown>;
+    await locks.hold({ volumes: ['data'], operation: 'backup', signal }, async () => {
+      const request = { volumes: ['data'], operation: 'import', signal, waitsForBackup: true } as const;
+      waiting = locks.hold(request, async () => steps.push('import'));
+      expect(await hold(async () => 'ran')).to.contain('volume data is being backed up');
+      steps.push('backup');
+    });
+    await waiting;
+    expect(steps).to.deep.equal(['backup', 'import']);
+  });
+
+  it('is refused during a move', async () => {
+    const move = {
+      id: 'data',
+      moveId: 'm',
+      from: first,
+      to: second,
+      replace: false,
+      copiedBytes: 0,
+      totalBytes: 0,
+    };
+    await store.propose([volumeMoves.put({ ...move, state: 'copying', isLive: true })]);
+    expect(await hold(async () => 'ran')).to.contain('volume data is being moved');
+  });
+
+  it('expires without renewals, and then allows no swap', async () => {
+    const sweeper = new AbandonedLocks(store, clock, () => undefined);
+    const outcome = hold(async (lock) => {
+      await once(lock.signal, 'abort');
+      await lock.swapIn({ volume: 'data', node: first, digest: 'receipt' });
+    });
+    sweeper.start();
+    await eventually('the expiry', 5_000, async () => {
+      nowMs += 15_000;
+      sweeper.reconciler.kick('time has passed');
+      return operationOn(store.view(), 'data') === undefined;
+    }).finally(() => sweeper.stop());
+    expect(await outcome).to.contain('the import was given up');
+    expect(locationsOfVolume(store.view(), 'data')).to.deep.equal([]);
+  });
+
+  it('stops the tasks on a stand-in too, so that they start again on the new data', async () => {
+    const location = { volume: 'data', slot: 1, service: 'db', node: first, standIn: second };
+    await store.propose([volumeLocations.put({ id: 'data/1/db', ...location })]);
+    const outcome = await hold(async (lock) => {
+      await lock.swapIn({ volume: 'data', node: first, digest: 'receipt' });
+      return volumeLocks.rows(store.view()).get('data')?.stopsTasksOn;
+    });
+    expect(outcome).to.equal([first.id, second.id].join());
+  });
+
+  it('records a swap on another node as a move, so that the former node closes its copy', async () => {
+    const swapOn = (node: NodeReference) =>
+      hold((lock) => lock.swapIn({ volume: 'data', node, digest: 'receipt' }));
+    for (const node of [first, second, first]) await swapOn(node);
+    expect(locationsOfVolume(store.view(), 'data').map(({ node }) => node)).to.deep.equal([first]);
+    expect(volumeMoves.rows(store.view()).get('data')).to.deep.include({
+      state: 'done',
+      from: second,
+      to: first,
+    });
+  });
+});

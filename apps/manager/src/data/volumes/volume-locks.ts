@@ -1,0 +1,323 @@
+/**
+ * Runs one operation on a volume at a time, on any manager, in the order of `volume-queue.ts`. The holder of a lock or a turn renews it,
+ * and the leader deletes those whose holder has died, so a crash never leaves tasks stopped or the queue stuck.
+ */
+import type { Log } from '#libs/log';
+import {
+  EnxameError,
+  isEnxameError,
+  isTerminal,
+  managersWithout,
+  type Change,
+  type ClusterStore,
+  type IdSource,
+} from '#libs/model';
+import {
+  locationsOfVolume,
+  lockHolding,
+  operationOn,
+  planFound,
+  transfersFeature,
+  volumeLocks,
+  volumeMoves,
+  volumeOperations,
+  volumeTurns,
+  type NodeReference,
+  type VolumeLock,
+  type VolumeOperation,
+} from '#libs/orchestrator';
+import { Inject, Injectable } from '@nestjs/common';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { proposeInSequence } from '../../api/edge/in-sequence.js';
+import {
+  clockToken,
+  idSourceToken,
+  leaderStoreToken,
+  logToken,
+  storeToken,
+} from '../../api/edge/providers.js';
+import type { Clock } from '../../timing/clock.js';
+import { LeaderLoop } from '../../timing/leader-loop.js';
+import { isTold } from '../../cluster/sessions/assignment-items.js';
+import { recordedNodesOf, relocate, storeMove } from './move-rules.js';
+import { NodeVolumes } from './node-volumes.js';
+import { canQueue, lastPlace, operationAhead } from './volume-queue.js';
+
+const renewEveryMs = 10_000;
+const abandonedAfterMs = 30_000;
+const pollMs = 100;
+
+export interface LockRequest {
+  volumes: readonly string[];
+  operation: VolumeOperation;
+  signal: AbortSignal;
+  /** Wait in the queue instead of failing. While a manager is too old for the queue, only backups and drills are waited for. */
+  waitsForBackup?: boolean;
+  /** Set for an operation that has its own row in the queue. */
+  turnId?: string;
+}
+
+export interface Swap {
+  volume: string;
+  node: NodeReference;
+  /** The digest that the node returned for its staged directory. */
+  digest: string;
+  /** Added to the labels of the volume that the node has. */
+  labels?: Record<string, string>;
+}
+
+export interface HeldLock {
+  /** Also aborts when the lock is lost. */
+  signal: AbortSignal;
+  /**
+   * Stops the volume's tasks, makes the staged directory the volume, and records that the volume is on that node. Earlier files there
+   * are kept as `replacedVolume`. The tasks start again when the lock is released.
+   */
+  swapIn(swap: Swap): Promise<{ replacedVolume: string | undefined }>;
+  /** Stops the tasks of all locked volumes, on these nodes and their stand-ins, until the lock is released. */
+  stopTasks(nodes: readonly NodeReference[]): Promise<void>;
+  /** Stores the changes, unless the lock has been lost. */
+  finish(plan: () => Change[]): Promise<void>;
+}
+
+function busy({ volume, operation }: { volume: string; operation: VolumeOperation }): EnxameError {
+  return new EnxameError(
+    'conflict',
+    `volume ${volume} is being ${volumeOperations[operation]}. Try again when the ${operation} has ended`,
+  );
+}
+
+@Injectable()
+export class VolumeLocks {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(clockToken) private readonly clock: Clock,
+  ) {}
+
+  /** Runs `work` with the volumes locked. Unless the request waits, throws `conflict` if another operation is ahead. */
+  async hold<T>(request: LockRequest, work: (lock: HeldLock) => Promise<T>): Promise<T> {
+    const { operation } = request;
+    const volumes = [...new Set(request.volumes)];
+    const holderId: string = this.newId();
+    const own = (): Readonly<VolumeLock>[] =>
+      volumes
+        .flatMap((id) => volumeLocks.rows(this.store.view()).get(id) ?? [])
+        .filter((row) => row.holderId === holderId);
+    // A failure is harmless: the next renewal follows, or the leader deletes the rows.
+    const change = async (plan: (row: Readonly<VolumeLock>) => Change): Promise<void> => {
+      if (own().length > 0) await proposeInSequence(this.store, () => own().map(plan)).catch(() => undefined);
+    };
+    await this.#takeInTurn({ ...request, volumes }, holderId);
+    const lost = new AbortController();
+    const signal = AbortSignal.any([request.signal, lost.signal]);
+    const check = (): void => {
+      if (own().length < volumes.length)
+        lost.abort(
+          new EnxameError(
+            'unavailable',
+            `the ${operation} was given up, because its manager lost contact with the leader`,
+          ),
+        );
+    };
+    const unwatch = this.store.watch(check);
+    const renewal = setInterval(
+      () => void change((row) => volumeLocks.patch(row, { renewals: row.renewals + 1 })),
+      renewEveryMs,
+    );
+    try {
+      // Another manager may have started a move just before the rows were stored.
+      const moved = volumes.find((name) => operationOn(this.store.view(), name) === 'move');
+      if (moved !== undefined && operation !== 'move') throw busy({ volume: moved, operation: 'move' });
+      const write = (fields: Pick<VolumeLock, 'stopsTasksOn'>, plan = (): Change[] => []): Promise<void> =>
+        proposeInSequence(this.store, () => {
+          if (own().length < volumes.length)
+            throw new EnxameError('conflict', 'the volumes are no longer locked');
+          return [...own().map((row) => volumeLocks.patch(row, fields)), ...plan()];
+        });
+      const stopTasks = async (nodes: readonly NodeReference[]): Promise<void> => {
+        const locations = volumes.flatMap((name) => locationsOfVolume(this.store.view(), name));
+        const stopsTasksOn = [...nodes, ...locations.flatMap(({ standIn }) => standIn ?? [])].map(
+          ({ id }) => id,
+        );
+        await write({ stopsTasksOn });
+        while (volumes.some((name) => this.#hasTasksToStop(name, stopsTasksOn)))
+          await sleep(pollMs, undefined, { signal });
+      };
+      const swapIn = (swap: Swap): ReturnType<HeldLock['swapIn']> => this.#swapIn(swap, signal);
+      return await work({ signal, swapIn, stopTasks, finish: (plan) => write({}, plan) });
+    } catch (error) {
+      throw lost.signal.aborted ? lost.signal.reason : error;
+    } finally {
+      clearInterval(renewal);
+      unwatch();
+      await change(({ id, version }) => volumeLocks.delete(id, version));
+    }
+  }
+
+  async #takeInTurn(request: LockRequest, holderId: string): Promise<void> {
+    const { volumes, operation, signal, turnId = holderId } = request;
+    const [old] = managersWithout(this.store.view(), transfersFeature);
+    if (old !== undefined)
+      throw new EnxameError(
+        'conflict',
+        `a volume ${operation} needs Enxame 0.6.0 or newer on all managers. Upgrade ${old.description.hostname} first`,
+      );
+    const ahead = (): ReturnType<typeof operationAhead> => operationAhead(this.store.view(), volumes, turnId);
+    const leaveQueue = (): Change[] =>
+      volumeTurns.rows(this.store.view()).get(holderId) ? [volumeTurns.delete(holderId)] : [];
+    try {
+      for (;;) {
+        const other = ahead();
+        if (other === undefined) {
+          const locks = volumes.map((id) => volumeLocks.put({ id, operation, holderId, renewals: 0 }));
+          try {
+            return void (await this.store.propose([...locks, ...leaveQueue()]));
+          } catch (error) {
+            // A conflict means that another manager was faster.
+            if (!isEnxameError(error) || error.code !== 'conflict' || ahead() === undefined) throw error;
+            continue;
+          }
+        }
+        const isQueued = canQueue(this.store.view());
+        if (!request.waitsForBackup || !(isQueued || other.operation === 'backup')) throw busy(other);
+        // A failure is harmless: at worst, the request goes to the end of the queue.
+        if (isQueued) await this.#keepTurn(request, holderId).catch(() => undefined);
+        const renewAtMs = performance.now() + renewEveryMs;
+        do await sleep(pollMs, undefined, { signal });
+        while (ahead() !== undefined && performance.now() < renewAtMs);
+      }
+    } catch (error) {
+      if (leaveQueue().length > 0) await this.store.propose(leaveQueue()).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** Stores the request's turn, or renews it. */
+  #keepTurn({ volumes, operation }: LockRequest, id: string): Promise<unknown> {
+    const view = this.store.view();
+    const turn = volumeTurns.rows(view).get(id);
+    return this.store.propose([
+      turn === undefined
+        ? volumeTurns.put({ id, volumes: [...volumes], operation, place: lastPlace(view), renewals: 0 })
+        : volumeTurns.patch(turn, { renewals: turn.renewals + 1 }),
+    ]);
+  }
+
+  /** A drill holds the same lock as a backup. */
+  isBackingUp(volume: string): boolean {
+    return operationOn(this.store.view(), volume) === 'backup';
+  }
+
+  async #swapIn(
+    { volume, node, digest, labels = {} }: Swap,
+    signal: AbortSignal,
+  ): ReturnType<HeldLock['swapIn']> {
+    const recorded = recordedNodesOf(this.store.view(), volume);
+    const from = recorded.find(({ id }) => id === node.id) ?? recorded[0] ?? node;
+    const move = { id: volume, moveId: this.newId(), from, to: node, replace: true };
+    // An unpinned task that left a dead node runs on an empty stand-in, and would keep writing there.
+    const standIns = locationsOfVolume(this.store.view(), volume).flatMap(({ standIn }) => standIn?.id ?? []);
+    const stopsTasksOn = [...new Set([from.id, node.id, ...standIns])];
+    // Each write patches the lock, so it fails once the lock is lost.
+    const write = (plan: () => Change[]): Promise<void> =>
+      proposeInSequence(this.store, () => {
+        const lock = volumeLocks.rows(this.store.view()).get(volume);
+        if (lock?.holderId !== holderId)
+          throw new EnxameError('conflict', `volume ${volume} is no longer locked`);
+        return [volumeLocks.patch(lock, { stopsTasksOn }), ...plan()];
+      });
+    signal.throwIfAborted();
+    const { holderId } = volumeLocks.rows(this.store.view()).get(volume)!;
+    await write(() => {
+      // The record of a move away from this node would mark the new data as old.
+      const last = volumeMoves.rows(this.store.view()).get(volume);
+      return last?.from.id === node.id ? [volumeMoves.delete(volume, last.version)] : [];
+    });
+    while (this.#hasTasksToStop(volume, stopsTasksOn)) await sleep(pollMs, undefined, { signal });
+    signal.throwIfAborted();
+    // From here on, ignore the caller's signal: a disconnect must not keep the swap from being recorded.
+    const body = { moveId: move.moveId, digest, labels, keepsLabels: true };
+    const replacedVolume =
+      (await this.nodes.commit(node, volume, body, new AbortController().signal)) ?? undefined;
+    await write(() => {
+      const view = this.store.view();
+      // The record of a move makes the former node mark its copy as old, whenever that node comes back.
+      const done = {
+        ...move,
+        state: 'done',
+        copiedBytes: 0,
+        totalBytes: 0,
+        sourceCreatedByMs: this.clock.nowMs(),
+      } as const;
+      return [
+        ...relocate(view, move),
+        ...planFound(view, volume),
+        ...(from.id === node.id ? [] : [storeMove(view, done)]),
+      ];
+    });
+    return { replacedVolume };
+  }
+
+  #hasTasksToStop(volume: string, nodeIds: NodeReference['id'][]): boolean {
+    const view = this.store.view();
+    return nodeIds
+      .filter((id) => (view.nodes.get(id)?.status.state ?? 'down') !== 'down')
+      .flatMap((id) => view.tasksOfNode(id))
+      .some(
+        (task) =>
+          isTold(task) && !isTerminal(task.status.state) && lockHolding(view, task, volume) !== undefined,
+      );
+  }
+}
+
+/**
+ * Deletes locks and turns that are no longer renewed. Uses only the leader's own clock, because the clocks of managers may
+ * differ.
+ */
+@Injectable()
+export class AbandonedLocks extends LeaderLoop {
+  /** When each row expires, keyed by its ID and version. */
+  #expiries = new Map<string, number>();
+
+  constructor(
+    @Inject(leaderStoreToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(logToken) log: Log,
+  ) {
+    super({
+      store,
+      clock,
+      log,
+      name: 'volume locks',
+      failure: 'cannot release the lock of a volume',
+      runsAfter: ({ table }) => table === volumeLocks.name || table === volumeTurns.name,
+    });
+  }
+
+  protected override begin(): (() => void)[] {
+    return [() => this.#expiries.clear()];
+  }
+
+  protected async run(): Promise<void> {
+    const nowMs = this.clock.nowMs();
+    const known = this.#expiries;
+    this.#expiries = new Map();
+    const changes: Change[] = [];
+    const view = this.store.view();
+    const rows = [
+      ...[...volumeLocks.rows(view).all()].map((row) => [volumeLocks, row] as const),
+      ...[...volumeTurns.rows(view).all()]
+        .filter(({ move }) => !move)
+        .map((row) => [volumeTurns, row] as const),
+    ];
+    for (const [table, { id, version }] of rows) {
+      const atMs = known.get(`${id} ${version}`) ?? nowMs + abandonedAfterMs;
+      this.#expiries.set(`${id} ${version}`, atMs);
+      if (atMs <= nowMs) changes.push(table.delete(id, version));
+    }
+    if (changes.length > 0) await this.store.propose(changes);
+    else this.wakeAt(this.#expiries.size === 0 ? undefined : Math.min(...this.#expiries.values()));
+  }
+}

@@ -1,0 +1,111 @@
+import {
+  hostConfigLabel,
+  runLabel,
+  stackLabel,
+  supportedFeatures,
+  type Service,
+  type TaskState,
+} from '#libs/model';
+import { expect } from 'chai';
+import { MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
+import { World } from '../../cluster/leader/testing/world.js';
+import { checkRestore } from '../../data/volume-backups/restore-rules.js';
+import { runSpecOf } from './run-spec.js';
+import { isAbandoned } from './task-choice.js';
+
+const spec: Service['spec'] = {
+  Name: 'shop_db',
+  Labels: { [stackLabel]: 'shop', 'enxame.cron': '@daily', 'enxame.http': 'shop.example.com' },
+  Mode: { Replicated: { Replicas: 0 } },
+  EndpointSpec: { Ports: [{ TargetPort: 80 }] },
+  TaskTemplate: {
+    Networks: [{ Target: 'net', Aliases: ['db'] }],
+    ContainerSpec: {
+      Image: 'db:1',
+      Hostname: 'db',
+      Init: false,
+      Env: ['A=1', 'B={{.Service.Name}} {{.Node.ID}}'],
+      Labels: { 'traefik.enable': 'true', [hostConfigLabel]: '{"Binds":["/a:/a","b:/b:rw,z","/scratch"]}' },
+      Mounts: [
+        { Type: 'volume', Source: '{{.Service.Name}}-{{.Task.Slot}}', Target: '/data' },
+        { Type: 'tmpfs', Target: '/tmp' },
+      ],
+    },
+  },
+};
+
+describe('the job of a run', () => {
+  async function jobWith(managerFeatures: readonly string[]): Promise<Service['spec']> {
+    const objects = await smallCluster();
+    objects.nodes![0]!.description.features = [...managerFeatures];
+    const service = { id: 'db', revisionId: 'first', spec } as Service;
+    return runSpecOf(new MemoryStore(objects).view(), service, { command: ['sh'], env: ['A=2'] }, 'abcdef');
+  }
+
+  it("has the replica's data read-only, none of its names, ports and schedule, and avoids older nodes", async () => {
+    const { Labels, EndpointSpec, TaskTemplate: task } = await jobWith(supportedFeatures);
+    const marks = { [stackLabel]: 'shop', [runLabel]: 'shop_db' };
+    expect([Labels, EndpointSpec, task.Networks, task.Placement]).to.deep.equal([
+      marks,
+      {},
+      [{ Target: 'net' }],
+      { Constraints: [`node.id!=${workerId}`] },
+    ]);
+    expect(task.ContainerSpec).to.not.have.property('Hostname');
+    expect(task.ContainerSpec).to.deep.include({
+      Init: true,
+      Env: ['B=shop_db {{.Node.ID}}', 'A=2'],
+      Labels: { ...marks, [hostConfigLabel]: '{"Binds":["/a:/a:ro","b:/b:ro,z","/scratch"]}' },
+      Mounts: [
+        { Type: 'volume', Source: 'shop_db-1', Target: '/data', ReadOnly: true },
+        { Type: 'tmpfs', Target: '/tmp' },
+      ],
+    });
+  });
+
+  it('is refused while a manager is older', async () => {
+    expect(await jobWith([]).catch(String)).to.include('manager node-1 needs Enxame 0.6.0');
+  });
+
+  function runningDatabase(): { world: World; db: Readonly<Service> } {
+    const world = new World({
+      prepareMs: () => 100,
+      startMs: () => 100,
+      stopMs: () => 100,
+      lifeMs: () => 100,
+    });
+    world.addNode('n1');
+    const Mounts = [{ Type: 'volume' as const, Source: 'data', Target: '/data' }];
+    world.createService({ Name: 'db', TaskTemplate: { ContainerSpec: { Image: 'db:1', Mounts } } });
+    world.runFor(5_000);
+    return { world, db: world.view.serviceByName('db')! };
+  }
+
+  it('does not start a second server on the data of a running one', () => {
+    const { world, db } = runningDatabase();
+    const running = (command: string[], write: boolean) => () =>
+      runSpecOf(world.view, db, { command, write }, 'abcdef');
+    expect(running([], true)).to.throw('a second db on the same data');
+    expect(running(['sh'], true)).to.not.throw();
+    expect(running([], false)).to.not.throw();
+  });
+
+  it('does not prevent a restore to another node', () => {
+    const { world, db } = runningDatabase();
+    world.addNode('n2');
+    world.createService(runSpecOf(world.view, db, { command: ['sh'] }, 'abcdef'));
+    expect(checkRestore(world.view, ['data'], world.view.nodes.get('n2')!)).to.deep.equal([
+      'the copy of data on n1 will no longer be used, although it may have newer data',
+    ]);
+  });
+
+  it('is abandoned at once if its task was stopped, and later if nobody attaches or removes it', () => {
+    const states: TaskState[] = ['pending', 'preparing', 'ready', 'running', 'complete', 'shutdown'];
+    const abandonedAt = (nowMs: number) =>
+      states.filter((state) =>
+        isAbandoned([{ status: { state, atMs: 0, message: '' }, updatedAtMs: 0 }], nowMs),
+      );
+    expect(abandonedAt(60_000)).to.deep.equal(['shutdown']);
+    expect(abandonedAt(100_000)).to.deep.equal(['pending', 'ready', 'complete', 'shutdown']);
+  });
+});

@@ -1,0 +1,126 @@
+/** Docker's `/nodes` routes. */
+import {
+  anyValue,
+  findNode,
+  labelsMatch,
+  parseFilters,
+  parseObjectVersion,
+  queryFlag,
+} from '#libs/docker-api';
+import {
+  EnxameError,
+  managerRefusal,
+  type Change,
+  type ClusterStore,
+  type ClusterView,
+  type Node,
+  type NodeSpec,
+} from '#libs/model';
+import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
+import { wantedTls } from '#libs/pki';
+import { removalRefusal } from '../../cluster/group/plan-group.js';
+import { bodyOf } from '../../api/edge/body.js';
+import { proposeInSequence, requireSpecOf } from '../../api/edge/in-sequence.js';
+import { listAnswer } from '../../api/edge/list-answer.js';
+import { leadershipToken, storeToken, type Leadership } from '../../api/edge/providers.js';
+import { SelfNode } from '../../api/edge/self-node.js';
+import { NodeSpecDto } from './node-spec.dto.js';
+import { presentNode, type NodeContext } from './node.presenter.js';
+import { Permission } from '../../api/routing/index.js';
+
+const filterNames = ['id', 'label', 'membership', 'name', 'node.label', 'role'];
+
+@Controller('nodes')
+export class NodesController {
+  readonly #self: SelfNode;
+
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(leadershipToken) private readonly leadership: Leadership,
+    self: SelfNode,
+  ) {
+    this.#self = self;
+  }
+
+  @Get()
+  @Permission('viewer', { scoped: true })
+  list(@Query('filters') text: string | undefined): unknown {
+    const filters = parseFilters(text, filterNames);
+    const view = this.store.view();
+    const context = this.#context(view);
+    const matches = (node: Readonly<Node>): boolean =>
+      anyValue(filters, 'id', (value) => node.id.startsWith(value)) &&
+      anyValue(filters, 'name', (value) => (node.spec.Name || node.description.hostname).startsWith(value)) &&
+      anyValue(filters, 'role', (value) => node.spec.Role === value) &&
+      anyValue(filters, 'membership', (value) => value === 'accepted') &&
+      labelsMatch(filters, 'label', node.description.engine.labels) &&
+      labelsMatch(filters, 'node.label', node.spec.Labels);
+    return listAnswer(view.nodes.all(), { matches, present: (node) => presentNode(node, context) });
+  }
+
+  @Get(':id')
+  @Permission('viewer', { scoped: true })
+  inspect(@Param('id') id: string): unknown {
+    const view = this.store.view();
+    return presentNode(findNode(view, id, this.#self.idIn(view)), this.#context(view));
+  }
+
+  @Post(':id/update')
+  @Permission('admin')
+  @HttpCode(200)
+  async update(
+    @Param('id') id: string,
+    @Query('version') versionText: string | undefined,
+    @Body(bodyOf(NodeSpecDto)) spec: NodeSpec,
+  ): Promise<void> {
+    const version = parseObjectVersion(versionText);
+    await proposeInSequence(this.store, () => {
+      const view = this.store.view();
+      const node = findNode(view, id, this.#self.idIn(view));
+      requireSpecOf(node, version);
+      if (spec.Role === 'worker' && node.manager !== undefined) requireRemovable(view, node);
+      if (spec.Role === 'manager' && node.spec.Role !== 'manager') requirePromotable(view, node);
+      return [{ op: 'patch', table: 'nodes', id: node.id, fields: { spec }, ifVersion: node.version }];
+    });
+  }
+
+  @Delete(':id')
+  @Permission('admin')
+  @HttpCode(200)
+  async remove(@Param('id') id: string, @Query() query: Record<string, string>): Promise<void> {
+    const force = queryFlag(new URLSearchParams(query), 'force');
+    const view = this.store.view();
+    const node = findNode(view, id, this.#self.idIn(view));
+    if (node.manager !== undefined) {
+      throw new EnxameError(
+        'failed-precondition',
+        `rpc error: code = FailedPrecondition desc = node ${node.id} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal`,
+      );
+    }
+    if (node.status.state === 'ready' && !force) {
+      throw new EnxameError(
+        'failed-precondition',
+        `rpc error: code = FailedPrecondition desc = node ${node.id} is not down and can't be removed`,
+      );
+    }
+    // The leader's loops then treat the node's tasks as lost, and replace them.
+    const changes: Change[] = [{ op: 'delete', table: 'nodes', id: node.id }];
+    await this.store.propose(changes);
+  }
+
+  #context(view: ClusterView): NodeContext {
+    return { leaderId: this.leadership.leaderId(), wanted: view.cluster && wantedTls(view.cluster) };
+  }
+}
+
+/** Throws Swarm's error if removing this manager would leave the cluster without a quorum. */
+function requireRemovable(view: ClusterView, node: Readonly<Node>): void {
+  const refusal = removalRefusal(view.managers(), node.id);
+  if (refusal === undefined) return;
+  throw new EnxameError('failed-precondition', `rpc error: code = FailedPrecondition desc = ${refusal}`);
+}
+
+function requirePromotable(view: ClusterView, node: Readonly<Node>): void {
+  const refusal = managerRefusal(view, node.description);
+  if (refusal !== undefined) throw new EnxameError('failed-precondition', refusal);
+}

@@ -1,0 +1,112 @@
+/** The one place that decides whether the cluster accepts a service spec. Create, update, rollback and the dry run all call it. Pure. */
+import {
+  EnxameError,
+  isEnxameError,
+  settingsOf,
+  type ClusterView,
+  type RuleInput,
+  type Service,
+  type ServiceRule,
+  type ServiceSettings,
+  type ServiceSpec,
+} from '#libs/model';
+import { requireInScope, type Access } from '../../../api/routing/access.js';
+import { withOrderOf } from '../reference-order.js';
+import { checkServiceSpec } from '../service-rules.js';
+import { completed, modeOf } from './defaults.js';
+import { claimRules, specRules } from './rules.js';
+import { isOnlyScaled } from './scaled-spec.js';
+
+export interface Verdict {
+  /** Empty if the spec is accepted. A write fails with the first one. */
+  refusals: EnxameError[];
+  warnings: string[];
+}
+
+export interface Admission extends Verdict {
+  /** The spec to store, unless it is refused. */
+  spec: ServiceSpec;
+  settings: ServiceSettings;
+}
+
+/** `before` is the stored service, or undefined to create one. For a rollback, `sent` is one of the service's earlier specs. */
+export function admit(
+  view: ClusterView,
+  access: Access,
+  before: Readonly<Service> | undefined,
+  sent: ServiceSpec,
+  { isRollback = false } = {},
+): Admission {
+  try {
+    // The caller's permissions come first, because later refusals may name other stacks' objects.
+    requireInScope(access, 'service', before?.spec ?? { Name: sent.Name, Labels: sent.Labels });
+    const spec = permitted(view, access, before?.spec, sent, isRollback);
+    if (before !== undefined) requireSameIdentity(before.spec, spec);
+    checkServiceSpec(view, spec, before?.id);
+    if (before === undefined) requireFreeName(view, spec.Name);
+    const verdict = applyRules({ view, spec, before }, { isRollback });
+    if (access.policy && before && isOnlyScaled(before.spec, spec))
+      verdict.warnings.push(...access.policy.storedWarnings(view, before.spec));
+    return { spec, settings: settingsOf(spec), ...verdict };
+  } catch (error) {
+    if (!isEnxameError(error)) throw error;
+    return { spec: sent, settings: settingsOf(sent), refusals: [error], warnings: [] };
+  }
+}
+
+/** Returns the spec with its defaults filled in and the policy of the caller's token applied. */
+function permitted(
+  view: ClusterView,
+  { policy }: Access,
+  stored: ServiceSpec | undefined,
+  sent: ServiceSpec,
+  isRollback: boolean,
+): ServiceSpec {
+  if (stored !== undefined && isRollback) return policy?.admitRestore(view, sent, stored) ?? sent;
+  const spec = completed(view, sent);
+  if (stored === undefined) return policy?.admitCreate(view, spec) ?? spec;
+  const ordered = withOrderOf(stored, spec);
+  return policy?.admitUpdate(view, ordered, stored) ?? ordered;
+}
+
+function requireSameIdentity(stored: ServiceSpec, spec: ServiceSpec): void {
+  if (spec.Name !== stored.Name)
+    throw new EnxameError('not-implemented', 'invalid Name: renaming services is not supported');
+  if (modeOf(spec) !== modeOf(stored))
+    throw new EnxameError('not-implemented', 'invalid Mode: service mode change is not allowed');
+}
+
+function requireFreeName(view: ClusterView, name: string): void {
+  if (view.serviceByName(name) === undefined) return;
+  throw new EnxameError(
+    'conflict',
+    `rpc error: code = AlreadyExists desc = name conflicts with an existing object: service ${name} already exists`,
+  );
+}
+
+/** Applies the lists in `rules.ts`. */
+export function applyRules(input: RuleInput, { isRollback = false } = {}): Verdict {
+  const refusals = new Map<string, EnxameError>();
+  const warnings = new Set<string>();
+  for (const rule of [...specRules, ...claimRules]) {
+    for (const objection of rule(input)) {
+      if (typeof objection === 'string') warnings.add(objection);
+      else if ((isRollback && specRules.includes(rule)) || isStoredFault(input, rule, objection))
+        warnings.add(objection.message);
+      else refusals.set(objection.message, objection);
+    }
+  }
+  return { refusals: [...refusals.values()], warnings: [...warnings] };
+}
+
+function isStoredFault(
+  { view, spec, before }: RuleInput,
+  rule: ServiceRule,
+  { message }: EnxameError,
+): boolean {
+  if (before === undefined) return false;
+  if (isOnlyScaled(before.spec, spec)) return true;
+  return [...rule({ view, spec: before.spec, before })].some(
+    (each) => isEnxameError(each) && each.message === message,
+  );
+}

@@ -1,0 +1,81 @@
+/**
+ * Until an update has ended, the ports and host names of the version that it replaces stay reserved, so that going back works.
+ * Services of one stack may still hand them over to each other. Pure.
+ */
+import { claimsOf, declarationOf } from '#libs/gateway';
+import {
+  EnxameError,
+  stackLabel,
+  type Change,
+  type ClusterView,
+  type Objections,
+  type PortConfig,
+  type RuleInput,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
+import { heldSpecOf } from '#libs/orchestrator';
+import { readingOf, routeClaimChanges } from '../../../traffic/gateway/cluster-routes.js';
+
+export function* heldClaimRule({ view, spec, before }: RuleInput): Objections {
+  const ports = (spec.EndpointSpec?.Ports ?? []).filter(({ PublishedPort }) => PublishedPort);
+  const ownRoutes = new Set(before && routesOf(view, before.spec));
+  const routes = new Set(routesOf(view, spec).filter((claim) => !ownRoutes.has(claim)));
+  if (ports.length + routes.size === 0) return;
+  for (const other of view.services.all()) {
+    const held = heldSpecOf(other);
+    if (held === undefined || other.id === before?.id || isSameStack(spec, other.spec)) continue;
+    const refusal = (what: string) =>
+      new EnxameError(
+        'conflict',
+        `${what} is reserved by service ${held.Name} until its update has ended, because a rollback would need it. See "enxame rollout status ${held.Name}"`,
+      );
+    const port = ports.find((one) => held.EndpointSpec?.Ports?.some((two) => collide(one, two)));
+    if (port !== undefined) yield refusal(`port ${port.PublishedPort}`);
+    // If the other service still has the route, the gateway's own conflict rules apply.
+    const kept = new Set(routesOf(view, other.spec));
+    if (routesOf(view, held).some((claim) => routes.has(claim) && !kept.has(claim)))
+      yield refusal('a host name or route of this service');
+  }
+}
+
+/**
+ * Records when the routes that `spec` adds were claimed. Routes that were reserved for a rollback keep their original
+ * time, unless another service of the stack has taken one over.
+ */
+export function claimChanges(
+  view: ClusterView,
+  service: Readonly<Service>,
+  spec: ServiceSpec,
+  nowMs: number,
+): Change[] {
+  const held = heldSpecOf(service);
+  const [own, earlier] = [service.spec, held].map((each) => new Set(each && routesOf(view, each)));
+  const added = held === undefined ? [] : routesOf(view, spec).filter((claim) => !own!.has(claim));
+  const isTaken = (other: Readonly<Service>): boolean =>
+    other.id !== service.id &&
+    isSameStack(spec, other.spec) &&
+    routesOf(view, other.spec).some((claim) => added.includes(claim));
+  const regains =
+    added.length > 0 &&
+    added.every((claim) => earlier!.has(claim)) &&
+    ![...view.services.all()].some(isTaken);
+  return routeClaimChanges(view, regains ? { ...service, spec } : service, spec, nowMs);
+}
+
+function routesOf(view: ClusterView, spec: ServiceSpec): string[] {
+  return claimsOf(declarationOf(spec, readingOf(view)));
+}
+
+function isSameStack({ Labels: one }: ServiceSpec, { Labels: other }: ServiceSpec): boolean {
+  return one?.[stackLabel] !== undefined && one[stackLabel] === other?.[stackLabel];
+}
+
+/** Two services may publish one port in host mode: the scheduler keeps them on different nodes. */
+function collide(one: PortConfig, other: PortConfig): boolean {
+  return (
+    one.PublishedPort === other.PublishedPort &&
+    (one.Protocol || 'tcp') === (other.Protocol || 'tcp') &&
+    (one.PublishMode !== 'host' || other.PublishMode !== 'host')
+  );
+}

@@ -1,0 +1,46 @@
+/**
+ * The features' rules for services. If the stored spec has the same fault, or is only scaled, restarted or sent again, a refusal
+ * becomes a warning. So a new rule never locks anybody out of a service that already runs.
+ */
+import { labelErrors, type ServiceRule } from '#libs/model';
+import { cronRule, dependencyRule, rolloutRule, scaleRule, volumeRule } from '#libs/orchestrator';
+import { placementLabelRule } from '#libs/scheduler';
+import { scaleRouteRule } from '../../../scheduling/autoscaling/label-rules.js';
+import { certificateRule } from '../../../traffic/certificates/own-certificate.js';
+import { constraintRule } from '../service-rules.js';
+import { siteRule } from '../../../traffic/gateway/site-rules.js';
+import { standbyRule } from '../../../data/standbys/standby-rule.js';
+import { backupRule } from '../../../data/volume-backups/backup-rule.js';
+import { heldClaimRule } from './held-claims.js';
+import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
+import { ambiguousNameRule } from './name-rule.js';
+import { privatePortRule } from './port-rule.js';
+
+/** Rules about a single service and the features that it combines. These never reject a rollback. */
+export const specRules: readonly ServiceRule[] = [
+  ({ spec }) => labelErrors(spec),
+  constraintRule,
+  ignoredLabelRule,
+  privatePortRule,
+  siteRule,
+  certificateRule,
+  rolloutRule,
+  scaleRule,
+  scaleRouteRule,
+  cronRule,
+  backupRule,
+  standbyRule,
+  placementLabelRule,
+  ambiguousNameRule,
+];
+
+/**
+ * Rules about shared resources, such as ports, host names and volumes. These also reject a rollback, because the
+ * cluster may have changed since the spec was stored.
+ */
+export const claimRules: readonly ServiceRule[] = [
+  labelFeatureRule,
+  heldClaimRule,
+  dependencyRule,
+  volumeRule,
+];

@@ -1,0 +1,262 @@
+/**
+ * Plans changes to services as transactions. A service and the revision that holds its template are written together.
+ * The leader's loops derive the rest (tasks, addresses, rollouts). Pure.
+ */
+import {
+  EnxameError,
+  isJob,
+  settingsOf,
+  shownTaskSpec,
+  type Change,
+  type ClusterView,
+  type Draft,
+  type IdSource,
+  type RegistryAuth,
+  type Revision,
+  type RevisionId,
+  type Rollout,
+  type Service,
+  type ServiceId,
+  type ServiceSpec,
+  type TaskSpec,
+} from '#libs/model';
+import {
+  archiveAll,
+  rolloutCheck,
+  restoredSpec,
+  rolloutSettings,
+  specCreation,
+  specUpdate,
+  splitUpdate,
+  type Failure,
+  type SpecChange,
+} from '#libs/orchestrator';
+import { isDeepStrictEqual } from 'node:util';
+import { payloadGuards } from './payload-references.js';
+import { authorOf, hasRole, requireInScope, rootAccess, type Access } from '../../api/routing/access.js';
+import { admit, type Admission } from './admission/admit.js';
+import { claimChanges } from './admission/held-claims.js';
+import { countWarnings, isScaleCommand } from './count-warnings.js';
+import { inheritedLogin } from './registry-login.js';
+
+/**
+ * Limits the tasks changed in one transaction, because a log entry has a size limit. The leader's loops handle the
+ * rest.
+ */
+const tasksPerTransactionMax = 2_000;
+
+/** An earlier spec to go back to. */
+export interface Restoration {
+  spec: ServiceSpec;
+  /** The verb for the history, such as `aborted`. The caller's name is appended. */
+  action: string;
+  order?: Rollout['order'];
+  auth?: RegistryAuth;
+}
+
+export interface WriteContext {
+  view: ClusterView;
+  access: Access;
+  nowMs: number;
+  newId: IdSource;
+  /** The author in the history, when the leader writes on a user's behalf. Defaults to the caller. */
+  author?: string;
+}
+
+/**
+ * `ServiceWriter` proposes the changes, and the dry run applies them to a copy of the store. A rejected spec has no
+ * changes.
+ */
+export interface ServiceWrite extends Admission {
+  changes: Change[];
+  /** The rollout that the write began or joined. */
+  rolloutId?: string;
+}
+
+export interface UpdateOptions {
+  /** The version of the service that the caller has read. */
+  version: number;
+  /** If absent, the update keeps the login of the spec that it replaces. */
+  auth?: RegistryAuth;
+  /** Keep the login of the previous spec, instead of that of the current one. */
+  isAuthFromPrevious?: boolean;
+}
+
+type Intent = Partial<UpdateOptions> & Pick<SpecChange, 'rollback'>;
+
+export function planCreate(
+  context: WriteContext,
+  id: ServiceId,
+  sent: ServiceSpec,
+  auth?: RegistryAuth,
+): ServiceWrite {
+  const { view, access } = context;
+  const admission = admit(view, access, undefined, sent);
+  if (admission.refusals.length > 0) return { ...admission, changes: [] };
+  const { spec } = admission;
+  const revision = revisionOf(context, { id }, spec, auth);
+  const write = specCreation(view, id, { spec, revisionId: revision.id, ...stampOf(context) });
+  write.changes.push(
+    { op: 'put', table: 'revisions', object: revision },
+    ...payloadGuards(spec.TaskTemplate.ContainerSpec),
+  );
+  return { ...admission, ...write };
+}
+
+export function planUpdate(
+  context: WriteContext,
+  service: Readonly<Service>,
+  sent: ServiceSpec,
+  options: UpdateOptions,
+): ServiceWrite {
+  // Scaling and restarting must not replace the login.
+  const intent = hasRole(context.access, 'deployer') ? options : { version: options.version };
+  return writeSpec(context, service, sent, intent);
+}
+
+/** Returns the spec that `docker service rollback` restores. */
+export function rollbackTarget(
+  _view: ClusterView,
+  { id, spec, previousSpec }: Readonly<Service>,
+): Restoration {
+  if (previousSpec === undefined)
+    throw new EnxameError('failed-precondition', `service ${id} does not have a previous spec`);
+  return { spec: restoredSpec('rollback', spec, previousSpec), action: 'rolled back' };
+}
+
+export function planRestore(
+  context: WriteContext,
+  service: Readonly<Service>,
+  { spec, action, auth, order }: Restoration,
+): ServiceWrite {
+  const reason = `${action} by ${stampOf(context).author}`;
+  return writeSpec(context, service, spec, { auth, rollback: { reason, isAutomatic: false, order } });
+}
+
+/** Plans the leader's automatic rollback of a failed update. */
+export function planAutomaticRollback(
+  context: Omit<WriteContext, 'access' | 'author'>,
+  service: Readonly<Service>,
+  failure: Failure,
+): ServiceWrite {
+  const { spec } = rollbackTarget(context.view, service);
+  const hasStrategy = rolloutSettings(service.spec).strategy !== undefined;
+  return writeSpec(
+    { ...context, access: rootAccess(), author: 'enxame' },
+    service,
+    hasStrategy ? restoredSpec('trial', service.spec, service.previousSpec!) : spec,
+    { rollback: { ...failure, isAutomatic: true } },
+  );
+}
+
+/** Starts a rollout that checks the service as it is. It writes no spec, so a job does not run again. */
+export function planCheck(context: WriteContext, service: Readonly<Service>): ServiceWrite {
+  const { spec } = service;
+  requireInScope(context.access, 'service', spec);
+  const write = rolloutCheck(context.view, service, stampOf(context));
+  return { spec, settings: settingsOf(spec), refusals: [], warnings: [], ...write };
+}
+
+/**
+ * The only writer of a stored service's spec. Every update and every kind of rollback goes through here, and therefore
+ * through admission.
+ */
+function writeSpec(
+  context: WriteContext,
+  service: Readonly<Service>,
+  sent: ServiceSpec,
+  intent: Intent,
+): ServiceWrite {
+  const { view, access, nowMs } = context;
+  const { rollback, version = service.version } = intent;
+  const admission = admit(view, access, service, sent, { isRollback: rollback !== undefined });
+  if (admission.refusals.length > 0) return { ...admission, changes: [] };
+  let count: ReturnType<typeof splitUpdate> = { spec: admission.spec, countChanges: [] };
+  if (rollback === undefined) {
+    const isScaling = isScaleCommand(service, sent);
+    admission.warnings.push(...countWarnings(view, service, admission.spec, isScaling));
+    count = splitUpdate(service, admission.spec, { version, nowMs, isScaling });
+  }
+  if (count.isCountOnly && intent.auth === undefined) {
+    const { changes, rolloutId } = rolloutCheck(view, service, stampOf(context));
+    return { ...admission, rolloutId, changes: [...changes, ...count.countChanges] };
+  }
+  const { spec } = count;
+  const revision = chooseRevision(context, service, spec, intent);
+  const write = specUpdate(view, service, { spec, revisionId: revision.id, rollback, ...stampOf(context) });
+  write.changes.push(
+    ...revision.changes,
+    ...claimChanges(view, service, spec, nowMs),
+    ...count.countChanges,
+    ...payloadGuards(spec.TaskTemplate.ContainerSpec),
+  );
+  return { ...admission, ...write, warnings: [...admission.warnings, ...revision.warnings] };
+}
+
+/** A rollback reuses the previous revision, so that the tasks that still run it are not replaced. */
+function chooseRevision(
+  context: WriteContext,
+  service: Readonly<Service>,
+  spec: ServiceSpec,
+  { auth, isAuthFromPrevious, rollback }: Intent,
+): { id: RevisionId; changes: Change[]; warnings: string[] } {
+  const { revisionId, previousRevisionId } = service;
+  const sources = [isAuthFromPrevious ? undefined : revisionId, previousRevisionId];
+  const login = auth ? { auth, warnings: [] } : inheritedLogin(context.view, spec.TaskTemplate, sources);
+  const warnings = rollback ? [] : login.warnings;
+  const previous = rollback && context.view.revisions.get(previousRevisionId ?? '');
+  const known = [
+    ...(previous ? [previous] : []),
+    { id: revisionId, taskTemplate: service.spec.TaskTemplate },
+  ];
+  // A job runs again for every update, and its runs are told apart by their revisions.
+  const id = known.find(
+    ({ taskTemplate }) => !isJob(spec) && isSameTemplate(taskTemplate, spec.TaskTemplate),
+  )?.id;
+  if (id === undefined) {
+    const object = revisionOf(context, service, spec, login.auth);
+    return { id: object.id, changes: [{ op: 'put', table: 'revisions', object }], warnings };
+  }
+  const fields = { registryAuth: auth };
+  return { id, changes: auth ? [{ op: 'patch', table: 'revisions', id, fields }] : [], warnings };
+}
+
+function stampOf({ author, access, nowMs }: WriteContext): Pick<SpecChange, 'author' | 'atMs'> {
+  return { author: author ?? authorOf(access), atMs: nowMs };
+}
+
+/** Deletes the service at once, which frees its name, and marks its tasks for removal in the same transaction. */
+export function planRemoval({ view, access, nowMs }: WriteContext, service: Readonly<Service>): Change[] {
+  requireInScope(access, 'service', service.spec);
+  const tasks = view.tasksOfService(service.id).filter((task) => task.desiredState !== 'remove');
+  const changes: Change[] = [
+    { op: 'delete', table: 'services', id: service.id, ifVersion: service.version },
+    ...archiveAll(view, service, nowMs),
+  ];
+  for (const task of tasks.slice(0, tasksPerTransactionMax)) {
+    changes.push({ op: 'patch', table: 'tasks', id: task.id, fields: { desiredState: 'remove' } });
+  }
+  return changes;
+}
+
+function revisionOf(
+  { view, newId }: WriteContext,
+  service: Pick<Service, 'id'> & Partial<Pick<Service, 'revisionId'>>,
+  spec: ServiceSpec,
+  auth?: RegistryAuth,
+): Draft<Revision> {
+  const before = service.revisionId && view.revisions.get(service.revisionId);
+  return {
+    id: newId<RevisionId>(),
+    serviceId: service.id,
+    serviceName: spec.Name,
+    serviceLabels: spec.Labels ?? {},
+    taskTemplate: spec.TaskTemplate,
+    ...(isJob(spec) ? { jobIteration: before ? (before.jobIteration ?? 0) + 1 : 0 } : {}),
+    ...(auth === undefined ? {} : { registryAuth: auth }),
+  };
+}
+
+function isSameTemplate(a: TaskSpec, b: TaskSpec): boolean {
+  return isDeepStrictEqual(shownTaskSpec(a), shownTaskSpec(b));
+}

@@ -1,0 +1,258 @@
+/** Turns changes of the store into sentences. Every manager derives the same ones from the same log entry. Pure. */
+import {
+  failureOf,
+  isCommandRun,
+  ownerStackOf,
+  stackLabel,
+  wantedReplicas,
+  withoutExitCode,
+  type AppliedChange,
+  type ClusterView,
+  type FeatureRow,
+  type Node,
+  type RowChange,
+  type Service,
+  type StoreEvent,
+  type Task,
+} from '#libs/model';
+import { cronRuns, runsOf, type CronRun } from '#libs/orchestrator';
+import { isDeepStrictEqual } from 'node:util';
+import { failuresInRow, isCancelled } from '../../scheduling/cron/schedule-health.js';
+import { describeDeployment } from '../../releases/deployments/describe-deployment.js';
+import type { Deployment } from '../../releases/deployments/deployment-table.js';
+import { crashOf } from '../health/observations/crashes.js';
+import { essence } from '../../objects/services/admission/scaled-spec.js';
+import { describeRollback, type EventAlert } from './describe-rollback.js';
+import { describeVolumeWork } from './describe-volume-work.js';
+import { shortened, type EventRecord } from './event-record.js';
+
+export interface DescribedChange extends EventRecord {
+  /** Set if the event is sent to alert destinations. */
+  alert?: EventAlert;
+}
+
+type Described = Omit<DescribedChange, 'id' | 'atMs'>;
+type Sentence = Pick<Described, 'level' | 'message' | 'alert'>;
+
+const messageLengthMax = 1_000;
+
+const info = (message: string): Sentence => ({ level: 'info', message });
+const bad = (message: string): Sentence => ({ level: 'problem', message });
+const because = (reason: string | undefined): string => (reason ? `: ${reason.replace(/\.$/, '')}.` : '.');
+const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** `view` is the state right after the log entry. */
+export function describeChanges({ index, atMs, changes }: StoreEvent, view: ClusterView): DescribedChange[] {
+  return changes.flatMap((change, position) =>
+    describe(change, view).map((each, part) => ({
+      // A restored cluster reuses the log indexes that followed its backup, so the ID includes the time.
+      id: `${atMs}-${index}-${position}-${part}`,
+      atMs,
+      ...each,
+      message: shortened(each.message, messageLengthMax),
+    })),
+  );
+}
+
+function describe(change: AppliedChange, view: ClusterView): Described[] {
+  switch (change.table) {
+    case 'tasks':
+      return ofTask(change, view);
+    case 'services': {
+      const { Name: name, Labels } = (change.after ?? change.before)!.spec;
+      if (isCommandRun({ Labels })) return [];
+      const subject = { kind: 'service', name, service: name, stack: ownerStackOf(Labels) };
+      return [...ofService(name, change, view)].map((sentence) => ({ ...subject, ...sentence }));
+    }
+    case 'nodes': {
+      const name = (change.after ?? change.before)!.description.hostname || change.id;
+      return [...ofNode(name, change)].map((sentence) => ({ kind: 'node', name, node: name, ...sentence }));
+    }
+    case 'networks':
+    case 'secrets':
+    case 'configs': {
+      if (change.before && change.after) return [];
+      const { Name: name, Labels } = (change.after ?? change.before)!.spec;
+      const kind = change.table.slice(0, -1);
+      const sentence = info(`${capitalized(kind)} ${name} was ${change.after ? 'created' : 'removed'}.`);
+      return [{ kind, name, stack: Labels?.[stackLabel], ...sentence }];
+    }
+    case 'revisions':
+    case 'clusters':
+    case 'attachments':
+      return [];
+    default: {
+      const [run] = cronRuns.changesIn({ changes: [change] });
+      return run ? ofRun(run, view) : [...ofVolumeWork(change, view), ...ofFeatureRow(change, view)];
+    }
+  }
+}
+
+function* ofService(
+  name: string,
+  { before, after }: RowChange<Service>,
+  view: ClusterView,
+): Generator<Sentence> {
+  if (after === undefined) return yield info(`Service ${name} was removed.`);
+  const author = after.release?.number === before?.release?.number ? undefined : after.release?.author;
+  const by = author === undefined ? '' : ` by ${author}`;
+  if (before === undefined) return yield info(`Service ${name} was created${by}.`);
+
+  const status = after.updateStatus;
+  const hasNewSpec = !isDeepStrictEqual(before.spec, after.spec);
+  const isNewState = status?.state !== before.updateStatus?.state;
+  const isNewRollout = isNewState || status?.startedAtMs !== before.updateStatus?.startedAtMs;
+  const automatic = describeRollback(view, before, after);
+  if (automatic) return yield automatic;
+  // A rollback that has no task to replace is complete in the entry that starts it.
+  if (hasNewSpec && isNewRollout && status?.state.startsWith('rollback'))
+    return yield info(`Service ${name} was rolled back${by}.`);
+  const [from, to] = [wantedReplicas(before), wantedReplicas(after)];
+  if (before.revisionId !== after.revisionId || (hasNewSpec && from === to)) {
+    const image = imageOf(after) === imageOf(before) ? '' : ` to ${imageOf(after)}`;
+    yield info(`Service ${name} was ${isRestart(before, after) ? 'restarted' : `updated${image}`}${by}.`);
+  }
+  if (from !== to && from !== undefined && to !== undefined) {
+    const decision = after.scaleDecisions?.at(-1);
+    const reason = isDeepStrictEqual(decision, before.scaleDecisions?.at(-1)) ? undefined : decision?.reason;
+    yield info(`Service ${name} was scaled from ${from} to ${to}${because(reason)}`);
+  }
+  if (status === undefined) return;
+  if (isNewState && status.state.endsWith('paused')) yield bad(`Service ${name}${because(status.message)}`);
+  else if (isNewState && status.state.endsWith('completed'))
+    yield info(`The ${status.state === 'completed' ? 'update' : 'rollback'} of ${name} is complete.`);
+  else if (after.rollout && status.message !== before.updateStatus?.message)
+    yield info(`Rollout of ${name}${because(status.message)}`);
+}
+
+function isRestart(before: Readonly<Service>, { spec }: Readonly<Service>): boolean {
+  const { ForceUpdate } = spec.TaskTemplate;
+  const restarted = { ...before.spec, TaskTemplate: { ...before.spec.TaskTemplate, ForceUpdate } };
+  return (
+    ForceUpdate !== before.spec.TaskTemplate.ForceUpdate &&
+    isDeepStrictEqual(essence(restarted), essence(spec))
+  );
+}
+
+function imageOf({ spec }: Readonly<Service>): string | undefined {
+  return spec.TaskTemplate.ContainerSpec?.Image?.replace(/(sha256:\w{12})\w+/, '$1');
+}
+
+function* ofNode(name: string, { before, after }: RowChange<Node>): Generator<Sentence> {
+  if (after === undefined) return yield info(`Node ${name} was removed from the cluster.`);
+  if (before === undefined) return yield info(`Node ${name} joined the cluster.`);
+  const { state, stopping, message } = after.status;
+  if (stopping && stopping !== before.status.stopping)
+    yield info(`Node ${name} is ${stopping === 'reboot' ? 'rebooting' : 'shutting down'}.`);
+  if (state === 'down' && before.status.state !== 'down')
+    yield (stopping ? info : bad)(`Node ${name} went down${because(message)}`);
+  if (state === 'ready' && before.status.state === 'down') yield info(`Node ${name} is back.`);
+  const { Availability, Role } = after.spec;
+  if (Availability !== before.spec.Availability) yield info(`Node ${name} was set to ${Availability}.`);
+  if (Role !== before.spec.Role) yield info(`Node ${name} became a ${Role}.`);
+  const [was, is] = [before, after].map(({ description }) => description.engine.version.split('+enxame.')[1]);
+  if (was && is && was !== is) yield info(`Node ${name} now runs Enxame ${is}.`);
+}
+
+function ofTask({ before, after }: RowChange<Task>, view: ClusterView): Described[] {
+  const failure = after && after.status.state !== before?.status.state && failureOf(after.status);
+  const revision = failure && view.revisions.get(after.revisionId);
+  if (!failure || !revision) return [];
+  const { serviceName: name, serviceLabels } = revision;
+  if (isCommandRun({ Labels: serviceLabels })) return [];
+  const node = after.nodeId && view.nodes.get(after.nodeId)?.description.hostname;
+  const reason = because(withoutExitCode(after.status.error ?? ''));
+  const endings: Partial<Record<typeof failure.kind, string>> = {
+    exit: `exited with code ${failure.exitCode}${reason}`,
+    'out-of-memory': 'ran out of memory and was killed.',
+    unhealthy: 'failed its health check and was stopped.',
+  };
+  const message = `A task of ${name}${node ? ` on ${node}` : ''} ${endings[failure.kind] ?? `failed${reason}`}`;
+  const labels = view.services.get(after.serviceId)?.spec.Labels ?? serviceLabels;
+  const crash = crashOf(view, after);
+  return [
+    {
+      kind: 'task',
+      name,
+      service: name,
+      stack: ownerStackOf(labels),
+      node,
+      ...bad(message),
+      ...(crash && { crash }),
+    },
+  ];
+}
+
+function ofRun({ before, after: run }: RowChange<CronRun>, view: ClusterView): Described[] {
+  if (run === undefined || run.state === before?.state) return [];
+  const { service: name, state, reason } = run;
+  const subject = { kind: 'job', name, ...ownerOf(name, view) };
+  if (state !== 'failed') {
+    const verbs = {
+      running: 'started',
+      succeeded: 'succeeded',
+      replaced: 'was replaced',
+      skipped: 'was skipped',
+    };
+    return [{ ...subject, ...info(`A run of ${name} ${verbs[state]}${because(reason)}`) }];
+  }
+  if (isCancelled(run)) return [{ ...subject, ...info(`A run of ${name} was ${reason}.`) }];
+  // From the second failure on, the job is a lasting problem, which has its own alert.
+  const isRepeat =
+    failuresInRow(runsOf(view, run.serviceId).filter(({ number }) => number < run.number)).length > 0;
+  const commands = [`enxame cron history ${name}`, `enxame logs ${name} --tail 50`];
+  const alert = isRepeat ? undefined : { key: `failed-run/service/${name}`, commands };
+  return [{ ...subject, ...bad(`A run of ${name} failed${because(reason)}`), alert }];
+}
+
+function ofVolumeWork(change: AppliedChange, view: ClusterView): Described[] {
+  return describeVolumeWork(change, view).map(({ volume, service, message, error, alert }) => ({
+    kind: 'volume',
+    name: volume,
+    ...ownerOf(service, view),
+    ...(error === undefined && alert === undefined ? info : bad)(message),
+    ...(alert && { alert }),
+    ...(error && { details: [shortened(error, messageLengthMax)] }),
+  }));
+}
+
+/**
+ * Describes a row of any table that declares `events`. A type without its own wording gets a list of its attributes.
+ */
+function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterView): Described[] {
+  const shown = (after ?? before)?.shownAs;
+  if (!shown || (shown.isHistory && !after) || isDeepStrictEqual(before?.shownAs, after?.shownAs)) return [];
+  const { name = '', service, ...facts } = shown.attributes;
+  switch (shown.type) {
+    case 'deployment':
+      return describeDeployment({ before, after } as RowChange<Deployment>);
+    case 'cron': {
+      const verb = after ? `paused by ${facts['paused.by']}` : 'resumed';
+      if (view.serviceByName(name) === undefined) return [];
+      return [{ kind: 'job', name, ...ownerOf(name, view), ...info(`The schedule of ${name} was ${verb}.`) }];
+    }
+    case 'rebalance': {
+      const { task, from, to, state, error, reason } = facts;
+      const message = `Move of task ${task} from ${from} to ${to} (${state})${because(error ?? reason)}`;
+      return [{ kind: 'rebalance', name, ...ownerOf(name, view), ...(error ? bad : info)(message) }];
+    }
+    case 'volume-location': {
+      const { node, warning } = facts;
+      const sentence = warning
+        ? bad(`Volume ${name}${because(warning)}`)
+        : info(`Volume ${name} is on ${node}.`);
+      return after ? [{ kind: 'volume', name, node, ...ownerOf(service, view), ...sentence }] : [];
+    }
+    default: {
+      const subject = `${capitalized(shown.type.replaceAll('-', ' '))} ${name}`;
+      const listed = Object.entries(facts).map((fact) => fact.join(' '));
+      const message = after ? subject + because(listed.join(', ') || 'created') : `${subject} was removed.`;
+      const sentence = (after && (facts['error'] || facts['state'] === 'failed') ? bad : info)(message);
+      return [{ kind: shown.type, name, ...ownerOf(service, view), ...sentence }];
+    }
+  }
+}
+
+function ownerOf(service: string | undefined, view: ClusterView): Pick<Described, 'service' | 'stack'> {
+  return { service, stack: service && ownerStackOf(view.serviceByName(service)?.spec.Labels) };
+}

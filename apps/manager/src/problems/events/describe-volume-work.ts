@@ -1,0 +1,97 @@
+/** Describes moves, promotions, backups, drills and restores of volumes for the event history. Pure. */
+import type { AppliedChange, ClusterView, RowChange } from '#libs/model';
+import {
+  isActiveMove,
+  lostSecondsOf,
+  promotions,
+  volumeMoves,
+  type Promotion,
+  type VolumeMove,
+} from '#libs/orchestrator';
+import {
+  backupOperations,
+  backupRecords,
+  type BackupOperation,
+  type BackupRecord,
+} from '../../data/volume-backups/tables.js';
+
+export interface VolumeWork {
+  volume: string;
+  service?: string | undefined;
+  message: string;
+  /** Set if the work failed. It may name files or the backup target, so it is not part of the message that viewers see. */
+  error?: string | undefined;
+  /** Set if the event is sent to alert destinations. */
+  alert?: { key: string; commands: string[] };
+}
+
+export function describeVolumeWork(change: AppliedChange, view: ClusterView): VolumeWork[] {
+  const changes = [change];
+  return [
+    ...volumeMoves.changesIn({ changes }).flatMap(ofMove),
+    ...promotions.changesIn({ changes }).flatMap(ofPromotion),
+    ...backupRecords.changesIn({ changes }).flatMap((record) => [...ofRecord(record)]),
+    ...backupOperations.changesIn({ changes }).flatMap(ofRestore),
+  ].map((work) => ({ ...work, service: work.service ?? serviceWith(view, work.volume) }));
+}
+
+function serviceWith(view: ClusterView, volume: string): string | undefined {
+  return [...view.services.all()].find(({ spec }) =>
+    spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Source }) => Source === volume),
+  )?.spec.Name;
+}
+
+function ofMove({ before, after }: RowChange<VolumeMove>): VolumeWork[] {
+  if (after === undefined) return [];
+  const { id: volume, from, to, state, error = '' } = after;
+  if (state === before?.state || (isActiveMove(before) && isActiveMove(after))) return [];
+  const subject = `The move of volume ${volume} from ${from.hostname} to ${to.hostname}`;
+  if (state === 'failed') return [{ volume, message: `${subject} failed.`, error }];
+  return [{ volume, message: `${subject} ${state === 'done' ? 'is complete' : 'started'}.` }];
+}
+
+function ofPromotion({ before, after }: RowChange<Promotion>): VolumeWork[] {
+  if (after === undefined || after.state === before?.state || after.state === 'running') return [];
+  const { volumes, from, to, state, error = '', loss } = after;
+  const volume = volumes[0]!;
+  const subject = `The standby of ${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')} on ${to.hostname}`;
+  if (state === 'failed') return [{ volume, message: `${subject} could not be promoted.`, error }];
+  const promoted = `${subject} has taken over from ${from.hostname}.`;
+  if (loss === undefined) return [{ volume, message: `${promoted} Nothing was lost.` }];
+  const since = new Date(loss.sinceMs).toISOString().replace(/\.\d+/, '');
+  const message = `${promoted} At most ${lostSecondsOf(loss)} seconds of writes were lost, those since ${since}.`;
+  return [{ volume, message, alert: { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] } }];
+}
+
+/** A scheduled operation is deleted when it ends, so only the volume's record shows its outcome. */
+function* ofRecord({ before, after }: RowChange<BackupRecord>): Generator<VolumeWork> {
+  if (after === undefined) return;
+  const { id: volume, lastBackup, failure, lastDrill } = after;
+  if (lastBackup && lastBackup.atMs !== before?.lastBackup?.atMs)
+    yield { volume, message: `Volume ${volume} was backed up.` };
+  if (failure && failure.atMs !== before?.failure?.atMs)
+    yield { volume, message: `A backup of volume ${volume} failed.`, error: failure.error };
+  if (lastDrill === undefined || lastDrill.atMs === before?.lastDrill?.atMs) return;
+  const { result, detail = '' } = lastDrill;
+  const subject = `A drill of volume ${volume}`;
+  if (result === 'failed') yield { volume, message: `${subject} failed.`, error: detail };
+  else if (lastDrill.wasOnlyRead)
+    yield { volume, message: `${subject} verified the backup, but had no room to restore it.` };
+  else if (result === 'restored')
+    yield { volume, message: `${subject} restored the files, but started nothing.` };
+  else yield { volume, message: `${subject} passed.` };
+}
+
+function ofRestore({ before, after }: RowChange<BackupOperation>): VolumeWork[] {
+  if (after?.restore === undefined || after.state === before?.state) return [];
+  const { state, service, restore, error = '' } = after;
+  if (state !== 'done' && state !== 'failed') return [];
+  return restore.backups.map(({ volume, into, at, fromVolume }) => {
+    const subject = fromVolume
+      ? `An undo of the restore of volume ${volume}`
+      : `A restore of volume ${volume}${into === volume ? '' : ` into ${into}`} from the backup of ${at}`;
+    return state === 'failed'
+      ? { volume, service, message: `${subject} failed.`, error }
+      : { volume, service, message: `${subject} succeeded.` };
+  });
+}

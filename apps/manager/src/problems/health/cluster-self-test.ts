@@ -1,0 +1,96 @@
+/** `enxame check`: every node tests itself, and then each connects to the published port of the next. */
+import {
+  describeError,
+  selfTestFinish,
+  selfTestReach,
+  selfTestStart,
+  type ClusterSelfTest,
+  type Node,
+  type NodeSelfTest,
+  type SelfTestReach,
+  type TestedNode,
+} from '#libs/model';
+import { randomInt } from 'node:crypto';
+import type { EngineClient } from '../../api/engine/engine-client.js';
+
+const testedNodesMax = 32;
+/** A node that is merely slow must not count as broken. */
+const answerWaitMs = 400_000;
+
+type Client = Pick<EngineClient, 'call'>;
+
+interface Started {
+  node: Readonly<Node>;
+  result: TestedNode;
+  kept?: NodeSelfTest['kept'];
+}
+
+export async function testCluster(
+  nodes: readonly Readonly<Node>[],
+  client: Client,
+): Promise<ClusterSelfTest> {
+  const ready = nodes.filter(({ status }) => status.state === 'ready');
+  const sample = [...ready];
+  while (sample.length > testedNodesMax) sample.splice(randomInt(sample.length), 1);
+  sample.sort((a, b) =>
+    a.description.hostname.localeCompare(b.description.hostname, 'en', { numeric: true }),
+  );
+  const started = await Promise.all(sample.map((node) => start(node, client)));
+  const ring = started.filter(({ kept }) => kept !== undefined);
+  if (ring.length > 1) await Promise.all(ring.map((to, index) => reach(ring.at(index - 1)!, to, client)));
+  // A node that misses this call removes its container after a timeout.
+  await Promise.allSettled(
+    ring.map(({ node, kept }) => post(client, node, selfTestFinish, { id: kept?.id })),
+  );
+  const nodesNotReady = nodes.length - ready.length;
+  return {
+    nodesReady: ready.length,
+    ...(nodesNotReady > 0 && { nodesNotReady }),
+    nodes: started.map(({ result }) => result),
+  };
+}
+
+async function start(node: Readonly<Node>, client: Client): Promise<Started> {
+  const result = { name: node.description.hostname, address: node.status.address, failures: [] };
+  try {
+    const answer = await post<NodeSelfTest>(client, node, `${selfTestStart}?keep=1`, {});
+    if (answer === undefined) return { node, result: { ...result, isTooOld: true } };
+    const { failures, steps, kept } = answer;
+    return { node, result: { ...result, failures, ...(steps && { steps }) }, kept };
+  } catch (error) {
+    return { node, result: { ...result, error: describeError(error) } };
+  }
+}
+
+async function reach(from: Started, to: Started, client: Client): Promise<void> {
+  const { id, port } = to.kept!;
+  const request = { id: from.kept?.id, target: { address: to.result.address, port, id } };
+  try {
+    const answer = await post<SelfTestReach>(client, from.node, selfTestReach, request);
+    if (answer !== undefined) to.result.reached = { ...answer, from: from.result.name, port };
+  } catch (error) {
+    from.result.error = describeError(error);
+  }
+}
+
+/** Undefined if the node does not have the route: earlier versions forbid private routes that they do not know. */
+async function post<T>(
+  client: Client,
+  node: Readonly<Node>,
+  path: string,
+  body: object,
+): Promise<T | undefined> {
+  const answer = await client.call(
+    node.id,
+    'POST',
+    path,
+    body,
+    AbortSignal.timeout(answerWaitMs),
+    answerWaitMs,
+  );
+  if (answer.status === 200) return answer.body as T;
+  const { message = `status ${answer.status}` } = (answer.body ?? {}) as { message?: string };
+  // A node that is too old for this route does not let managers call it.
+  if (answer.status === 403) return undefined;
+  throw new Error(message);
+}

@@ -1,0 +1,172 @@
+/** Finds the services whose requests fail at the gateway, and asks one of their tasks where it listens. */
+import { targetFor } from '#libs/gateway';
+import {
+  nodeHealth,
+  scaleRangeOf,
+  wantedReplicas,
+  type ClusterView,
+  type NodeHealth,
+  type Service,
+  type ServiceId,
+  type TrafficReport,
+} from '#libs/model';
+import { aboutService, problem, type Identified } from '#libs/status';
+import type { EngineClient } from '../../../api/engine/engine-client.js';
+import { routesIn } from '../../../traffic/gateway/cluster-routes.js';
+import { gatewayEndpoints } from '../../../traffic/gateway/gateway-endpoints.js';
+import { RequestWindow, requestWindow } from './request-window.js';
+import { wrongPort, type PortFault } from './wrong-port.js';
+
+const answerWaitMs = 3_000;
+const answerLifeMs = 30_000;
+const routesPerServiceMax = 1_000;
+
+interface Watched {
+  routes: Map<string, RequestWindow>;
+  /** When the counts were last dropped. */
+  resetAtMs?: number;
+  /** Requests were failing when counting began, and too few have succeeded since to clear the service. */
+  isSuspect?: boolean;
+  port?: { askedAtMs: number; fault: Promise<PortFault | undefined> };
+}
+
+export class FailingRequests {
+  readonly #client: Pick<EngineClient, 'call'>;
+  readonly #startedAtMs: number;
+  readonly #services = new Map<ServiceId, Watched>();
+
+  constructor(client: Pick<EngineClient, 'call'>, startedAtMs: number) {
+    this.#client = client;
+    this.#startedAtMs = startedAtMs;
+  }
+
+  add(report: TrafficReport, nowMs: number): void {
+    for (const [id, { routes = {} }] of Object.entries(report.services)) {
+      const watched: Watched = this.#services.get(id as ServiceId) ?? { routes: new Map() };
+      this.#services.set(id as ServiceId, watched);
+      for (const [name, counts] of Object.entries(routes)) {
+        if (counts.requests === 0) continue;
+        if (!watched.routes.has(name) && watched.routes.size < routesPerServiceMax)
+          watched.routes.set(name, new RequestWindow());
+        watched.routes.get(name)?.add(counts, nowMs);
+      }
+    }
+  }
+
+  /** Discards the service's counts. Call when the cause of its earlier errors is known to be gone. */
+  reset(id: ServiceId, nowMs: number): void {
+    if (this.#services.has(id)) this.#services.set(id, { routes: new Map(), resetAtMs: nowMs });
+  }
+
+  /**
+   * Restarts counting, but remembers whether requests were failing. Call after a change of the service, which may or
+   * may not have fixed its errors.
+   */
+  recount(id: ServiceId, nowMs: number): void {
+    const watched = this.#services.get(id);
+    if (watched === undefined) return;
+    const isSuspect =
+      (watched.isSuspect === true && this.isUnsure(id, nowMs)) ||
+      [...watched.routes.values()].some((window) => window.judge(nowMs).verdict === 'failing');
+    this.#services.set(id, { routes: new Map(), resetAtMs: nowMs, isSuspect });
+  }
+
+  /** Call if the service's requests were failing under the previous leader. */
+  suspect(id: ServiceId): void {
+    this.#services.set(id, { routes: new Map(), ...this.#services.get(id), isSuspect: true });
+  }
+
+  /** True if too few requests have arrived since counting began to say that the service works. */
+  isUnsure(id: ServiceId, nowMs: number): boolean {
+    const watched = this.#services.get(id);
+    if (nowMs - (watched?.resetAtMs ?? this.#startedAtMs) > requestWindow.maxMs) return false;
+    const judged = Array.from(watched?.routes.values() ?? [], (window) => window.judge(nowMs));
+    return (
+      !judged.some(({ verdict }) => verdict === 'fine') ||
+      judged.some(({ verdict, errors }) => verdict !== 'fine' && errors > 0)
+    );
+  }
+
+  /**
+   * With `withUnconfirmed`, also reports the services that were failing before counting began, until their requests
+   * succeed.
+   */
+  findings(view: ClusterView, nowMs: number, { withUnconfirmed = false } = {}): Promise<Identified[]> {
+    const found: Promise<Identified>[] = [];
+    for (const [id, watched] of this.#services) {
+      const service = view.services.get(id);
+      const isStopped =
+        service === undefined || (wantedReplicas(service) === 0 && scaleRangeOf(service.spec) === undefined);
+      if (isStopped) {
+        this.#services.delete(id);
+        continue;
+      }
+      const judged = Array.from(watched.routes, ([route, window]) => ({ route, ...window.judge(nowMs) }));
+      watched.isSuspect &&= this.isUnsure(id, nowMs) && Boolean(routesIn(view).get(id)?.statuses.length);
+      const isSuspect = withUnconfirmed && watched.isSuspect;
+      const [worst] = judged
+        .filter(
+          ({ verdict, errors }) => verdict === 'failing' || (isSuspect && verdict === 'unsure' && errors > 0),
+        )
+        .sort((a, b) => b.errors - a.errors);
+      const { Name: name } = service.spec;
+      const logs = `enxame logs ${name} --tail 20`;
+      if (isSuspect && judged.length === 0) {
+        const what = `Requests to service ${name} were failing, and none has arrived since to show that it works again.`;
+        found.push(
+          Promise.resolve(
+            aboutService(
+              'requests',
+              name,
+              problem(what, `enxame routes ${name}   # shows the addresses to try`, logs),
+            ),
+          ),
+        );
+      }
+      if (worst === undefined) continue;
+      if (watched.port === undefined || nowMs - watched.port.askedAtMs > answerLifeMs)
+        watched.port = { askedAtMs: nowMs, fault: this.#portFault(view, service, worst.route) };
+      const route = judged.length > 1 ? ` on route ${worst.route}` : '';
+      const what = `Requests to service ${name} are failing: ${worst.errors} of the last ${worst.requests}${route} got a 5xx status or no response.`;
+      found.push(
+        watched.port.fault.then((fault) =>
+          aboutService('requests', name, {
+            ...problem(fault ? `${what} ${fault.text}` : what, ...(fault?.commands ?? []), logs),
+            severity: 2 * worst.errors > worst.requests ? 'critical' : 'degraded',
+          }),
+        ),
+      );
+    }
+    return Promise.all(found);
+  }
+
+  async #portFault(
+    view: ClusterView,
+    service: Readonly<Service>,
+    route: string,
+  ): Promise<PortFault | undefined> {
+    const statuses = routesIn(view).get(service.id)?.statuses ?? [];
+    const target = (
+      statuses.find(({ name }) => name === route) ?? (statuses.length === 1 ? statuses[0] : undefined)
+    )?.target;
+    const endpoint = gatewayEndpoints(view, service.id).find(
+      ({ revisionId }) => revisionId === service.revisionId,
+    );
+    if (target === undefined || endpoint === undefined) return undefined;
+    const port = targetFor(target, endpoint).port ?? endpoint.exposedPort;
+    const container = view.tasks.get(endpoint.taskId)?.status.container;
+    // A task on the host's network would list the ports of the whole machine.
+    if (port === undefined || container === undefined || endpoint.isOnHost) return undefined;
+    const answer = await this.#client
+      .call(
+        endpoint.nodeId,
+        'GET',
+        `${nodeHealth}?listeners=${encodeURIComponent(container.id)}`,
+        undefined,
+        AbortSignal.timeout(answerWaitMs),
+      )
+      .catch(() => undefined);
+    const listeners = (answer?.body as NodeHealth | undefined)?.listeners;
+    return listeners && wrongPort(service.spec, port, listeners);
+  }
+}

@@ -1,0 +1,256 @@
+/** Works out from a service's tasks why it is not running, for `enxame status` and `enxame why`. Pure. */
+import {
+  failureOf,
+  isJob,
+  isTerminal,
+  isWanted,
+  memoized,
+  type ClusterView,
+  type Node,
+  type Service,
+  type ServiceHealth,
+  type Task,
+  type TaskTrouble,
+} from '#libs/model';
+import { lastRunOf, recordsFeature, restsBetweenRuns, rolloutWaitOf } from '#libs/orchestrator';
+import { placementRules, whyNodeRefuses } from '#libs/scheduler';
+import { aftermathMs } from '#libs/status';
+import { scheduleNotes } from '../../scheduling/cron/schedule-health.js';
+import { takesRequests } from '../../traffic/gateway/takes-requests.js';
+
+/** A replica is in a crash loop after this many exits within the window, until it has stayed up for a while. */
+const crashLoop = { exits: 3, windowMs: 5 * 60_000, recoveredAfterMs: 60_000, steadyAfterMs: 20_000 };
+/** Limited because explaining a node requires a pass over its tasks. */
+const nodesExplainedMax = 10;
+
+/** The tasks of one replica, oldest first. */
+type Slot = Readonly<Task>[];
+
+export function serviceHealth(view: ClusterView, service: Readonly<Service>, nowMs: number): ServiceHealth {
+  const { tasks, ...health } = assessService(view, service, nowMs);
+  return { ...health, tasks: tasks.map((task) => troubleOf(view, service, task, nowMs)) };
+}
+
+/** Like `serviceHealth`, but returns the troubled tasks as raw store objects. */
+export function assessService(
+  view: ClusterView,
+  service: Readonly<Service>,
+  nowMs: number,
+): Omit<ServiceHealth, 'tasks'> & { tasks: Readonly<Task>[] } {
+  const slots = slotsOf(view, service);
+  const live = slots.flatMap((slot) => slot.filter(isLive));
+  const finished = slots.filter((slot) => !willRun(slot));
+  // A slot's newest task may belong to an update that was rolled back.
+  const lastOf = (slot: Slot) =>
+    slot.findLast((task) => task.revisionId === service.revisionId) ?? slot.at(-1)!;
+  const abandoned = finished.filter((slot) => isAbandoned(view, service, lastOf(slot)));
+  const completed = new Set(finished.filter((slot) => lastOf(slot).status.state === 'complete'));
+  for (const slot of abandoned) completed.delete(slot);
+  const looping = slots.filter((slot) => willRun(slot) && isCrashLooping(service, slot, nowMs));
+  // A paused start-first update leaves the old task running next to the one that failed.
+  const isPaused = service.updateStatus?.state.endsWith('paused') === true;
+  const down = slots.filter((slot) => willRun(slot) && (isPaused || !slot.some(isUp)));
+  const exit = [...abandoned, ...looping, ...down]
+    .flatMap((slot) => lastExit(service, slot) ?? [])
+    .sort((a, b) => b.status.atMs - a.status.atMs)[0];
+  const unplaced = live.find(({ status }) => status.state === 'pending' && status.error);
+  // After a failure, the starting replacement adds no information, so report it only if it cannot be placed.
+  const waiting = unplaced ?? (exit === undefined ? live.find((task) => !isUp(task)) : undefined);
+  const onlyNode = onlyNodeOf(view, service, live);
+  const lostNode = abandoned.length + looping.length > 0 ? undefined : lostNodeOf(view, down, unplaced);
+  const rolloutWait = rolloutWaitOf(view, service);
+  const unsteady = looping.filter((slot) => isOnlyJustUp(slot, nowMs)).length;
+  const isUpdating = ['updating', 'rollback_started'].includes(service.updateStatus?.state ?? '');
+  return {
+    name: service.spec.Name,
+    ...(restsBetweenRuns(view, service)
+      ? { isScheduled: true, scheduleNotes: scheduleNotes(view, service, nowMs) }
+      : {}),
+    completed: completed.size,
+    abandoned: abandoned.length,
+    isCrashLooping: looping.length > 0,
+    ...(unsteady > 0 && { unsteady }),
+    ...(isUpdating && { duringUpdate: missingDuringUpdate(view, down, nowMs) }),
+    ...(onlyNode === undefined ? {} : { onlyNode }),
+    ...(lostNode && { lostNode: lostNode.description.hostname }),
+    ...(rolloutWait && { rolloutWait }),
+    tasks: [exit, waiting].filter((task) => task !== undefined),
+  };
+}
+
+const isLive = (task: Readonly<Task>): boolean => isWanted(task) && !isTerminal(task.status.state);
+const isUp = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
+const hasFailed = ({ status }: Readonly<Task>): boolean =>
+  status.state === 'failed' || status.state === 'rejected';
+export const hasExited = (task: Readonly<Task>): boolean =>
+  hasFailed(task) || task.status.state === 'complete';
+
+/** An ended task that is still wanted is waiting for its restart, unless it has completed a job. */
+function willRun(slot: Slot): boolean {
+  return slot.some(
+    (task) => isWanted(task) && !(task.desiredState === 'complete' && task.status.state === 'complete'),
+  );
+}
+
+function isGlobal({ spec }: Readonly<Service>): boolean {
+  return spec.Mode?.Global !== undefined || spec.Mode?.GlobalJob !== undefined;
+}
+
+function slotsOf(view: ClusterView, service: Readonly<Service>): Slot[] {
+  const slots = new Map<string | number | undefined, Slot>();
+  const run = lastRunOf(view, service.id)?.number;
+  for (const task of view.tasksOfService(service.id)) {
+    if (task.run !== run) continue;
+    // Each run of a job has its own revision, and only the current run counts.
+    if (task.desiredState === 'remove' || (isJob(service.spec) && task.revisionId !== service.revisionId))
+      continue;
+    const key = isGlobal(service) ? task.nodeId : task.slot;
+    const slot = slots.get(key);
+    if (slot === undefined) slots.set(key, [task]);
+    else slot.push(task);
+  }
+  return [...slots.values()].map((slot) => slot.sort((a, b) => a.createdAtMs - b.createdAtMs));
+}
+
+function isAbandoned(view: ClusterView, service: Readonly<Service>, last: Readonly<Task>): boolean {
+  const isMissed = hasFailed(last) || (hasExited(last) && takesRequests(view, service));
+  if (!isMissed || last.revisionId !== service.revisionId) return false;
+  if (service.spec.Mode?.Global === undefined) return true;
+  // A global service is not meant to run on a node that is down, drained or excluded by a constraint.
+  const node = last.nodeId === undefined ? undefined : view.nodes.get(last.nodeId);
+  return node !== undefined && whyNodeRefuses(view, last, node) === undefined;
+}
+
+/**
+ * True if the task's revision is current or still wanted. A scheduled run keeps its revision through updates, and so
+ * does a replica that the update has not reached yet.
+ */
+function isInUse(service: Readonly<Service>, slot: Slot, { revisionId }: Readonly<Task>): boolean {
+  return (
+    revisionId === service.revisionId || slot.some((task) => isWanted(task) && task.revisionId === revisionId)
+  );
+}
+
+function isCrashLooping(service: Readonly<Service>, slot: Slot, nowMs: number): boolean {
+  const agesMs = slot
+    .filter((task) => isInUse(service, slot, task) && hasExited(task))
+    .filter(({ status }) => failureOf(status)?.kind !== 'machine-restart')
+    .map(({ status }) => nowMs - status.atMs)
+    .filter((ageMs) => ageMs < crashLoop.windowMs);
+  return agesMs.length >= crashLoop.exits && Math.min(...agesMs) < crashLoop.recoveredAfterMs;
+}
+
+function isOnlyJustUp(slot: Slot, nowMs: number): boolean {
+  const up = slot.filter(isUp);
+  return up.length > 0 && up.every(({ status }) => nowMs - status.atMs < crashLoop.steadyAfterMs);
+}
+
+/** A replica counts as being replaced, rather than lost, while its first task of a new revision is starting. */
+function missingDuringUpdate(
+  view: ClusterView,
+  down: readonly Slot[],
+  nowMs: number,
+): ServiceHealth['duringUpdate'] {
+  const agesMs = down.flatMap((slot) => {
+    const [last, previous] = [slot.at(-1)!, slot.at(-2)];
+    if (!isLive(last) || previous?.revisionId === last.revisionId) return [];
+    // The time counts from the first attempt, so that a further update does not hide an outage that goes on.
+    const first = slot[slot.slice(0, -1).findLastIndex((task) => mayHaveServed(view, task)) + 1]!;
+    return Math.max(0, nowMs - first.createdAtMs);
+  });
+  return { lost: down.length - agesMs.length, replacingMs: agesMs.length === 0 ? 0 : Math.min(...agesMs) };
+}
+
+/** Nodes before 0.7.0 do not report whether a task that has ended was ever running. */
+function mayHaveServed(view: ClusterView, { nodeId, status }: Readonly<Task>): boolean {
+  if (nodeId === undefined) return false;
+  const isReported = view.nodes.get(nodeId)?.description.features?.includes(recordsFeature) === true;
+  return (
+    !isReported || status.upMs !== undefined || status.state === 'running' || status.state === 'orphaned'
+  );
+}
+
+/** Undefined if the last task to end was stopped on purpose or belongs to a revision that is no longer in use. */
+function lastExit(service: Readonly<Service>, slot: Slot): Readonly<Task> | undefined {
+  const last = slot.findLast((task) => isInUse(service, slot, task) && isTerminal(task.status.state));
+  return last !== undefined && hasExited(last) ? last : undefined;
+}
+
+const isLost = ({ status }: Readonly<Node>): boolean =>
+  status.state !== 'ready' || status.stopping !== undefined;
+const lostNodes = memoized((nodes: ClusterView['nodes']) =>
+  [...nodes.all()].filter(isLost).slice(0, nodesExplainedMax),
+);
+
+/**
+ * Returns the unavailable node that a missing replica last ran on, or that would accept the task that no other node
+ * accepts.
+ */
+function lostNodeOf(
+  view: ClusterView,
+  down: readonly Slot[],
+  unplaced: Readonly<Task> | undefined,
+): Readonly<Node> | undefined {
+  for (const slot of down) {
+    const node = view.nodes.get(slot.at(slot.at(-1)!.cause === 'drain' ? -2 : -1)?.nodeId ?? '');
+    if (node !== undefined && isLost(node)) return node;
+  }
+  if (unplaced === undefined) return undefined;
+  // Use the revision's age for a scheduled run, because each run has a new task but the same problem.
+  const { createdAtMs } = (unplaced.run !== undefined && view.revisions.get(unplaced.revisionId)) || unplaced;
+  return lostNodes(view.nodes).find((node) => {
+    const hasUsedIt = view.tasksOfService(unplaced.serviceId).some(({ nodeId }) => nodeId === node.id);
+    if (!hasUsedIt && createdAtMs > node.updatedAtMs + aftermathMs) return false;
+    const { stopping: _over, ...status } = node.status;
+    return whyNodeRefuses(view, unplaced, { ...node, status: { ...status, state: 'ready' } }) === undefined;
+  });
+}
+
+function onlyNodeOf(view: ClusterView, service: Readonly<Service>, live: Slot): string | undefined {
+  const [first] = live;
+  if (first?.nodeId === undefined || live.length < 2 || isGlobal(service) || isJob(service.spec))
+    return undefined;
+  if (first.run !== undefined || placementRules(view, service.spec).packs) return undefined;
+  if (!live.every((task) => isUp(task) && task.nodeId === first.nodeId)) return undefined;
+  // Moving a replica would separate it from its data.
+  if (first.status.container?.hasAnonymousVolumes) return undefined;
+  if (service.spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Type }) => Type === 'volume'))
+    return undefined;
+  const others = firstNodes(view).filter(({ id }) => id !== first.nodeId);
+  const canSpread = others.some((node) => whyNodeRefuses(view, first, node) === undefined);
+  return canSpread ? view.nodes.get(first.nodeId)?.description.hostname : undefined;
+}
+
+function firstNodes(view: ClusterView): Readonly<Node>[] {
+  const nodes = [];
+  for (const node of view.nodes.all()) if (nodes.push(node) === nodesExplainedMax) break;
+  return nodes.sort((a, b) =>
+    a.description.hostname.localeCompare(b.description.hostname, 'en', { numeric: true }),
+  );
+}
+
+export function troubleOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  task: Readonly<Task>,
+  nowMs: number,
+): TaskTrouble {
+  const { state, atMs, container, failure } = task.status;
+  const error = task.status.error ?? (isWanted(task) ? task.waitsFor : undefined);
+  const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
+  const candidates = state !== 'pending' ? [] : node === undefined ? firstNodes(view) : [node];
+  const refusals = candidates.flatMap((candidate) => {
+    const reason = whyNodeRefuses(view, task, candidate)?.reason;
+    return reason === undefined ? [] : [{ hostname: candidate.description.hostname, reason }];
+  });
+  return {
+    name: isGlobal(service) ? service.spec.Name : `${service.spec.Name}.${task.slot}`,
+    state,
+    sinceMs: Math.max(nowMs - atMs, 0),
+    ...(node === undefined ? {} : { node: { id: node.id, hostname: node.description.hostname } }),
+    ...(error ? { error } : {}),
+    ...(failure && { failure }),
+    ...(container === undefined ? {} : { containerId: container.id }),
+    ...(refusals.length === 0 ? {} : { refusals }),
+  };
+}

@@ -1,0 +1,190 @@
+/** Explains why a service does not match its spec, from its update, its tasks and its ports. Pure. */
+import {
+  isJob,
+  isWanted,
+  type ClusterView,
+  type PortConflict,
+  type ScheduleNote,
+  type Service,
+  type Task,
+  stackLabel,
+} from '#libs/model';
+import { readCron } from '#libs/orchestrator';
+import { composeAdvice } from '#libs/status';
+import { whyTaskIsMisplaced } from '#libs/scheduler';
+import { assessService, hasExited } from '../health/service-health.js';
+import { serviceStatus } from '../../objects/services/service.presenter.js';
+import { cause, otherPort, suggest } from './cause.js';
+import { explainRefusals } from './node-refusals.js';
+import { rolloutWaitCause } from './rollout-wait.js';
+import { taskCause, type Suspect } from './task-cause.js';
+import type { CauseDto, ExplanationDto } from './why.dto.js';
+
+export interface NodePortConflict extends PortConflict {
+  /** Hostname. */
+  node: string;
+}
+
+export interface ServiceFacts {
+  view: ClusterView;
+  service: Readonly<Service>;
+  nowMs: number;
+  /** The tasks from `suspectsOf`, with the evidence from their nodes. */
+  suspects: readonly Suspect[];
+  portConflicts: readonly NodePortConflict[];
+  /** The causes from `statusCauses`. */
+  others: readonly CauseDto[];
+}
+
+/** The few tasks that show what is wrong. After a rollback, the first is the one that failed in the abandoned version. */
+export function suspectsOf(view: ClusterView, service: Readonly<Service>, nowMs: number): Readonly<Task>[] {
+  const { tasks } = assessService(view, service, nowMs);
+  const status = service.updateStatus;
+  if (!status?.state.startsWith('rollback')) return tasks;
+  const updatedAtMs = view.revisions.get(service.revisionId)?.createdAtMs ?? 0;
+  const [culprit] = view
+    .tasksOfService(service.id)
+    .filter((task) => task.revisionId !== service.revisionId && hasExited(task))
+    .filter((task) => (view.revisions.get(task.revisionId)?.createdAtMs ?? 0) >= updatedAtMs)
+    .sort((a, b) => b.createdAtMs - a.createdAtMs);
+  return culprit === undefined ? tasks : [culprit, ...tasks];
+}
+
+export function explainService(facts: ServiceFacts): ExplanationDto {
+  const { view, service, nowMs, suspects, portConflicts } = facts;
+  const { Name: name } = service.spec;
+  const health = assessService(view, service, nowMs);
+  const { RunningTasks: running, DesiredTasks: desired } = serviceStatus(view, service);
+  const causes = [
+    ...suspects.map((suspect) => taskCause(view, service, suspect)),
+    ...portCauses(view, service, portConflicts),
+    ...(health.rolloutWait
+      ? [rolloutWaitCause(name, health.rolloutWait)]
+      : rolloutCauses(service, suspects.length > 0)),
+    ...(desired === 0 && health.abandoned === 0 && !health.isScheduled ? globalCauses(view, service) : []),
+    ...scheduleCauses(view, service, health.scheduleNotes),
+    ...placementCauses(view, service),
+  ];
+  const runsToCompletion = isJob(service.spec) || health.isScheduled;
+  const count = runsToCompletion
+    ? `Job ${name} has ${running} running and ${health.completed} completed tasks`
+    : `Service ${name} has ${running}/${desired} replicas running`;
+  if (causes.length === 0 && !runsToCompletion && running + health.completed < desired)
+    causes.push(cause('starting', 'Its tasks are being created or replaced.'));
+  const crashed = causes.find(({ kind }) => ['exit', 'out-of-memory', 'unhealthy'].includes(kind));
+  for (const other of facts.others) {
+    if (other.kind === 'crashes' && crashed !== undefined) crashed.details.push(other.message);
+    else causes.push(other);
+  }
+  for (const each of causes) {
+    const commands = each.suggestions.map(({ command }) => command);
+    each.details = [...each.details, ...composeAdvice(name, service.spec.Labels?.[stackLabel], commands)];
+  }
+  const outlook =
+    health.abandoned > 0
+      ? `: ${health.abandoned} failed and will not be restarted`
+      : health.isCrashLooping
+        ? ' and keeps restarting'
+        : '';
+  return { service: name, asDeclared: causes.length === 0, summary: `${count}${outlook}.`, causes };
+}
+
+function rolloutCauses(
+  { updateStatus: status, spec: { Name: name } }: Readonly<Service>,
+  hasSuspects: boolean,
+): CauseDto[] {
+  if (status === undefined || status.state === 'completed') return [];
+  const details = [status.message];
+  switch (status.state) {
+    case 'updating':
+      return [cause('rollout', 'An update is in progress.', { details })];
+    case 'rollback_started':
+      return [cause('rollout', 'The last update is being rolled back.', { details })];
+    case 'rollback_completed':
+      // A manual rollback leaves no reason and no failed task. The service is then as the user intended, so nothing is
+      // reported.
+      return hasSuspects || status.reason
+        ? [
+            cause('rollout', 'The last update was rolled back.', {
+              details: status.reason ? [status.reason] : [],
+            }),
+          ]
+        : [];
+    case 'rollback_paused':
+      return [
+        cause('rollout', 'The rollback is paused, because the previous version fails too.', {
+          details,
+          suggestions: [suggest('Deploy a fix, or try again', `docker service update --force ${name}`)],
+        }),
+      ];
+    case 'paused':
+      return [
+        cause('rollout', 'The update is paused until you deploy a fix or roll back.', {
+          details,
+          suggestions: [suggest('Return to the previous version', `docker service rollback ${name}`)],
+        }),
+      ];
+  }
+}
+
+function portCauses(
+  view: ClusterView,
+  service: Readonly<Service>,
+  conflicts: readonly NodePortConflict[],
+): CauseDto[] {
+  // Clients outside never use a loopback address, and a program that came later does not take the port from the service.
+  const harmful = conflicts.filter(({ isKept, address }) => isKept && !address?.startsWith('127.'));
+  const portOf = ({ port, protocol }: PortConflict): string => `${port}/${protocol}`;
+  return [...new Set(harmful.map(portOf))].map((port) =>
+    cause('port', `Port ${port} is taken on some nodes, so the service cannot publish it on those nodes.`, {
+      details: harmful
+        .filter((each) => portOf(each) === port)
+        .map(({ node, holder }) => `${node}: used by ${holder}`),
+      suggestions: [otherPort(view, service, (each) => `${each.PublishedPort}/${each.Protocol}` === port)],
+    }),
+  );
+}
+
+function scheduleCauses(
+  view: ClusterView,
+  { spec }: Readonly<Service>,
+  notes: readonly ScheduleNote[] = [],
+): CauseDto[] {
+  const { error } = readCron(view, spec);
+  if (error !== undefined) return [cause('schedule', `The service does not run on its schedule: ${error}`)];
+  return notes.map(({ text, fixes }) =>
+    cause('schedule', `${text}.`, {
+      suggestions: fixes.map(({ purpose, command }) => suggest(purpose, command)),
+    }),
+  );
+}
+
+/** The services that `enxame.near` and `enxame.apart` name may have moved since the task was placed. */
+function placementCauses(view: ClusterView, { id, spec }: Readonly<Service>): CauseDto[] {
+  const running = view.tasksOfService(id).filter((task) => isWanted(task) && task.status.state === 'running');
+  for (const task of new Map(running.map((each) => [each.nodeId, each])).values()) {
+    const reason = whyTaskIsMisplaced(view, task);
+    if (reason === undefined) continue;
+    const [name, node] = [`${spec.Name}.${task.slot}`, view.nodes.get(task.nodeId!)?.description.hostname];
+    const suggestions = [
+      suggest('Move the task to a node that meets its placement rules', 'enxame rebalance'),
+    ];
+    return [
+      cause('placement', `Task ${name} should not be on ${node}: ${reason}`, {
+        task: name,
+        node,
+        suggestions,
+      }),
+    ];
+  }
+  return [];
+}
+
+/** Handled separately, because a global service that no node accepts has no task to explain. */
+function globalCauses(view: ClusterView, { id, revisionId, spec }: Readonly<Service>): CauseDto[] {
+  if (spec.Mode?.Global === undefined) return [];
+  const { details, suggestions } = explainRefusals(view, { serviceId: id, revisionId });
+  return details.length === 0
+    ? []
+    : [cause('no-node', 'No node can run this global service.', { details, suggestions })];
+}

@@ -1,0 +1,196 @@
+/** Plans the part of an undo that restores a snapshot, and keeps services stopped meanwhile. Pure. */
+import { formatSpan, type Change, type ClusterView, type Service } from '#libs/model';
+import {
+  dataNodesOf,
+  heldServices,
+  isLostVolume,
+  keptSnapshots,
+  lostVolumes,
+  servicesMounting,
+  type NodeReference,
+  type SnapshotCopy,
+  type StackSnapshot,
+} from '#libs/orchestrator';
+import type { WriteContext } from '../../objects/services/service-changes.js';
+import { historyOf, type DataStep, type DataVolume, type Deployment, type Step } from './deployment-table.js';
+import { isRunningJob, isUp } from './judge-service.js';
+import { refusal, requireVolumes, snapshotFor, usableNode, writtenBy } from './snapshot-rules.js';
+import { isSameSpec, runsOnce, servicesOf } from './stack-content.js';
+
+export interface DataUndo {
+  snapshot: Readonly<StackSnapshot>;
+  /** Empty if an earlier undo has restored them all. */
+  volumes: DataVolume[];
+  /** The jobs whose work the snapshot does not have. They are removed, so that the next deployment runs them again. */
+  jobs: Readonly<Service>[];
+  notes: string[];
+}
+
+/** Throws unless a snapshot has the data of `target` and can be restored now. */
+export function planDataUndo(context: WriteContext, target: Readonly<Deployment>): DataUndo {
+  const { view, nowMs } = context;
+  const { stack } = target;
+  const history = historyOf(view, stack);
+  const snapshot = requireSnapshot(view, target);
+  const { takenBy = 0, changed, copies } = snapshot;
+  const written = writtenBy(history.filter(({ number }) => number >= takenBy));
+  const jobs = servicesOf(view, stack).filter(
+    ({ spec }) =>
+      runsOnce(view, spec) &&
+      (written.includes(spec.Name) ||
+        !target.content.services.some(
+          (old) => old.spec.Name === spec.Name && isSameSpec(view, old.spec, spec),
+        )),
+  );
+  const notes = jobs.map(
+    ({ spec }) => `Job ${spec.Name} is removed, so that the next deployment runs it again.`,
+  );
+  // Repeating the command must not set aside what was written since the first time.
+  const lastChange = history.findLastIndex(
+    (row) => row.restores !== target.number && (writtenBy([row]).length > 0 || row.data?.isStopping),
+  );
+  const earlier = history
+    .slice(lastChange + 1)
+    .findLast(({ data }) => data?.snapshotId === snapshot.id && data.volumes.some(isTouched));
+  if (earlier?.data?.state === 'done') {
+    const note = `Deployment ${earlier.number} has already restored the data, so the data stays as it is.`;
+    return { snapshot, volumes: [], jobs, notes: [note, ...notes] };
+  }
+
+  requireVolumes(
+    context,
+    copies.map(({ volume }) => volume),
+  );
+  requireNoJob(view, stack);
+  const volumes = copies.map((copy): DataVolume => {
+    const done = earlier?.data?.volumes.find(({ name }) => name === copy.volume);
+    // No task has used the volume while it was marked.
+    if (done && isTouched(done) && isLostVolume(view, copy.volume)) return done;
+    placesOf(view, copy);
+    return { name: copy.volume };
+  });
+  const time = new Date(snapshot.takenAtMs).toISOString().slice(0, 19).replace('T', ' ');
+  const span = formatSpan(Math.max(0, nowMs - snapshot.takenAtMs));
+  const doubt = `A deployment that did not succeed had changed ${changed.join(', ')} before the snapshot was taken, so the data may not fit deployment ${target.number}.`;
+  return {
+    snapshot,
+    volumes,
+    jobs,
+    notes: [
+      `The data returns to ${time} UTC, just before deployment ${takenBy}. That sets aside ${span} of writes.`,
+      ...(changed.length > 0 ? [doubt] : []),
+      ...notes,
+    ],
+  };
+}
+
+const isTouched = ({ swapId }: DataVolume): boolean => swapId !== undefined;
+
+function requireSnapshot(
+  view: ClusterView,
+  { stack, number }: Readonly<Deployment>,
+): Readonly<StackSnapshot> {
+  const [history, kept] = [historyOf(view, stack), keptSnapshots(view, stack)];
+  const snapshot = snapshotFor(history, kept, number);
+  if (snapshot !== undefined) return snapshot;
+  const others = [...new Set(kept.flatMap(({ dataOf }) => dataOf ?? []))].map((each) => `--to ${each}`);
+  throw refusal(
+    `no snapshot has the data of deployment ${number} of ${stack}. ${others.length > 0 ? `There is one for ${others.join(' and ')}` : '"enxame deploy --snapshot" takes one'}. For backups, see "enxame volume restore"`,
+  );
+}
+
+/** Stopping a migration is the user's decision. */
+export function requireNoJob(view: ClusterView, stack: string): void {
+  const { Name } = servicesOf(view, stack).find((service) => isRunningJob(view, service))?.spec ?? {};
+  if (Name !== undefined)
+    throw refusal(`job ${Name} is still running. Wait for it, or stop it with "docker service rm ${Name}"`);
+}
+
+/** Returns the node that has the copy, and the one that has the volume now. They differ after a move. */
+export function placesOf(
+  view: ClusterView,
+  { volume, name, node, isRemoved }: SnapshotCopy,
+): Record<'from' | 'to', NodeReference> {
+  if (isRemoved) throw refusal(`the snapshot is incomplete, because its volume ${name} was removed`);
+  const from = usableNode(view, node, `which has the snapshot of volume ${volume}`);
+  const [home = from, other] = dataNodesOf(view, volume);
+  if (other !== undefined)
+    throw refusal(
+      `volume ${volume} is on several nodes. Choose one first: enxame volume use ${volume} --on NODE`,
+    );
+  return { from, to: usableNode(view, home, `which has volume ${volume}`) };
+}
+
+export function restoreStep(
+  view: ClusterView,
+  { snapshot, volumes, notes }: DataUndo,
+  steps: readonly Step[],
+): DataStep | undefined {
+  if (volumes.length === 0) return undefined;
+  // An unchanged service that is not up may still have tasks of the version that failed.
+  const changing = steps.filter(({ kind, name, action }) => {
+    const live = kind === 'service' ? view.serviceByName(name) : undefined;
+    return live !== undefined && (action !== 'keep' || !isUp(view, live));
+  });
+  const mounting = volumes.flatMap(({ name }) => servicesMounting(view, name).map(({ spec }) => spec.Name));
+  const stops = [...new Set([...changing.map(({ name }) => name), ...mounting])].sort();
+  return {
+    action: 'restore',
+    state: 'running',
+    text: 'copying the snapshot',
+    snapshotId: snapshot.id,
+    volumes,
+    stops,
+    announcements: notes,
+  };
+}
+
+/** Returns the changes that make the stack's holds match the deployment. An ended deployment holds nothing. */
+export function planHolds(
+  view: ClusterView,
+  { stack, state, data, steps }: Pick<Deployment, 'stack' | 'state' | 'data' | 'steps'>,
+): Change[] {
+  if (data?.action !== 'restore') return [];
+  const wanted = new Map<string, boolean>();
+  for (const name of state === 'running' && data.isStopping ? data.stops : []) {
+    const step = steps.find((each) => each.kind === 'service' && each.name === name);
+    const isBack = step === undefined || step.action === 'keep' || step.hasWritten === true;
+    const service = view.serviceByName(name);
+    if (service !== undefined) wanted.set(service.id, data.state === 'done' && isBack);
+  }
+  const held = heldServices.where(view, 'stack', stack);
+  return [
+    ...held.flatMap((row) => {
+      const allowsCurrent = wanted.get(row.id);
+      if (allowsCurrent === undefined) return heldServices.delete(row.id, row.version);
+      return allowsCurrent === row.allowsCurrent ? [] : heldServices.patch(row, { allowsCurrent });
+    }),
+    ...[...wanted].flatMap(([id, allowsCurrent]) =>
+      heldServices.rows(view).get(id) ? [] : heldServices.put({ id, stack, allowsCurrent }),
+    ),
+  ];
+}
+
+/** True from the first swap until every service has its old spec. A stop in between would run new code on old data. */
+export function mustFinish({ data, steps }: Readonly<Deployment>): boolean {
+  if (data?.action !== 'restore' || !data.volumes.some(isTouched)) return false;
+  return (
+    steps.some(({ stage, state, action }) => stage !== 'prune' && state === 'queued' && action !== 'keep') ||
+    data.state === 'running'
+  );
+}
+
+/** After a failure between swaps, no task may use the volumes, because they are from different times. */
+export function planHalfRestored(
+  view: ClusterView,
+  { stack, restores, data }: Readonly<Deployment>,
+): Change[] {
+  if (!data?.volumes.some(isTouched)) return [];
+  return data.volumes.map(({ name: id }) => {
+    const [row, command] = [lostVolumes.rows(view).get(id), finishCommand({ stack, restores })];
+    return row === undefined ? lostVolumes.put({ id, command }) : lostVolumes.patch(row, { command });
+  });
+}
+
+export const finishCommand = ({ stack, restores }: Pick<Deployment, 'stack' | 'restores'>): string =>
+  `enxame stack undo ${stack} --to ${restores} --with-data`;

@@ -1,0 +1,92 @@
+/** Advances the open deployments, and deletes the history of removed stacks. */
+import type { Log } from '#libs/log';
+import { errorCodeOf, type ClusterStore, type IdSource } from '#libs/model';
+import { Inject, Injectable } from '@nestjs/common';
+import { clockToken, idSourceToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
+import type { Clock } from '../../timing/clock.js';
+import { LeaderLoop } from '../../timing/leader-loop.js';
+import { deployments, historyOf, isOpen, latestDeployments } from './deployment-table.js';
+import { detachSnapshots, isAbandoned } from './history.js';
+import { planDeployment, type Watches } from './plan-deployment.js';
+
+const restMs = 20;
+/** Also the minimum time that a client has to read the outcome of a removed stack's last deployment. */
+const sweepMs = 60_000;
+
+@Injectable()
+export class DeploymentLoop extends LeaderLoop {
+  /**
+   * Keyed by the ID of each open deployment. A new leader restarts the timers, so it never depends on another machine's
+   * clock.
+   */
+  #watches = new Map<string, Watches>();
+  #sweptAtMs = 0;
+
+  constructor(
+    @Inject(leaderStoreToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(logToken) log: Log,
+  ) {
+    super({
+      store,
+      clock,
+      log,
+      name: 'deployments',
+      failure: 'cannot advance a deployment',
+      everyMs: 500,
+      retryMs: { first: 100, max: 5_000 },
+      runsAfter: ({ table }) => table === deployments.name || !this.isIdle(),
+    });
+  }
+
+  protected override begin(): (() => void)[] {
+    this.#watches = new Map();
+    return [];
+  }
+
+  protected override isIdle(): boolean {
+    return this.#watches.size === 0;
+  }
+
+  protected async run(): Promise<number> {
+    const open = [...deployments.rows(this.store.view()).all()].filter(isOpen);
+    this.#watches = new Map(open.map(({ id }) => [id, this.#watches.get(id) ?? new Map()]));
+    // An error in one stack must not block the others.
+    const errors: unknown[] = [];
+    for (const { id } of open) await this.#advance(id).catch((error: unknown) => errors.push(error));
+    await this.#sweep();
+    if (errors.length > 0) throw errors[0];
+    return restMs;
+  }
+
+  async #advance(id: string): Promise<void> {
+    const view = this.store.view();
+    const deployment = deployments.rows(view).get(id);
+    if (deployment === undefined || !isOpen(deployment)) return;
+    const input = { view, nowMs: this.clock.nowMs(), newId: this.newId };
+    const { changes, watches } = planDeployment(input, deployment, this.#watches.get(id) ?? new Map());
+    try {
+      if (changes.length > 0) await this.store.propose(changes);
+      this.#watches.set(id, watches);
+    } catch (error) {
+      // Another write changed the service first. That change triggers the loop's next run.
+      if (errorCodeOf(error) !== 'version-mismatch') throw error;
+    }
+  }
+
+  async #sweep(): Promise<void> {
+    const [view, nowMs] = [this.store.view(), this.clock.nowMs()];
+    if (Math.abs(nowMs - this.#sweptAtMs) < sweepMs) return;
+    this.#sweptAtMs = nowMs;
+    const changes = latestDeployments(view)
+      .filter(
+        (row) => !isOpen(row) && nowMs - row.updatedAtMs > sweepMs && isAbandoned(view, row.stack, nowMs),
+      )
+      .flatMap(({ stack }) => [
+        ...historyOf(view, stack).map(({ id, version }) => deployments.delete(id, version)),
+        ...detachSnapshots(view, stack),
+      ]);
+    if (changes.length > 0) await this.store.propose(changes);
+  }
+}

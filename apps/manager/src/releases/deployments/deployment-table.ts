@@ -1,0 +1,211 @@
+/** The record of a stack's deployment. The leader executes the deployment, and clients only watch it. */
+import type { Difference } from '#libs/compose/changes';
+import {
+  FeatureTable,
+  type ClusterView,
+  type Draft,
+  type NetworkSpec,
+  type ObjectMeta,
+  type RegistryAuth,
+  type ServiceSpec,
+} from '#libs/model';
+import type { NodeReference } from '#libs/orchestrator';
+import type { Access } from '../../api/routing/index.js';
+
+/** `waiting` means that only a promotion is missing. The last four states are final. */
+export const deploymentStates = [
+  'running',
+  'waiting',
+  'succeeded',
+  'failed',
+  'cancelled',
+  'replaced',
+] as const;
+export type DeploymentState = (typeof deploymentStates)[number];
+
+/** `existing` records a stack that was deployed or changed by other means, so that the next deployment can be undone. */
+export const deploymentKinds = ['deploy', 'undo', 'existing'] as const;
+export const failureActions = ['stop', 'rollback'] as const;
+export const objectKinds = ['service', 'secret', 'config', 'network'] as const;
+/** `recreate`: the mode changes, which an update cannot do. `keep`: the spec stays, but the service must still prove that it runs. */
+export const stepActions = ['create', 'update', 'recreate', 'keep', 'remove'] as const;
+
+/**
+ * `ready`: the service's dependents may start, but it is still monitored. `waiting`: it needs a promotion. `failing`:
+ * it may recover when another service comes up, so it fails only once no other step is in progress. `refused`: the
+ * cluster rejected the change.
+ */
+export const stepStates = [
+  'queued',
+  'running',
+  'ready',
+  'waiting',
+  'failing',
+  'done',
+  'failed',
+  'rolled-back',
+  'refused',
+  'cancelled',
+  'skipped',
+] as const;
+export type StepState = (typeof stepStates)[number];
+
+/** A step starts when all steps of the earlier stages are done. */
+export const stages = ['make-way', 'services', 'prune'] as const;
+
+export interface Dependency {
+  name: string;
+  /** If a required dependency fails, the dependent service is not changed. */
+  isRequired: boolean;
+}
+
+export interface Step {
+  stage: (typeof stages)[number];
+  kind: (typeof objectKinds)[number];
+  name: string;
+  action: (typeof stepActions)[number];
+  state: StepState;
+  text: string;
+  after?: Dependency[];
+  /** The service runs once to completion, as a migration does. */
+  isJob?: true;
+  objectId?: string;
+  /** The fingerprint of the service's spec when the step was planned. */
+  fingerprint?: string;
+  rolloutId?: string;
+  /** The step has changed its object. A `keep` step writes its service only to retry it. */
+  hasWritten?: true;
+  /**
+   * How many other services had come up when this attempt began. If more have come up by the time it fails, the step is
+   * retried.
+   */
+  arrivedBefore?: number;
+  /** The store's index when the step was done. If a task crashes after that, the service is checked again at the end. */
+  doneAtIndex?: number;
+  /**
+   * The service was changed or removed outside this deployment. No automatic undo follows, because it would overwrite
+   * that change.
+   */
+  isOverridden?: true;
+  warnings?: string[];
+}
+
+export const dataActions = ['snapshot', 'restore'] as const;
+
+export interface DataVolume {
+  name: string;
+  /** The result for this volume. */
+  text?: string;
+  /** Stored before the swap, and as a label of the new volume. Without `isRestored`, the swap's outcome is unknown. */
+  swapId?: string;
+  isRestored?: true;
+  replaced?: { name: string; node: NodeReference };
+}
+
+/** The step that takes or restores a snapshot. No other step starts until it is done. */
+export interface DataStep {
+  action: (typeof dataActions)[number];
+  state: Extract<StepState, 'running' | 'done' | 'failed' | 'cancelled'>;
+  text: string;
+  volumes: DataVolume[];
+  snapshotId?: string;
+  /** The services that stop for a restore, from when `isStopping` is set. */
+  stops: string[];
+  isStopping?: true;
+  /** The deployment's notes that announce this step. They are dropped if it does not succeed. */
+  announcements?: string[];
+}
+
+export interface DeployedService {
+  spec: ServiceSpec;
+  after: Dependency[];
+  /** The registry login. The API never returns it. */
+  auth?: RegistryAuth;
+  /** The deployment did not include it, and no version of it had worked. An undo leaves it as it is. */
+  isUnproven?: true;
+}
+
+/** The whole stack after a deployment, including the parts that the deployment does not change. */
+export interface StackContent {
+  services: DeployedService[];
+  networks: { id: string; spec: NetworkSpec }[];
+  /** The store keeps the contents of these secrets and configs, as old versions, for as long as a record lists them. */
+  payloads: { kind: 'secret' | 'config'; id: string; name: string }[];
+}
+
+export interface ServiceChanges {
+  name: string;
+  differences: Difference[];
+  /** In an undo: the fields whose current value was set outside any deployment. */
+  overwrites?: string[];
+}
+
+export interface Deployment extends ObjectMeta {
+  /** `STACK.NUMBER` */
+  id: string;
+  stack: string;
+  number: number;
+  kind: (typeof deploymentKinds)[number];
+  state: DeploymentState;
+  /** Why the deployment did not succeed. */
+  reason?: string;
+  author: string;
+  /** Every step is authorized with the rights that the author had when the deployment was accepted. */
+  caller: Pick<Access, 'token' | 'role' | 'stacks'>;
+  message?: string;
+  commit?: string;
+  requestId?: string;
+  onFailure: (typeof failureActions)[number];
+  /** In an undo: the deployment that it returns to, and the failed one that started it automatically. */
+  restores?: number;
+  causedBy?: number;
+  /** The undo that this deployment's failure started. */
+  undoneBy?: number;
+  cancel?: { by: string; stopsJobs: boolean };
+  notes: string[];
+  content: StackContent;
+  changes: ServiceChanges[];
+  data?: DataStep;
+  steps: Step[];
+}
+
+export function isOpen({ state }: Pick<Deployment, 'state'>): boolean {
+  return state === 'running' || state === 'waiting';
+}
+
+export const deployments = new FeatureTable<Deployment, 'open', 'stack'>({
+  name: 'deployments/deployment',
+  // The store itself refuses a second open deployment of a stack.
+  unique: { open: (row) => (isOpen(row) ? row.stack : undefined) },
+  indexes: { stack: ({ stack }) => stack },
+  events: {
+    type: 'deployment',
+    isHistory: true,
+    attributes: ({ stack, number, kind, state, author }) => ({
+      name: stack,
+      number: String(number),
+      kind,
+      state,
+      author,
+    }),
+  },
+});
+
+/** Oldest first. */
+export function historyOf(view: ClusterView, stack: string): Readonly<Deployment>[] {
+  return deployments.where(view, 'stack', stack).toSorted((a, b) => a.number - b.number);
+}
+
+export function latestDeployments(view: ClusterView): Readonly<Deployment>[] {
+  const latest = new Map<string, Readonly<Deployment>>();
+  for (const row of deployments.rows(view).all())
+    if (row.number > (latest.get(row.stack)?.number ?? 0)) latest.set(row.stack, row);
+  return [...latest.values()];
+}
+
+/** The secrets and configs that an undo may need. */
+export function payloadsOfDeployments(view: ClusterView): string[] {
+  return [...deployments.rows(view).all()].flatMap(({ content }) => content.payloads.map(({ id }) => id));
+}
+
+export type NewDeployment = Draft<Deployment>;

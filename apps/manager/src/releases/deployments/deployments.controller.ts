@@ -1,0 +1,246 @@
+import { EnxameError, invalidArgument, type ClusterStore, type IdSource } from '#libs/model';
+import { keptSnapshots } from '#libs/orchestrator';
+import { Body, Controller, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
+import { proposeInSequence } from '../../api/edge/in-sequence.js';
+import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
+import {
+  authorOf,
+  Caller,
+  Operation,
+  Permission,
+  stacksWithin,
+  type Access,
+} from '../../api/routing/index.js';
+import type { Clock } from '../../timing/clock.js';
+import type { WriteContext } from '../../objects/services/service-changes.js';
+import { mustFinish } from './data-undo.js';
+import { consequenceNotes } from './consequences.js';
+import { deployments, historyOf, isOpen, type Deployment } from './deployment-table.js';
+import {
+  CancelRequestDto,
+  DeploymentDto,
+  DeploymentListDto,
+  DeploymentQueryDto,
+  DeploymentRequestDto,
+  StackListDto,
+  StackUndoPlanDto,
+  StackUndoQueryDto,
+  StackUndoRequestDto,
+  type OriginDto,
+} from './deployments.dto.js';
+import {
+  presentDeployment,
+  presentSnapshot,
+  presentStacks,
+  presentSteps,
+  presentSummary,
+} from './deployments.presenter.js';
+import { noDeployment, requireTurn } from './history.js';
+import { planSubmission, type Submission } from './plan-submission.js';
+import { planUndo } from './plan-undo.js';
+import { snapshotFor } from './snapshot-rules.js';
+
+const servicesMax = 500;
+const textLengthMax = { message: 1_000, client: 100, requestId: 100, commit: 100 };
+
+@Controller('enxame/v1/stacks')
+export class DeploymentsController {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+  ) {}
+
+  @Get()
+  @Permission('viewer', { scoped: true })
+  @Operation({ summary: 'List the stacks with their latest deployments', response: StackListDto })
+  listStacks(@Caller() access: Access): StackListDto {
+    return { items: presentStacks(access, this.store.view()) };
+  }
+
+  @Get(':stack/deployments')
+  @Permission('viewer', { scoped: true })
+  @Operation({ summary: "List a stack's last deployments", response: DeploymentListDto })
+  listDeployments(@Caller() access: Access, @Param('stack') stack: string): DeploymentListDto {
+    requireStack(access, stack);
+    return {
+      items: historyOf(this.store.view(), stack).map((row) =>
+        presentDeployment(access, this.store.view(), row),
+      ),
+    };
+  }
+
+  @Post(':stack/deployments')
+  @HttpCode(201)
+  @Permission('deployer', { scoped: true })
+  @Operation({
+    summary: 'Start a deployment, which the cluster carries out. Fails with 409 while another one is running',
+    response: DeploymentDto,
+  })
+  createDeployment(
+    @Caller() access: Access,
+    @Param('stack') stack: string,
+    @Body() request: DeploymentRequestDto,
+  ): Promise<DeploymentDto> {
+    if (!/^[\w][\w.-]{0,62}$/.test(stack))
+      throw invalidArgument('a stack name has up to 63 letters, digits, dots, dashes and underscores');
+    if (request.services.length > servicesMax)
+      throw invalidArgument(`"services" can have at most ${servicesMax} entries`);
+    return this.#submit(access, stack, request, (context) => planSubmission(context, stack, request));
+  }
+
+  @Get(':stack/deployments/:number')
+  @Permission('viewer', { scoped: true })
+  @Operation({
+    summary: 'Get a deployment by its number, or "latest", and optionally wait for its outcome',
+    response: DeploymentDto,
+  })
+  async getDeployment(
+    @Caller() access: Access,
+    @Param('stack') stack: string,
+    @Param('number') reference: string,
+    @Query() { wait = 0, version }: DeploymentQueryDto,
+  ): Promise<DeploymentDto> {
+    const { id, number } = this.#find(access, stack, reference);
+    await this.#until(wait * 1_000, () => {
+      const row = deployments.rows(this.store.view()).get(id);
+      if (row === undefined || !isOpen(row)) return true;
+      return version === undefined ? row.state !== 'running' : row.version > version;
+    });
+    return presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));
+  }
+
+  @Post(':stack/deployments/:number/cancel')
+  @HttpCode(200)
+  @Permission('deployer', { scoped: true })
+  @Operation({
+    summary: 'Cancel a deployment. Updates in progress are rolled back, and finished ones stay',
+    response: DeploymentDto,
+  })
+  async cancelDeployment(
+    @Caller() access: Access,
+    @Param('stack') stack: string,
+    @Param('number') reference: string,
+    @Body() { stopJobs = false }: CancelRequestDto,
+  ): Promise<DeploymentDto> {
+    const number = String(this.#find(access, stack, reference).number);
+    await proposeInSequence(this.store, () => {
+      const row = this.#find(access, stack, number);
+      if (!isOpen(row))
+        throw new EnxameError(
+          'failed-precondition',
+          `deployment ${number} of ${stack} has already ended (${row.state})`,
+        );
+      if (mustFinish(row))
+        throw new EnxameError(
+          'failed-precondition',
+          `deployment ${number} of ${stack} has begun to replace data, and cannot be cancelled until the services are back at the matching version`,
+        );
+      const cancel = { by: authorOf(access), stopsJobs: stopJobs || row.cancel?.stopsJobs === true };
+      return [deployments.patch(row, { state: 'running', cancel })];
+    });
+    return presentDeployment(access, this.store.view(), this.#find(access, stack, number));
+  }
+
+  @Get(':stack/undo')
+  @Permission('deployer', { scoped: true })
+  @Operation({ summary: 'Show what an undo would change', response: StackUndoPlanDto })
+  planStackUndo(
+    @Caller() access: Access,
+    @Param('stack') stack: string,
+    @Query() { to, withData }: StackUndoQueryDto,
+  ): StackUndoPlanDto {
+    requireStack(access, stack);
+    const context = this.#context(access);
+    const { view } = context;
+    const { record, target, hasChanges } = planUndo(context, stack, { to, withData });
+    return {
+      target: presentSummary(target),
+      basedOn: record.number - 1,
+      hasChanges,
+      snapshot: presentSnapshot(
+        snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), target.number),
+      ),
+      stops: record.data?.stops ?? [],
+      notes: [...consequenceNotes(view, record), ...record.notes],
+      steps: presentSteps(access, record),
+    };
+  }
+
+  @Post(':stack/undo')
+  @HttpCode(201)
+  @Permission('deployer', { scoped: true })
+  @Operation({
+    summary: 'Start a deployment that returns the stack to an earlier one. Jobs do not run again',
+    response: DeploymentDto,
+  })
+  undoStack(
+    @Caller() access: Access,
+    @Param('stack') stack: string,
+    @Body() request: StackUndoRequestDto,
+  ): Promise<DeploymentDto> {
+    return this.#submit(access, stack, request, (context) => planUndo(context, stack, request));
+  }
+
+  async #submit(
+    access: Access,
+    stack: string,
+    request: OriginDto & { commit?: string },
+    plan: (context: WriteContext) => Submission,
+  ): Promise<DeploymentDto> {
+    requireStack(access, stack);
+    for (const [name, max] of Object.entries(textLengthMax))
+      if ((request[name as keyof typeof textLengthMax] ?? '').length > max)
+        throw invalidArgument(`"${name}" can have at most ${max} characters`);
+    const { requestId } = request;
+    let number = historyOf(this.store.view(), stack).find(
+      (row) => requestId && row.requestId === requestId,
+    )?.number;
+    if (number === undefined)
+      await proposeInSequence(this.store, () => {
+        const { record, changes } = plan(this.#context(access));
+        number = record.number;
+        return changes;
+      }).catch((error: unknown) => {
+        // If two requests raced, tell the loser whose deployment is running.
+        if (number !== undefined) requireTurn(this.store.view(), stack, request);
+        throw error;
+      });
+    return presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));
+  }
+
+  #find(access: Access, stack: string, reference: string): Readonly<Deployment> {
+    requireStack(access, stack);
+    const history = historyOf(this.store.view(), stack);
+    if (history.length === 0) throw noDeployment(stack);
+    const row = history.findLast(({ number }) => reference === 'latest' || reference === String(number));
+    if (row === undefined)
+      throw new EnxameError('not-found', `stack ${stack} has no deployment ${reference} in its history`);
+    access.audit.object = `deployment ${row.number} of stack ${stack}`;
+    return row;
+  }
+
+  #until(waitMs: number, isOver: () => boolean): Promise<void> {
+    return new Promise((resolve) => {
+      if (waitMs === 0 || isOver()) return resolve();
+      const end = (): void => {
+        clearTimeout(timer);
+        unwatch();
+        resolve();
+      };
+      const timer = setTimeout(end, waitMs).unref();
+      const unwatch = this.store.watch((event) => {
+        if (deployments.changesIn(event).length > 0 && isOver()) end();
+      });
+    });
+  }
+
+  #context(access: Access): WriteContext {
+    return { view: this.store.view(), access, nowMs: this.clock.nowMs(), newId: this.newId };
+  }
+}
+
+function requireStack(access: Access, stack: string): void {
+  access.audit.object ??= `stack ${stack}`;
+  stacksWithin(access, [stack]);
+}

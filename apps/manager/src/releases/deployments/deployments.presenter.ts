@@ -1,0 +1,122 @@
+/** Deployments as the API shows them: without specs and registry logins. */
+import { isCommandRun, stackLabel, type ClusterView } from '#libs/model';
+import { keptSnapshots, type StackSnapshot } from '#libs/orchestrator';
+import { seesValues, type Access } from '../../api/routing/index.js';
+import {
+  isOpen,
+  latestDeployments,
+  type DataStep,
+  type Deployment,
+  type NewDeployment,
+} from './deployment-table.js';
+import type {
+  DeploymentDto,
+  DeploymentStepDto,
+  DeploymentSummaryDto,
+  StackDto,
+  StackSnapshotDto,
+} from './deployments.dto.js';
+
+export function presentSummary(row: Readonly<Deployment>): DeploymentSummaryDto {
+  const { stack, number, kind, state, reason, author, message, commit, restores, causedBy, undoneBy } = row;
+  return {
+    stack,
+    number,
+    kind,
+    state,
+    reason,
+    author,
+    message,
+    commit,
+    restores,
+    causedBy,
+    undoneBy,
+    startedAt: new Date(row.createdAtMs).toISOString(),
+    endedAt: isOpen(row) ? undefined : new Date(row.updatedAtMs).toISOString(),
+  };
+}
+
+export function presentDeployment(
+  access: Access,
+  view: ClusterView,
+  row: Readonly<Deployment>,
+): DeploymentDto {
+  const { version, onFailure, cancel, notes } = row;
+  const steps = presentSteps(access, row);
+  const snapshot = presentSnapshot(
+    keptSnapshots(view, row.stack).find(({ takenBy }) => takenBy === row.number),
+  );
+  return { ...presentSummary(row), version, onFailure, cancelledBy: cancel?.by, notes, steps, snapshot };
+}
+
+export function presentSnapshot(row: Readonly<StackSnapshot> | undefined): StackSnapshotDto | undefined {
+  return (
+    row && {
+      takenAt: new Date(row.takenAtMs).toISOString(),
+      dataOf: row.dataOf,
+      copies: row.copies
+        .filter(({ isRemoved }) => !isRemoved)
+        .map(({ volume, name, node, sizeBytes }) => ({ volume, name, node: node.hostname, sizeBytes })),
+    }
+  );
+}
+
+/** The data step appears as one step for each volume. */
+function presentData({ action, state, text, volumes }: DataStep): DeploymentStepDto[] {
+  return volumes.map(({ name, text: result }) => ({
+    kind: 'volume',
+    name,
+    action,
+    state: result === undefined ? state : 'done',
+    text: result ?? text,
+    isJob: false,
+    warnings: [],
+    changes: [],
+  }));
+}
+
+export function presentSteps(
+  access: Access,
+  { steps, changes, data }: Pick<NewDeployment, 'steps' | 'changes' | 'data'>,
+): DeploymentStepDto[] {
+  const shown = steps.map(({ kind, name, action, state, text, isJob = false, rolloutId, warnings = [] }) => {
+    const { differences = [], overwrites = [] } =
+      changes.find((each) => kind === 'service' && each.name === name) ?? {};
+    return {
+      kind,
+      name,
+      action,
+      state,
+      text,
+      isJob,
+      rollout: rolloutId,
+      // A warning may quote a label's value.
+      warnings: seesValues(access) ? warnings : [],
+      changes: differences.map(({ field, change, before, after }) => ({
+        field,
+        change,
+        ...((seesValues(access) || field === 'image' || field === 'replicas') && { before, after }),
+        ...(overwrites.includes(field) && { overwrites: true }),
+      })),
+    };
+  });
+  return [...(data ? presentData(data) : []), ...shown];
+}
+
+export function presentStacks(access: Access, view: ClusterView): StackDto[] {
+  const stacks = new Map<string, StackDto>(
+    latestDeployments(view).map((row) => [
+      row.stack,
+      { name: row.stack, services: 0, deployment: presentSummary(row) },
+    ]),
+  );
+  for (const { spec } of view.services.all()) {
+    const name = spec.Labels?.[stackLabel];
+    if (name === undefined || isCommandRun(spec)) continue;
+    const stack = stacks.get(name) ?? { name, services: 0 };
+    stacks.set(name, { ...stack, services: stack.services + 1 });
+  }
+  return [...stacks.values()]
+    .filter(({ name }) => access.stacks?.includes(name) ?? true)
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}

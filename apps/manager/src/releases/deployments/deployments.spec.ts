@@ -1,0 +1,109 @@
+import { supportedFeatures, type Node } from '#libs/model';
+import { expect } from 'chai';
+import { managerId } from '../../api/testing/test-api.js';
+import { TokenApi } from '../../access/tokens/testing/token-api.js';
+import type { DeploymentDto } from './deployments.dto.js';
+
+describe('the deployments API', () => {
+  let api: TokenApi;
+  let shop: string;
+  const path = '/enxame/v1/stacks/shop/deployments';
+  /** No task is wanted, so the leader's other loops are not needed. */
+  const web = (container: object = {}, Name = 'shop_web') => ({
+    spec: {
+      Name,
+      Mode: { Replicated: { Replicas: 0 } },
+      TaskTemplate: { ContainerSpec: { Image: 'web:1', ...container } },
+    },
+  });
+  const call = async (token: string, line: string, body?: object) => {
+    const { status, text } = await api.call(token, line, body);
+    return { status, text, ...(JSON.parse(text) as DeploymentDto) };
+  };
+  const reportFeatures = (features: readonly string[]) => {
+    const { description } = api.local.store.view().nodes.get(managerId) as Node;
+    const fields = { description: { ...description, features: [...features] } };
+    return api.local.store.propose([{ op: 'patch', table: 'nodes', id: managerId, fields }]);
+  };
+
+  beforeEach(async () => {
+    api = await new TokenApi().start();
+    await reportFeatures(supportedFeatures);
+    shop = await api.token('deployer', { name: 'ci', stacks: ['shop'] });
+  });
+  afterEach(() => api.close());
+
+  it('runs one deployment of a stack at a time, and answers a repeated request with the same one', async () => {
+    const request = { services: [web()], requestId: 'a', client: 'anna@laptop', commit: 'abc' };
+    expect(await call(shop, `POST ${path}`, request)).to.include({
+      status: 201,
+      number: 1,
+      author: 'token ci (anna@laptop)',
+      commit: 'abc',
+    });
+    expect(await call(shop, `POST ${path}`, request)).to.include({ status: 201, number: 1 });
+    const second = await call(shop, `POST ${path}`, { services: [web()] });
+    expect([second.status, second.message]).to.deep.equal([
+      409,
+      'deployment 1 of shop by token ci (anna@laptop) is still running. Wait for it, or run "enxame stack cancel shop"',
+    ]);
+    await call(shop, `POST ${path}/latest/cancel`);
+    expect(await call(shop, `GET ${path}/1?wait=10`)).to.include({ state: 'cancelled' });
+    expect((await call(shop, `POST ${path}`, { services: [web()], basedOn: 0 })).status).to.equal(409);
+    expect((await call(shop, `POST ${path}/1/cancel`)).message).to.include('has already ended');
+  });
+
+  it("keeps a limited token to its stack and to its role's settings, and stores nothing of a refused request", async () => {
+    const blog = await api.token('deployer', { stacks: ['blog'] });
+    const secrets = [{ Name: 'shop_key', Data: 'YQ==' }];
+    const statuses = [
+      await call(shop, `POST ${path}`, { services: [web({ CapabilityAdd: ['CAP_SYS_ADMIN'] })], secrets }),
+      await call(shop, `POST ${path}`, { services: [web({}, 'blog_web')] }),
+      await call(shop, `POST ${path}`, { services: [web()], secrets: [{ Name: 'blog_key', Data: 'YQ==' }] }),
+      await call(await api.token('operator'), `POST ${path}`, { services: [web()] }),
+      await call(blog, `POST ${path}`, { services: [web()] }),
+    ].map(({ status }) => status);
+    expect(statuses).to.deep.equal([403, 403, 403, 403, 403]);
+    expect(api.local.store.view().secrets.size).to.equal(0);
+
+    await call(shop, `POST ${path}`, { services: [web()] });
+    for (const line of [
+      `GET ${path}`,
+      `GET ${path}/1`,
+      `POST ${path}/1/cancel`,
+      'GET /enxame/v1/stacks/shop/undo',
+      'POST /enxame/v1/stacks/shop/undo',
+    ])
+      expect((await call(blog, line)).status, line).to.equal(403);
+    expect((await call(blog, 'GET /enxame/v1/stacks')).text).to.not.include('shop');
+    const audit = await call(await api.token('admin'), 'GET /enxame/v1/audit');
+    expect(audit.text).to.include('"object":"deployment 1 of stack shop"');
+  });
+
+  it('shows no values of variables, secrets or logins', async () => {
+    await api.local.call('POST', '/services/create', {
+      ...web().spec,
+      Labels: { 'com.docker.stack.namespace': 'shop' },
+    });
+    const registryAuth = btoa('{"username":"a","password":"hunter2"}');
+    const services = [{ ...web({ Env: ['KEY=hunter2'], Args: ['--verbose'] }), registryAuth }];
+    const { text } = await call(shop, `POST ${path}`, {
+      services,
+      secrets: [{ Name: 'shop_key', Data: btoa('hunter2') }],
+    });
+    expect(text)
+      .to.include('env KEY')
+      .and.include('--verbose')
+      .and.not.match(/hunter2|aHVudGVy/);
+    expect((await call(await api.token('viewer'), `GET ${path}`)).text)
+      .to.include('env KEY')
+      .and.not.match(/hunter2|verbose/);
+  });
+
+  it('names the managers to upgrade', async () => {
+    await reportFeatures(supportedFeatures.filter((name) => name !== 'deployments'));
+    expect((await call(shop, `POST ${path}`, { services: [web()] })).message).to.equal(
+      'deployments need Enxame 0.7.0 or newer on every manager. Upgrade node-1 with "enxame upgrade"',
+    );
+  });
+});

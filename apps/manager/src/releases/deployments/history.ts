@@ -1,0 +1,186 @@
+/** Adds a deployment to a stack's history, and chooses the target of an undo. Pure. */
+import { EnxameError, features, managersWithout, type Change, type ClusterView } from '#libs/model';
+import { keptSnapshots, stackSnapshots } from '#libs/orchestrator';
+import { authorOf } from '../../api/routing/index.js';
+import {
+  deployments,
+  historyOf,
+  isOpen,
+  type Deployment,
+  type NewDeployment,
+  type Step,
+} from './deployment-table.js';
+import { isUp } from './judge-service.js';
+import { isRemoved, isSameContent, isSameSpec, runsOnce } from './stack-content.js';
+import type { Transaction } from './transaction.js';
+
+const recordsMax = 10;
+/** How long a stack that a deployment has left empty keeps its history. */
+const emptiedMsMax = 7 * 24 * 3_600_000;
+
+type History = readonly Readonly<Deployment>[];
+
+export interface Origin {
+  /** The client's self-reported identity, such as `anna@laptop`. */
+  client?: string;
+  requestId?: string;
+  /** The number of the latest deployment when the client made its plan. */
+  basedOn?: number;
+}
+
+/** Throws `conflict` unless a new deployment may start. */
+export function requireTurn(view: ClusterView, stack: string, { basedOn }: Origin): void {
+  const older = managersWithout(view, 'deployments').map(({ description }) => description.hostname);
+  if (older.length > 0)
+    throw new EnxameError(
+      'failed-precondition',
+      `deployments need Enxame ${features.deployments} or newer on every manager. Upgrade ${older.join(', ')} with "enxame upgrade"`,
+    );
+  const latest = historyOf(view, stack).at(-1);
+  if (latest?.state === 'running')
+    throw new EnxameError(
+      'conflict',
+      `deployment ${latest.number} of ${stack} by ${latest.author} is still running. Wait for it, or run "enxame stack cancel ${stack}"`,
+    );
+  if (latest !== undefined && basedOn !== undefined && basedOn !== latest.number)
+    throw new EnxameError(
+      'conflict',
+      `deployment ${latest.number} of ${stack} by ${latest.author} started after the plan was made`,
+    );
+}
+
+type Fields = Omit<NewDeployment, 'id' | 'number' | 'author' | 'caller' | 'requestId'> & { author?: string };
+
+/** Also replaces a deployment that waits for promotion, and deletes the oldest records. `before` is the state before the transaction. */
+export function addRecord(
+  transaction: Transaction,
+  before: ClusterView,
+  fields: Fields,
+  { client, requestId }: Origin = {},
+): NewDeployment {
+  const { view, access } = transaction.context;
+  const { stack } = fields;
+  const history = historyOf(view, stack);
+  const latest = history.at(-1);
+  const number = (latest?.number ?? 0) + 1;
+  const record: NewDeployment = {
+    id: `${stack}.${number}`,
+    number,
+    author: authorOf(access) + (client ? ` (${client})` : ''),
+    caller: { token: access.token, role: access.role, stacks: access.stacks },
+    requestId,
+    ...fields,
+  };
+  // A stack that was removed and is deployed again must not be undone to its earlier life.
+  const isAfresh = fields.kind === 'deploy' && isAbandoned(before, stack, transaction.context.nowMs);
+  const kept = new Set(isAfresh ? [] : worthKeeping(view, history, record));
+  transaction.add([
+    ...history.flatMap((row) => {
+      if (!kept.has(row)) return deployments.delete(row.id, row.version);
+      const reason = `deployment ${number} started before the promotion`;
+      return isOpen(row)
+        ? deployments.patch(row, { state: 'replaced', reason, steps: row.steps.map(closed) })
+        : [];
+    }),
+    ...(isAfresh ? detachSnapshots(view, stack) : []),
+    deployments.put(record),
+  ]);
+  return record;
+}
+
+/**
+ * Unlinks a stack's snapshots from its history, whose numbers may be used again. They stay, like the stack's volumes,
+ * until newer ones push them out.
+ */
+export function detachSnapshots(view: ClusterView, stack: string): Change[] {
+  return keptSnapshots(view, stack).map((row) =>
+    stackSnapshots.patch(row, { takenBy: undefined, dataOf: undefined }),
+  );
+}
+
+/** True if the stack was removed on purpose. A deployment that removes a service and then fails can empty it too, and needs its undo. */
+export function isAbandoned(view: ClusterView, stack: string, nowMs: number): boolean {
+  if (!isRemoved(view, stack)) return false;
+  const history = historyOf(view, stack);
+  const lastSuccess = history.findLastIndex(({ state }) => state === 'succeeded');
+  const hasRemoved = ({ action, hasWritten }: Step): boolean =>
+    hasWritten === true && (action === 'remove' || action === 'recreate');
+  const isEmptied = history
+    .slice(lastSuccess + 1)
+    .some(({ steps, updatedAtMs }) => nowMs - updatedAtMs < emptiedMsMax && steps.some(hasRemoved));
+  return lastSuccess < 0 || !isEmptied;
+}
+
+/** The step as an ended deployment shows it. */
+export function closed(step: Step): Step {
+  return step.state === 'queued' ? { ...step, state: 'skipped' } : step;
+}
+
+/**
+ * Returns the records to keep: the newest ones, and those that an undo needs, however many failed or unchanged
+ * deployments follow them.
+ */
+function worthKeeping(view: ClusterView, history: History, next: NewDeployment): Readonly<Deployment>[] {
+  const needed = [
+    history.findLast(({ state }) => state === 'succeeded'),
+    lastOtherSuccess(view, history, next),
+    history.find(({ number }) => number === next.restores),
+    ...keptSnapshots(view, next.stack).flatMap(({ dataOf, takenBy }) =>
+      history.filter(({ number }) => number === dataOf || number === takenBy),
+    ),
+  ];
+  return history.filter((row, index) => index > history.length - recordsMax || needed.includes(row));
+}
+
+export function lastOtherSuccess(
+  view: ClusterView,
+  history: History,
+  { content }: Pick<Deployment, 'content'>,
+): Readonly<Deployment> | undefined {
+  return history.findLast((row) => row.state === 'succeeded' && !isSameContent(view, row.content, content));
+}
+
+/**
+ * Returns the deployment that an undo restores. After an undo, the default is that undo's target, so repeating the
+ * command never goes further back.
+ */
+export function undoTarget(view: ClusterView, stack: string, to?: number): Readonly<Deployment> {
+  const history = historyOf(view, stack);
+  const latest = history.at(-1);
+  if (latest === undefined) throw noDeployment(stack);
+  const number =
+    to ??
+    latest.restores ??
+    (isBrokenSince(view, latest) ? latest : lastOtherSuccess(view, history, latest))?.number;
+  const target = history.find((row) => row.number === number);
+  if (target?.state === 'succeeded') return target;
+  const hint = `See "enxame stack history ${stack}"`;
+  if (number === undefined)
+    throw new EnxameError(
+      'failed-precondition',
+      `stack ${stack} has no earlier version that succeeded. ${hint}`,
+    );
+  throw target === undefined
+    ? new EnxameError('not-found', `stack ${stack} has no deployment ${number} in its history. ${hint}`)
+    : new EnxameError('failed-precondition', `deployment ${number} of ${stack} did not succeed. ${hint}`);
+}
+
+/** True if the deployment succeeded, and a later change by other means has left one of its services down. */
+function isBrokenSince(view: ClusterView, { state, content }: Readonly<Deployment>): boolean {
+  return (
+    state === 'succeeded' &&
+    content.services.some(({ spec }) => {
+      const live = view.serviceByName(spec.Name);
+      return (
+        live !== undefined && !runsOnce(view, spec) && !isUp(view, live) && !isSameSpec(view, live.spec, spec)
+      );
+    })
+  );
+}
+
+export function noDeployment(stack: string): EnxameError {
+  return new EnxameError(
+    'not-found',
+    `stack ${stack} has no deployments. "enxame stack ls" lists the stacks`,
+  );
+}

@@ -1,0 +1,251 @@
+/**
+ * Determines the state of a service's step. The rollout decides the outcome, and the tasks only supply the progress
+ * text. Pure.
+ */
+import {
+  isTerminal,
+  isWanted,
+  serviceLabels,
+  wantedReplicas,
+  type ClusterView,
+  type Rollout,
+  type Service,
+  type Task,
+} from '#libs/model';
+import {
+  findRollout,
+  holdOn,
+  isHalted,
+  isScheduled,
+  latestRollout,
+  nodesMeantFor,
+  rolloutWaitOf,
+  stableVersion,
+  TemplateComparison,
+} from '#libs/orchestrator';
+import { takesRequests } from '../../traffic/gateway/takes-requests.js';
+import type { Step } from './deployment-table.js';
+import { runsOnce } from './stack-content.js';
+
+export interface Verdict extends Pick<Step, 'state' | 'text' | 'isOverridden'> {
+  /**
+   * A task is waiting for a node, a volume or a dependency. A rollout would wait forever, so the deployment sets a time
+   * limit.
+   */
+  isBlocked?: boolean;
+}
+
+export function judgeService(view: ClusterView, step: Step): Verdict {
+  const service = view.services.get(step.objectId ?? '');
+  if (service === undefined) return { state: 'failed', text: 'removed by somebody else', isOverridden: true };
+  const rollout = findRollout(view, step.rolloutId ?? '');
+  // No node takes the changed service. A mistyped constraint has stopped all its tasks, so the stack is not up.
+  if (rollout?.code === 'no-node' && step.hasWritten && !isScheduled(view, service))
+    return rollout.to.revisionId === service.revisionId
+      ? { state: 'failing', text: causeOf(rollout) }
+      : { state: 'failed', text: 'changed by somebody else', isOverridden: true };
+  if ((rollout?.state === 'succeeded' || rollout?.state === 'untried') && hasStoppedServing(view, service))
+    return {
+      state: 'failed',
+      text: `it exited with code 0, and its restart policy leaves it down. Set restart: always, or run "docker service update --force ${service.spec.Name}"`,
+    };
+  switch (rollout?.state) {
+    case 'running': {
+      const withoutNode = judgeWithoutNode(view, service);
+      if (withoutNode !== undefined) return withoutNode;
+      // There is no progress to show, and the leader has yet to look at the rollout.
+      const isAtRest =
+        isScheduled(view, service) || (!step.hasWritten && liveTasks(view, service).length === 0);
+      return isAtRest ? { state: 'running', text: 'checking' } : progressOf(view, service, rollout);
+    }
+    case 'succeeded':
+      return {
+        state: 'done',
+        text: step.isJob ? 'completed' : countOf(view, service).text + leftBehind(view, service),
+      };
+    case 'untried':
+      return { state: 'done', text: isScheduled(view, service) ? 'scheduled' : `untried: ${rollout.reason}` };
+    case 'failed': {
+      const hasEnded =
+        step.isJob && rollout.to.revisionId === service.revisionId && !mayRunAgain(view, service);
+      if (hasEnded && hasCompletedTask(view, service) && !needsAnotherTry(view, service))
+        return { state: 'done', text: 'completed after failed tries' };
+      const mayRecover = step.isJob
+        ? mayRunAgain(view, service)
+        : !isPaused(service) && liveTasks(view, service).length > 0;
+      return { state: mayRecover ? 'failing' : 'failed', text: causeOf(rollout) };
+    }
+    case 'rolled-back': {
+      const back = latestRollout(view, service);
+      const cause = causeOf(rollout);
+      if (back.undoes !== rollout.id || back.state === 'succeeded' || back.state === 'untried')
+        return { state: 'rolled-back', text: `rolled back: ${cause}` };
+      if (back.state !== 'running')
+        return { state: 'failed', text: `${cause}; the rollback failed too: ${causeOf(back)}` };
+      return {
+        state: 'running',
+        text: `rolling back: ${cause}`,
+        isBlocked: Boolean(blockageOf(view, service)),
+      };
+    }
+    case 'superseded':
+    case undefined:
+      return { state: 'failed', text: 'changed by somebody else', isOverridden: true };
+  }
+}
+
+function hasStoppedServing(view: ClusterView, service: Readonly<Service>): boolean {
+  const isDown = wantedReplicas(service) !== 0 && !view.tasksOfService(service.id).some(isWanted);
+  return isDown && hasCompletedTask(view, service) && takesRequests(view, service);
+}
+
+/** A global service or job whose nodes take no tasks now. Its rollout waits for them without a limit. */
+function judgeWithoutNode(view: ClusterView, service: Readonly<Service>): Verdict | undefined {
+  const { Mode: mode } = service.spec;
+  if (!(mode?.Global ?? mode?.GlobalJob) || isScheduled(view, service)) return undefined;
+  if (liveTasks(view, service).length > 0) return undefined;
+  const nodes = nodesMeantFor(view, service);
+  if (nodes.some(({ status, spec }) => status.state === 'ready' && spec.Availability === 'active'))
+    return undefined;
+  return nodes.length === 0
+    ? { state: 'running', text: 'checking' }
+    : { state: 'running', text: 'all its nodes are down, paused or drained', isBlocked: true };
+}
+
+function causeOf({ reason = 'it failed', failedTask }: Rollout): string {
+  const error = failedTask?.error;
+  if (error === undefined || reason.includes(error)) return reason;
+  // Swarm's wording has only the task's ID.
+  return `${reason.replace(/^failure or early termination of task \S+$/, 'a task failed')}: ${error}`;
+}
+
+function progressOf(view: ClusterView, service: Readonly<Service>, rollout: Rollout): Verdict {
+  const { spec, updateStatus } = service;
+  if (rolloutWaitOf(view, service)?.awaits === 'promotion')
+    return { state: 'waiting', text: `waiting for "enxame rollout promote ${spec.Name}"` };
+  // With these labels, the rollout has its own progress messages and time limits.
+  const { strategy, deadlineMs } = serviceLabels.rollout;
+  if (updateStatus?.state === 'updating' && (strategy.isSetOn(spec) || deadlineMs.isSetOn(spec)))
+    return { state: 'running', text: updateStatus.message };
+  const blockage = blockageOf(view, service);
+  if (blockage !== undefined) return { state: 'running', text: blockage, isBlocked: true };
+  const { running, wanted, isComplete, text } = countOf(view, service);
+  if (runsOnce(view, spec)) return { state: 'running', text: running > 0 ? 'running' : 'starting' };
+  // An updated service's dependents wait until its rollout succeeds, because it may still be rolled back.
+  if (rollout.kind === 'update' || (rollout.kind === 'retry' && stableVersion(view, service) !== undefined))
+    return { state: 'running', text: `updating: ${running}/${wanted} tasks` };
+  return { state: isComplete && running > 0 ? 'ready' : 'running', text };
+}
+
+function countOf(view: ClusterView, service: Readonly<Service>) {
+  const templates = new TemplateComparison(view);
+  const live = liveTasks(view, service);
+  const running = live.filter(
+    ({ status, revisionId }) =>
+      status.state === 'running' && templates.sameButForConstraints(revisionId, service.revisionId),
+  ).length;
+  const wanted = wantedReplicas(service) ?? new Set(live.map(({ nodeId }) => nodeId)).size;
+  const hasExited = running < wanted && live.length === running && hasCompletedTask(view, service);
+  return {
+    running,
+    wanted,
+    isComplete: running >= wanted && running === live.length,
+    text: `${running}/${wanted} running${hasExited ? `, ${wanted - running} exited with code 0` : ''}`,
+  };
+}
+
+/**
+ * Names the nodes that still run a global service's old version. A task is not replaced on a node that accepts no new
+ * tasks, such as a paused one.
+ */
+function leftBehind(view: ClusterView, service: Readonly<Service>): string {
+  const templates = new TemplateComparison(view);
+  const nodes = (service.spec.Mode?.Global ? liveTasks(view, service) : [])
+    .filter(({ revisionId }) => !templates.sameButForConstraints(revisionId, service.revisionId))
+    .flatMap(({ nodeId = '' }) => view.nodes.get(nodeId)?.description.hostname ?? []);
+  return nodes.length === 0
+    ? ''
+    : `; the old version stays on ${nodes.join(', ')}, where no new task can start`;
+}
+
+function blockageOf(view: ClusterView, service: Readonly<Service>): string | undefined {
+  return liveTasks(view, service)
+    .filter((task) => task.status.state !== 'running' && holdOn(view, task) === undefined)
+    .map(({ status, waitsFor }) => status.error || waitsFor)
+    .find(Boolean);
+}
+
+function liveTasks(view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] {
+  return view.tasksOfService(id).filter((task) => isWanted(task) && !isTerminal(task.status.state));
+}
+
+function isPaused({ updateStatus }: Readonly<Service>): boolean {
+  return updateStatus?.state.endsWith('paused') === true;
+}
+
+export function hasCompletedTask(view: ClusterView, { id, revisionId }: Readonly<Service>): boolean {
+  return view
+    .tasksOfService(id)
+    .some((task) => task.revisionId === revisionId && task.status.state === 'complete');
+}
+
+/** True while stopping or updating the service could interrupt a migration. */
+export function isRunningJob(view: ClusterView, service: Readonly<Service> | undefined): boolean {
+  if (service === undefined || !runsOnce(view, service.spec)) return false;
+  return liveTasks(view, service).some(({ status }) =>
+    ['ready', 'starting', 'running'].includes(status.state),
+  );
+}
+
+/** True while a job has a task that runs, or that its restart policy may still replace. */
+export function mayRunAgain(view: ClusterView, { id }: Readonly<Service>): boolean {
+  return view.tasksOfService(id).some((task) => isWanted(task) && task.status.state !== 'complete');
+}
+
+/** True if a task of the service's version has crashed after the store had the given index. */
+export function hasCrashedSince(
+  view: ClusterView,
+  { id, revisionId }: Readonly<Service>,
+  index: number,
+): boolean {
+  return view
+    .tasksOfService(id)
+    .some(
+      (task) =>
+        task.revisionId === revisionId &&
+        task.version > index &&
+        (task.status.state === 'failed' || task.status.state === 'rejected'),
+    );
+}
+
+/** True if no task of the current spec has started a container. */
+export function hasNeverStarted(view: ClusterView, { id, revisionId }: Readonly<Service>): boolean {
+  return view
+    .tasksOfService(id)
+    .every(
+      (task) =>
+        task.revisionId !== revisionId ||
+        !['starting', 'running', 'complete', 'failed', 'shutdown'].includes(task.status.state),
+    );
+}
+
+/** A paused update or a failed job is retried only if its spec is written again. */
+export function needsAnotherTry(view: ClusterView, service: Readonly<Service>): boolean {
+  if (!runsOnce(view, service.spec)) return isPaused(service);
+  const run = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
+  const slotOf = ({ slot, nodeId }: Readonly<Task>) => (service.spec.Mode?.GlobalJob ? nodeId : slot);
+  const completed = new Set(run.filter(({ status }) => status.state === 'complete').map(slotOf));
+  const isCutShort = isHalted(service) && latestRollout(view, service).state === 'failed';
+  if (isCutShort && completed.size < (service.spec.Mode?.ReplicatedJob?.TotalCompletions ?? 1)) return true;
+  return (
+    liveTasks(view, service).length === 0 &&
+    run.some((task) => ['failed', 'rejected'].includes(task.status.state) && !completed.has(slotOf(task)))
+  );
+}
+
+/** True if the service's latest rollout succeeded and all its tasks are running, or if it has nothing to run. */
+export function isUp(view: ClusterView, service: Readonly<Service>): boolean {
+  const { state } = latestRollout(view, service);
+  if (state !== 'succeeded') return state === 'untried';
+  return liveTasks(view, service).every(({ status }) => status.state === 'running');
+}

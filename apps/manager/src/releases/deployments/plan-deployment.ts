@@ -1,0 +1,291 @@
+/**
+ * Plans the leader's next action in a deployment. Each write shares a transaction with the record of its step, so a new
+ * leader neither repeats nor skips a write. Pure.
+ */
+import { isEnxameError, isJob, type Change, type ClusterView, type IdSource } from '#libs/model';
+import { findPortConflict } from '#libs/network';
+import { isScheduled } from '#libs/orchestrator';
+import { isDeepStrictEqual } from 'node:util';
+import { rootAccess } from '../../api/routing/index.js';
+import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
+import { planHolds } from './data-undo.js';
+import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
+import { closed } from './history.js';
+import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
+import { planUndo } from './plan-undo.js';
+import { plainly } from './service-steps.js';
+import { checkAfterCrash, checkAgain, haltJob, startStep, stopAwaitedJob, withdraw } from './step-writes.js';
+import { Transaction } from './transaction.js';
+
+/** The time since which each blocked step has been blocked. Kept only in the current leader's memory. */
+export type Watches = ReadonlyMap<string, number>;
+
+export interface DeploymentInput {
+  view: ClusterView;
+  nowMs: number;
+  newId: IdSource;
+}
+
+const blockedMsMax = 60_000;
+/** The minimum interval between writes that change only the progress text. */
+const progressMs = 200;
+const jobWait = 'its running task to end';
+
+type Fields = Partial<Pick<Deployment, 'steps' | 'state' | 'reason' | 'notes' | 'undoneBy' | 'data'>>;
+
+export function planDeployment(
+  input: DeploymentInput,
+  deployment: Readonly<Deployment>,
+  earlier: Watches,
+): { changes: Change[]; watches: Watches } {
+  if (deployment.data !== undefined && deployment.data.state !== 'done')
+    return { changes: awaitData(input.view, deployment), watches: earlier };
+  const { token, role, stacks } = deployment.caller;
+  const access = token
+    ? accessOfToken({ ...token, role, stacks: stacks?.slice() }, () => input.view)
+    : rootAccess();
+  const transaction = new Transaction({ ...input, access, author: deployment.author });
+  const watches = new Map<string, number>();
+  const judged = deployment.steps.map((step) => {
+    if (!isWatched(step)) return step;
+    const { isBlocked, ...verdict } = judgeService(input.view, step);
+    // Restart the timer whenever another service comes up, because the tasks may have been waiting for it.
+    const key = `${step.name} ${countArrived(deployment.steps)}`;
+    if (isBlocked) watches.set(key, earlier.get(key) ?? input.nowMs);
+    const isOverdue = input.nowMs - (watches.get(key) ?? input.nowMs) >= blockedMsMax;
+    return withRerunWarning(input.view, {
+      ...step,
+      ...verdict,
+      ...(verdict.state === 'done' && { doneAtIndex: input.view.index }),
+      ...(isOverdue && { state: 'failing' }),
+    });
+  });
+  const steps = deployment.cancel
+    ? cancel(transaction, deployment, judged)
+    : advance(transaction, deployment, judged);
+  const fields: Fields = {
+    steps,
+    state: 'running',
+    ...(transaction.changes.length === 0 && outcomeOf(deployment, steps, input.view)),
+  };
+
+  const isSame = (shown: (step: Step) => unknown): boolean =>
+    isDeepStrictEqual(deployment.steps.map(shown), steps.map(shown));
+  const isRecent = Math.abs(input.nowMs - deployment.updatedAtMs) < progressMs;
+  const holds = planHolds(transaction.view, { ...deployment, ...fields });
+  if (fields.state === deployment.state && transaction.changes.length + holds.length === 0)
+    if (isSame(({ state, text, warnings }) => [state, isRecent || text, warnings]))
+      return { changes: [], watches };
+  if (fields.state === 'failed' && deployment.onFailure === 'rollback')
+    return { changes: withUndo(transaction, deployment, fields), watches };
+  return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
+}
+
+/** The `DataRunner` carries out the data step. This only ends the deployment if that step fails or is cancelled. */
+function awaitData(view: ClusterView, deployment: Readonly<Deployment>): Change[] {
+  const { cancel: request, data, steps } = deployment;
+  if (data!.state === 'running' && request === undefined) return [];
+  const fields: Fields =
+    data!.state === 'failed'
+      ? { state: 'failed', reason: data!.text }
+      : {
+          state: 'cancelled',
+          reason: `cancelled by ${request!.by}`,
+          data: { ...data!, state: 'cancelled', text: 'cancelled' },
+        };
+  const notes = deployment.notes.filter((note) => !data!.announcements?.includes(note));
+  return [
+    ...planHolds(view, { ...deployment, ...fields }),
+    deployments.patch(deployment, { ...fields, notes, steps: steps.map(closed) }),
+  ];
+}
+
+const isWatched = ({ state }: Step): boolean => ['running', 'ready', 'waiting', 'failing'].includes(state);
+const isBusy = ({ state }: Step): boolean => state === 'running' || state === 'ready';
+const isUsable = ({ state }: Step): boolean => ['ready', 'waiting', 'done'].includes(state);
+const hasFailed = ({ state }: Step): boolean => ['failed', 'rolled-back', 'refused'].includes(state);
+/** True for every step at the moment when all services are up and nothing has been pruned. */
+const isBeforePruning = ({ stage, state }: Step): boolean =>
+  stage === 'prune' ? state === 'queued' : state === 'done' || state === 'waiting';
+
+/** How many changed services have come up. */
+function countArrived(steps: readonly Step[]): number {
+  return steps.filter((step) => step.hasWritten && step.action !== 'remove' && isUsable(step)).length;
+}
+
+/** Changes at most one object per call, so that the next change is planned against the resulting state. */
+function advance(
+  transaction: Transaction,
+  deployment: Readonly<Deployment>,
+  judged: readonly Step[],
+): Step[] {
+  const steps = [...judged];
+  const arrived = countArrived(steps);
+  if (deployment.state === 'running' && steps.every(isBeforePruning))
+    for (const [index, step] of steps.entries()) {
+      const reopened = checkAfterCrash(transaction, step);
+      if (reopened !== undefined) return steps.with(index, { ...reopened, arrivedBefore: arrived });
+    }
+  const isHalted = deployment.onFailure === 'rollback' && steps.some(hasFailed);
+  for (const [index, step] of steps.entries()) {
+    const mayWrite = !isHalted && steps.every((each, at) => each.hasWritten === judged[at]!.hasWritten);
+    if (step.state === 'queued') {
+      const awaited = awaitedBy(deployment, step, steps, transaction.view);
+      if (awaited.length > 0) steps[index] = { ...step, text: `waiting for ${awaited.join(', ')}` };
+      else if (mayWrite)
+        steps[index] = { ...startStep(transaction, deployment, step), arrivedBefore: arrived };
+      // Without `depends_on`, an application often crashes until its database is up.
+    } else if (step.state === 'failing' && mayWrite && arrived > (step.arrivedBefore ?? 0))
+      steps[index] = { ...checkAgain(transaction, step), arrivedBefore: arrived };
+  }
+  const isStuck = transaction.changes.length === 0 && !isUnderWay(deployment, steps, transaction.view);
+  const failing = isStuck ? steps.findIndex(({ state }) => state === 'failing') : -1;
+  if (failing >= 0) steps[failing] = withdraw(transaction, deployment, steps[failing]!, 'failed');
+  return steps;
+}
+
+function cancel(transaction: Transaction, deployment: Readonly<Deployment>, steps: readonly Step[]): Step[] {
+  return steps.map((step) => {
+    if (transaction.changes.length > 0) return step;
+    const waitsForJob =
+      step.state === 'queued' && awaitedBy(deployment, step, steps, transaction.view)[0] === jobWait;
+    if (waitsForJob && deployment.cancel?.stopsJobs) return stopAwaitedJob(transaction, step);
+    if (!isWatched(step)) return step;
+    const job = transaction.view.services.get(step.objectId ?? '');
+    if (isRunningJob(transaction.view, job) && !deployment.cancel?.stopsJobs)
+      return {
+        ...(step.state === 'failing' ? haltJob(transaction, step) : step),
+        state: 'running',
+        text: 'running; the deployment ends when this job does',
+      };
+    const hasRun = step.isJob && step.hasWritten && job && hasCompletedTask(transaction.view, job);
+    // The job has ended, and its rollout is about to say how.
+    if (
+      hasRun &&
+      step.state === 'running' &&
+      !mayRunAgain(transaction.view, job) &&
+      !deployment.cancel?.stopsJobs
+    )
+      return step;
+    return withdraw(transaction, deployment, { ...step, text: 'cancelled' }, 'cancelled');
+  });
+}
+
+/** Returns what a queued step is waiting for. */
+function awaitedBy(
+  deployment: Readonly<Deployment>,
+  step: Step,
+  steps: readonly Step[],
+  view: ClusterView,
+): string[] {
+  const stage = stages.indexOf(step.stage);
+  if (steps.some((other) => stages.indexOf(other.stage) < stage && other.state !== 'done'))
+    return [step.stage === 'prune' ? 'the services' : 'the services that are removed first'];
+  // Remove objects in order: networks, secrets and configs can be removed only after the services that use them.
+  const before = steps.slice(0, steps.indexOf(step));
+  if (step.action === 'remove' && before.some(({ state }) => state === 'queued')) return ['its turn'];
+  if (step.kind === 'service' && step.action !== 'keep' && isRunningJob(view, view.serviceByName(step.name)))
+    return [jobWait];
+  const giver = portGiver(deployment, step, before, view);
+  if (giver !== undefined) return [`${giver.name} to release its port`];
+  return (step.after ?? []).flatMap(({ name, isRequired }) => {
+    const other = serviceStepOf(name, steps);
+    return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
+  });
+}
+
+/**
+ * Returns an earlier step whose service still holds a port that `step` publishes. The leader's allocator releases the
+ * port a moment after that step's write.
+ */
+function portGiver(
+  { content }: Readonly<Deployment>,
+  step: Step,
+  before: readonly Step[],
+  view: ClusterView,
+): Step | undefined {
+  const spec = content.services.find((each) => each.spec.Name === step.name)?.spec;
+  if (step.stage !== 'services' || step.action === 'keep') return undefined;
+  const holders = (spec?.EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort, Protocol = 'tcp' }) =>
+    PublishedPort ? view.servicesOfPort(`${PublishedPort}/${Protocol}`) : [],
+  );
+  if (holders.length === 0 || findPortConflict(view, { id: step.objectId, spec: spec! }) === undefined)
+    return undefined;
+  return before.find(
+    (other) => (other.state === 'queued' || isBusy(other)) && holders.some(({ id }) => id === other.objectId),
+  );
+}
+
+function serviceStepOf(name: string, steps: readonly Step[]): Step {
+  return steps.find((step) => step.stage === 'services' && step.name === name)!;
+}
+
+function isOnItsWay(step: Step, steps: readonly Step[]): boolean {
+  if (step.state !== 'queued') return step.state === 'running';
+  return (step.after ?? []).every(({ name, isRequired }) => {
+    const other = serviceStepOf(name, steps);
+    return !isRequired || isUsable(other) || isOnItsWay(other, steps);
+  });
+}
+
+function isUnderWay(deployment: Readonly<Deployment>, steps: readonly Step[], view: ClusterView): boolean {
+  if (steps.some(isBusy)) return true;
+  if (deployment.onFailure === 'rollback' && steps.some(hasFailed)) return false;
+  return steps.some((step) => {
+    const awaited = step.state === 'queued' ? awaitedBy(deployment, step, steps, view) : undefined;
+    return awaited?.length === 0 || awaited?.[0] === jobWait;
+  });
+}
+
+function outcomeOf(deployment: Readonly<Deployment>, steps: readonly Step[], view: ClusterView): Fields {
+  if (deployment.cancel !== undefined)
+    return steps.some(isWatched)
+      ? {}
+      : { state: 'cancelled', reason: `cancelled by ${deployment.cancel.by}`, steps: steps.map(closed) };
+  if (isUnderWay(deployment, steps, view) || steps.some(({ state }) => state === 'failing')) return {};
+  const failed = steps.filter(hasFailed);
+  if (failed.length > 0) {
+    const reason =
+      failed.map(({ name, text }) => `${name}: ${text}`)[0] +
+      (failed.length > 1 ? ` (and ${failed.length - 1} more)` : '');
+    return { state: 'failed', reason, steps: steps.map(closed) };
+  }
+  return { state: steps.every(({ state }) => state === 'done') ? 'succeeded' : 'waiting' };
+}
+
+/** The failure and its undo are one transaction, so no other deployment can come between them. */
+function withUndo({ context }: Transaction, deployment: Readonly<Deployment>, fields: Fields): Change[] {
+  const ended = (more: Fields): Change => deployments.patch(deployment, { ...fields, ...more });
+  const without = (note: string): Change[] => [ended({ notes: [...deployment.notes, note] })];
+  const { stack, number } = deployment;
+  const to = historyOf(context.view, stack).findLast(({ state }) => state === 'succeeded')?.number;
+  if (to === undefined) return without('Nothing was undone, because no earlier deployment has succeeded.');
+  if (!fields.steps?.some(({ hasWritten }) => hasWritten))
+    return without('Nothing was undone, because no service was changed.');
+  if (fields.steps.some(({ isOverridden }) => isOverridden))
+    return without('Nothing was undone, because somebody else has changed the stack meanwhile.');
+  const transaction = new Transaction(context);
+  transaction.add([ended({ undoneBy: number + 1 })]);
+  try {
+    return [
+      ...transaction.changes,
+      ...planUndo(transaction.context, stack, { to, cause: deployment }).changes,
+    ];
+  } catch (error) {
+    if (!isEnxameError(error)) throw error;
+    return without(`Cannot return to deployment ${to}: ${plainly(error)}`);
+  }
+}
+
+/**
+ * Warns about a service that exits with code 0 and is restarted. Compose would leave it stopped, and the Compose file
+ * does not show that the program exits.
+ */
+function withRerunWarning(view: ClusterView, step: Step): Step {
+  const service = view.services.get(step.objectId ?? '');
+  const warning =
+    'it exited with code 0 and, unlike in Compose, starts again each time. Set restart: "no" to run it once, or restart: always to confirm';
+  if (service === undefined || service.spec.TaskTemplate.RestartPolicy !== undefined) return step;
+  if (isJob(service.spec) || isScheduled(view, service) || step.warnings?.includes(warning)) return step;
+  return hasCompletedTask(view, service) ? { ...step, warnings: [...(step.warnings ?? []), warning] } : step;
+}

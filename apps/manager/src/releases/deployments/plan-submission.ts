@@ -1,0 +1,256 @@
+/**
+ * Turns a request into a deployment's record. The request's networks, secrets and configs are stored in the same
+ * transaction, because they affect no running task. Pure.
+ */
+import { parseRegistryAuth } from '#libs/docker-api';
+import {
+  EnxameError,
+  invalidArgument,
+  isEnxameError,
+  stackLabel,
+  type Change,
+  type ClusterView,
+  type NetworkId,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
+import { latestRollout, stableVersion } from '#libs/orchestrator';
+import { documentOf } from '../../api/edge/body.js';
+import { requireInScope, type Named } from '../../api/routing/index.js';
+import { NetworkCreateDto } from '../../objects/networks/network-create.dto.js';
+import { checkedNetworkSpec } from '../../objects/networks/network-rules.js';
+import { checkPayload, type PayloadNoun } from '../../objects/secrets-and-configs/payload-rules.js';
+import { PayloadSpecDto } from '../../objects/secrets-and-configs/payload-spec.dto.js';
+import { changesContent, newVersionChanges } from '../../objects/secrets-and-configs/payload-versions.js';
+import { completed } from '../../objects/services/admission/defaults.js';
+import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
+import type { WriteContext } from '../../objects/services/service-changes.js';
+import { ServiceSpecDto } from '../../objects/services/service-spec.dto.js';
+import {
+  historyOf,
+  isOpen,
+  type DeployedService,
+  type Deployment,
+  type NewDeployment,
+  type Step,
+} from './deployment-table.js';
+import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
+import { addRecord, requireTurn } from './history.js';
+import { isUp } from './judge-service.js';
+import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
+import { planSnapshot } from './snapshot-rules.js';
+import {
+  contentOf,
+  differencesOf,
+  isPartOf,
+  isSameSpec,
+  loginOf,
+  runsOnce,
+  servicesOf,
+} from './stack-content.js';
+import { Transaction } from './transaction.js';
+import { withSiteOrder } from './undo-order.js';
+
+export interface Submission {
+  record: NewDeployment;
+  changes: Change[];
+}
+
+export function planSubmission(
+  context: WriteContext,
+  stack: string,
+  request: DeploymentRequestDto,
+): Submission {
+  const { view: before } = context;
+  requireTurn(before, stack, request);
+  if (request.services.length === 0) throw invalidArgument('a deployment needs at least one service');
+  const transaction = new Transaction(context);
+  recordExisting(transaction, stack, request);
+  const each = (noun: string, bodies: readonly object[] = [], take: (body: object) => void): void => {
+    const names = new Set<unknown>();
+    for (const body of bodies) {
+      const { Name: name } = body as Partial<Named>;
+      if (typeof name !== 'string' || name === '') throw invalidArgument(`every ${noun} needs a Name`);
+      if (names.has(name)) throw invalidArgument(`${noun} ${name} is in the deployment twice`);
+      names.add(name);
+      naming(`${noun} ${name}`, () => take(body));
+    }
+  };
+  each('network', request.networks, (body) => addNetwork(transaction, stack, body));
+  each('secret', request.secrets, (body) => putPayload(transaction, stack, 'secret', body));
+  each('config', request.configs, (body) => putPayload(transaction, stack, 'config', body));
+  const { view } = transaction;
+  const sent: DeployedService[] = [];
+  each(
+    'service',
+    request.services.map(({ spec }) => spec),
+    () => sent.push(readService(view, stack, request.services[sent.length]!)),
+  );
+
+  const removals = (request.remove ?? []).flatMap((removal) => stepToRemove(view, stack, removal, sent));
+  const stepsFor = (services: readonly DeployedService[]): Step[] => [
+    ...removals.filter(({ stage }) => stage === 'make-way'),
+    ...inOrder(
+      withSiteOrder(
+        view,
+        services.map((service) => serviceStep(view, stack, service)),
+        services,
+      ),
+    ),
+    ...removals.filter(({ stage, kind }) => stage === 'prune' && kind === 'service'),
+    ...removals.filter(({ kind }) => kind !== 'service'),
+  ];
+  // A token's policy adds labels, so only the admitted spec shows whether a service changes.
+  const services = tryOut(transaction, 'deploy', stepsFor(sent), sent);
+  const steps = stepsFor(services);
+  const stays = (kind: Step['kind'], name: string): boolean =>
+    !steps.some((step) => step.kind === kind && step.name === name);
+  const present = contentOf(view, stack);
+  const others = present.services.filter(({ spec }) => stays('service', spec.Name));
+  const specs = [...services, ...others].map(({ spec }) => spec);
+  const record = addRecord(
+    transaction,
+    before,
+    {
+      stack,
+      kind: 'deploy',
+      state: 'running',
+      message: request.message,
+      commit: request.commit,
+      onFailure: request.onFailure ?? 'stop',
+      ...planSnapshot(transaction.context, { stack, snapshot: request.snapshot, specs, steps }),
+      steps,
+      content: {
+        services: [...services, ...others.map((service) => lastProven(view, service))],
+        networks: present.networks.filter(({ spec }) => stays('network', spec.Name)),
+        payloads: present.payloads.filter(({ kind, name }) => stays(kind, name)),
+      },
+      changes: services.flatMap(({ spec }) => {
+        const live = view.serviceByName(spec.Name);
+        const differences = live ? differencesOf(view, live.spec, spec) : [];
+        return differences.length === 0 ? [] : { name: spec.Name, differences };
+      }),
+    },
+    request,
+  );
+  return { record, changes: transaction.changes };
+}
+
+/** A deployment's success says nothing about a service that it leaves out, so an undo must not bring back a version that failed. */
+function lastProven(view: ClusterView, present: DeployedService): DeployedService {
+  const service = view.serviceByName(present.spec.Name)!;
+  if (runsOnce(view, service.spec) || latestRollout(view, service).state === 'untried') return present;
+  const stable = stableVersion(view, service);
+  if (stable === undefined) return { ...present, isUnproven: true };
+  return { ...present, spec: stable.spec, auth: view.revisions.get(stable.revisionId)?.registryAuth };
+}
+
+/** Gives an undo a version to return to, if the stack that runs did not come from a deployment. */
+function recordExisting(transaction: Transaction, stack: string, { onFailure }: DeploymentRequestDto): void {
+  const { view } = transaction;
+  const services = servicesOf(view, stack);
+  const history = historyOf(view, stack);
+  const isFirst = history.length === 0;
+  // An undo runs no job, so an earlier one that has failed does not matter to it.
+  const restored = services.filter(({ spec }) => isFirst || !runsOnce(view, spec));
+  if (restored.length === 0 || !restored.every((service) => isUp(view, service))) return;
+  // An automatic undo shows nobody its plan, so it must not go back past what others have changed since the last success.
+  if (!isFirst && !(onFailure === 'rollback' && isChangedByOthers(view, history, restored))) return;
+  addRecord(transaction, view, {
+    stack,
+    kind: 'existing',
+    state: 'succeeded',
+    author: 'unknown',
+    onFailure: 'stop',
+    notes: [],
+    steps: [],
+    changes: [],
+    content: contentOf(view, stack),
+  });
+}
+
+function isChangedByOthers(
+  view: ClusterView,
+  history: readonly Readonly<Deployment>[],
+  services: readonly Readonly<Service>[],
+): boolean {
+  const lastSuccess = history.findLastIndex(({ state }) => state === 'succeeded');
+  if (lastSuccess < 0 || history.some(isOpen)) return false;
+  const deployed = history.slice(lastSuccess).flatMap(({ content }) => content.services);
+  return services.some(
+    ({ spec: live }) => !deployed.some(({ spec }) => spec.Name === live.Name && isSameSpec(view, live, spec)),
+  );
+}
+
+function naming(subject: string, take: () => void): void {
+  try {
+    take();
+  } catch (error) {
+    throw isEnxameError(error) ? new EnxameError(error.code, `${subject}: ${plainly(error)}`) : error;
+  }
+}
+
+function labelled<T extends Named>(stack: string, spec: T): T {
+  const named = spec.Labels?.[stackLabel] ?? stack;
+  if (named !== stack) throw invalidArgument(`its label ${stackLabel} names another stack, ${named}`);
+  return { ...spec, Labels: { ...spec.Labels, [stackLabel]: stack } };
+}
+
+function addNetwork(transaction: Transaction, stack: string, sent: object): void {
+  const { view, access, newId } = transaction.context;
+  const body = labelled(stack, documentOf(NetworkCreateDto, sent) as NetworkCreateDto);
+  if (view.networkByName(body.Name) !== undefined) return;
+  const spec = checkedNetworkSpec(view, access, body);
+  transaction.add([{ op: 'put', table: 'networks', object: { id: newId<NetworkId>(), spec, blocks: {} } }]);
+}
+
+function putPayload(transaction: Transaction, stack: string, noun: PayloadNoun, sent: object): void {
+  const { view, access, newId } = transaction.context;
+  const body = labelled(stack, documentOf(PayloadSpecDto, sent) as PayloadSpecDto);
+  checkPayload(noun, body);
+  const { Driver: _driver, ...spec } = body;
+  const table = `${noun}s` as const;
+  const stored = noun === 'secret' ? view.secretByName(spec.Name) : view.configByName(spec.Name);
+  if (stored === undefined) {
+    access.policy?.checkNew(view, noun, spec);
+    return transaction.add([{ op: 'put', table, object: { id: newId(), spec } } as Change]);
+  }
+  requireInScope(access, noun, stored.spec);
+  if (!isPartOf(stack, stored.spec))
+    throw new EnxameError('conflict', `it already exists and is not part of stack ${stack}`);
+  transaction.add(
+    changesContent(stored.spec, spec)
+      ? newVersionChanges(view, table, stored, { id: newId(), spec })
+      : [{ op: 'patch', table, id: stored.id, ifVersion: stored.version, fields: { spec } } as Change],
+  );
+}
+
+function readService(view: ClusterView, stack: string, request: ServiceRequestDto): DeployedService {
+  const sent = labelled(stack, documentOf(ServiceSpecDto, request.spec) as ServiceSpec);
+  const spec = completed(view, withPayloadIds(view, sent));
+  const live = view.serviceByName(spec.Name);
+  const hasSameImage =
+    live?.spec.TaskTemplate.ContainerSpec?.Image === spec.TaskTemplate.ContainerSpec?.Image;
+  return {
+    spec,
+    after: (request.after ?? []).map(({ service, required = true }) => ({
+      name: service,
+      isRequired: required,
+    })),
+    auth: parseRegistryAuth(request.registryAuth) ?? (hasSameImage ? loginOf(view, live) : undefined),
+  };
+}
+
+function stepToRemove(
+  view: ClusterView,
+  stack: string,
+  { kind, name, first }: RemovalDto,
+  services: readonly DeployedService[],
+): Step[] {
+  const object = view[`${kind}ByName`](name);
+  if (object === undefined) return [];
+  if (!isPartOf(stack, object.spec)) throw invalidArgument(`${kind} ${name} is not part of stack ${stack}`);
+  if (kind === 'service' && services.some(({ spec }) => spec.Name === name))
+    throw invalidArgument(`service ${name} cannot be both deployed and removed`);
+  return [removalStep(kind, name, object.id, first && kind === 'service')];
+}

@@ -1,0 +1,316 @@
+/** Plans a deployment that returns a stack to an earlier one. Pure. */
+import { takesOver } from '#libs/compose/changes';
+import {
+  EnxameError,
+  serviceLabels,
+  type Change,
+  type ClusterView,
+  type NetworkId,
+  type ServiceSpec,
+} from '#libs/model';
+import {
+  dependenciesOf,
+  findDependency,
+  keptSnapshots,
+  latestRollout,
+  restoredSpec,
+  stableVersion,
+} from '#libs/orchestrator';
+import type { NetworkCreateDto } from '../../objects/networks/network-create.dto.js';
+import { checkedNetworkSpec } from '../../objects/networks/network-rules.js';
+import { newVersionChanges } from '../../objects/secrets-and-configs/payload-versions.js';
+import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
+import { planRemoval, type WriteContext } from '../../objects/services/service-changes.js';
+import { finishCommand, planDataUndo, restoreStep } from './data-undo.js';
+import {
+  historyOf,
+  type DeployedService,
+  type Deployment,
+  type ServiceChanges,
+  type StackContent,
+  type Step,
+} from './deployment-table.js';
+import { addRecord, requireTurn, undoTarget, type Origin } from './history.js';
+import { isUp } from './judge-service.js';
+import { mountNotes } from './mount-notes.js';
+import type { Submission } from './plan-submission.js';
+import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
+import { snapshotFor } from './snapshot-rules.js';
+import { contentOf, differencesOf, isPartOf, loginOf, runsOnce } from './stack-content.js';
+import { Transaction } from './transaction.js';
+import { withUndoOrder } from './undo-order.js';
+
+export interface UndoRequest extends Origin {
+  to?: number;
+  message?: string;
+  withData?: boolean;
+  /** The failed deployment, if this undo is automatic. */
+  cause?: Readonly<Deployment>;
+}
+
+export interface Undo extends Submission {
+  target: Readonly<Deployment>;
+  hasChanges: boolean;
+}
+
+export function planUndo(context: WriteContext, stack: string, request: UndoRequest): Undo {
+  const { view: before } = context;
+  requireTurn(before, stack, request);
+  const target = undoTarget(before, stack, request.to);
+  const since = historyOf(before, stack).filter(({ number }) => number > target.number);
+  // An undo adjusts some labels. A repeated undo reuses the previous undo's content, so that it produces the same
+  // specs.
+  const { content } = since.at(-1)?.restores === target.number ? since.at(-1)! : target;
+  const transaction = new Transaction(context);
+  const dataUndo = request.withData ? planDataUndo(context, target) : undefined;
+  const staleJobs = dataUndo?.jobs ?? [];
+  const notes = dataUndo ? [...dataUndo.notes] : migrationNotes(before, target, since);
+  const networkIds = restoreNetworks(transaction, stack, content, notes);
+  restorePayloads(transaction, stack, content, notes);
+  const hasPrepared = transaction.changes.length > 0;
+  const { view } = transaction;
+
+  // Nobody reviews the plan of an automatic undo, so it skips services that no deployment has changed.
+  const isCovered = (kind: Step['kind'], name: string): boolean =>
+    request.cause === undefined ||
+    kind !== 'service' ||
+    since.some(({ steps }) =>
+      steps.some(
+        (step) => step.kind === kind && step.name === name && step.action !== 'keep' && step.hasWritten,
+      ),
+    );
+  const jobs = content.services.filter(({ spec }) => runsOnce(view, spec));
+  const withoutJobs = new Transaction(transaction.context);
+  for (const job of staleJobs) withoutJobs.add(planRemoval(withoutJobs.context, job));
+  const wanted = content.services
+    .filter(
+      (service) => !jobs.includes(service) && !service.isUnproven && isCovered('service', service.spec.Name),
+    )
+    .map((service) => ({
+      ...service,
+      spec: specToRestore(withoutJobs.view, service.spec, networkIds, jobs),
+    }));
+  if (request.cause !== undefined) wanted.push(...releasedFromJobs(view, content, wanted, jobs));
+  const removals = [
+    ...staleJobs.map(({ id, spec }) => removalStep('service', spec.Name, id, true)),
+    ...surplus(withoutJobs.view, stack, content, networkIds, wanted).filter(({ kind, name }) =>
+      isCovered(kind, name),
+    ),
+  ];
+  const stepsFor = (services: readonly DeployedService[]): Step[] => [
+    ...removals.filter(({ stage }) => stage === 'make-way'),
+    ...inOrder(
+      withUndoOrder(
+        view,
+        services.map((service) => serviceStep(view, stack, service)),
+        services,
+        [target, ...since].flatMap((row) => row.content.services),
+        Boolean(dataUndo?.volumes.length),
+      ),
+    ),
+    ...removals.filter(({ stage }) => stage === 'prune'),
+  ];
+  const services = tryOut(transaction, 'undo', stepsFor(wanted), wanted);
+  const steps = stepsFor(services);
+  notes.push(...mountNotes(view, steps, services));
+  const data = dataUndo && restoreStep(view, dataUndo, steps);
+  const record = addRecord(
+    transaction,
+    before,
+    {
+      stack,
+      kind: 'undo',
+      state: 'running',
+      restores: target.number,
+      ...(request.cause && { causedBy: request.cause.number, author: request.cause.author }),
+      message: request.message,
+      commit: target.commit,
+      onFailure: 'stop',
+      notes,
+      data,
+      steps,
+      content: {
+        ...content,
+        services: content.services.map(
+          (old) => services.find(({ spec }) => spec.Name === old.spec.Name) ?? old,
+        ),
+      },
+      changes: services.flatMap(({ spec }) => changesOf(view, spec, [target, ...since])),
+    },
+    request,
+  );
+  const hasChanges = hasPrepared || data !== undefined || steps.some(({ action }) => action !== 'keep');
+  return { record, changes: transaction.changes, target, hasChanges };
+}
+
+function migrationNotes(
+  view: ClusterView,
+  { stack, number }: Readonly<Deployment>,
+  since: readonly Readonly<Deployment>[],
+): string[] {
+  const restored = since.findLastIndex(({ restores, data }) => restores === number && data?.state === 'done');
+  const jobs = since
+    .slice(restored + 1)
+    .flatMap(({ steps }) => steps)
+    .filter(({ isJob, hasWritten }) => isJob && hasWritten);
+  const notes = [...new Set(jobs.map(({ name }) => name))].map((name) =>
+    jobs.some((step) => step.name === name && step.state === 'done')
+      ? `Job ${name} has run since then. The data stays migrated: an undo does not change it.`
+      : `Job ${name} was started since then, but did not complete. Whatever it changed in the data stays.`,
+  );
+  if (notes.length > 0 && snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), number))
+    notes.push(`To bring the data back too, run: ${finishCommand({ stack, restores: number })}`);
+  return notes;
+}
+
+/** Recreates missing networks. Returns a map from each network's recorded ID to its current ID. */
+function restoreNetworks(
+  transaction: Transaction,
+  stack: string,
+  { networks }: StackContent,
+  notes: string[],
+): Map<string, string> {
+  const ids = new Map<string, string>();
+  for (const { id, spec } of networks) {
+    const { view, access, newId } = transaction.context;
+    const present = view.networks.get(id) ?? view.networkByName(spec.Name);
+    if (present !== undefined && !isPartOf(stack, present.spec)) throw taken('network', spec.Name);
+    ids.set(id, present?.id ?? newId());
+    if (present !== undefined) continue;
+    const admitted = checkedNetworkSpec(view, access, spec as NetworkCreateDto);
+    const object = { id: ids.get(id) as NetworkId, spec: admitted, blocks: {} };
+    transaction.add([{ op: 'put', table: 'networks', object }]);
+    notes.push(`Network ${spec.Name} is created again.`);
+  }
+  return ids;
+}
+
+/** Restores the old versions of secrets and configs under their original names. */
+function restorePayloads(
+  transaction: Transaction,
+  stack: string,
+  { payloads }: StackContent,
+  notes: string[],
+): void {
+  for (const { kind, id, name } of payloads) {
+    const { view, newId } = transaction.context;
+    const table = `${kind}s` as const;
+    const [old, present] = [view[table].get(id), view[`${kind}ByName`](name)];
+    if (present?.id === id) continue;
+    if (old === undefined) {
+      notes.push(`The earlier content of ${kind} ${name} was removed by hand, and cannot be restored.`);
+      continue;
+    }
+    if (present !== undefined && !isPartOf(stack, present.spec)) throw taken(kind, name);
+    const spec = { ...old.spec, Name: name };
+    transaction.add(
+      present === undefined
+        ? [{ op: 'patch', table, id, ifVersion: old.version, fields: { spec } } as Change]
+        : newVersionChanges(view, table, present, { id: newId(), spec }),
+    );
+    notes.push(`The ${kind} ${name} gets its earlier content.`);
+  }
+}
+
+function taken(kind: string, name: string): EnxameError {
+  return new EnxameError('conflict', `${kind} ${name} now belongs to another stack, or to none`);
+}
+
+function specToRestore(
+  view: ClusterView,
+  earlier: ServiceSpec,
+  networkIds: ReadonlyMap<string, string>,
+  jobs: readonly DeployedService[],
+): ServiceSpec {
+  const live = view.serviceByName(earlier.Name)?.spec;
+  const spec = withoutUnmetJobs(view, withPayloadIds(view, earlier), jobs);
+  for (const network of spec.TaskTemplate.Networks ?? [])
+    network.Target = networkIds.get(network.Target ?? '') ?? network.Target;
+  return live === undefined ? spec : restoredSpec('stack-undo', live, spec);
+}
+
+/**
+ * Drops dependencies on jobs that have failed or were removed. An undo runs no jobs, so the service would never start.
+ */
+function withoutUnmetJobs(
+  view: ClusterView,
+  spec: ServiceSpec,
+  jobs: readonly DeployedService[],
+): ServiceSpec {
+  const all = dependenciesOf(spec);
+  const met = all.filter(({ name, condition }) => {
+    if (condition !== 'completed') return true;
+    const job = findDependency(view, spec, name);
+    if (job !== undefined) return !runsOnce(view, job.spec) || isUp(view, job);
+    return !jobs.some((each) => each.spec.Name.endsWith(name));
+  });
+  if (met.length === all.length) return spec;
+  const { name: label } = serviceLabels.startOrder.dependencies;
+  const { [label]: _all, ...Labels } = spec.Labels ?? {};
+  if (met.length > 0) Labels[label] = met.map(({ name, condition }) => `${name}:${condition}`).join();
+  return { ...spec, Labels };
+}
+
+/** The services that an automatic undo otherwise leaves alone. If they kept waiting for a failed job, they could never restart. */
+function releasedFromJobs(
+  view: ClusterView,
+  content: StackContent,
+  restored: readonly DeployedService[],
+  jobs: readonly DeployedService[],
+): DeployedService[] {
+  return content.services.flatMap(({ spec: { Name }, after }) => {
+    const live = view.serviceByName(Name);
+    if (live === undefined || runsOnce(view, live.spec)) return [];
+    // Writing the spec of an unfinished or failed update would spread that version to all replicas.
+    const isProven = stableVersion(view, live)?.revisionId === live.revisionId;
+    if (!isProven && latestRollout(view, live).state !== 'untried') return [];
+    if (restored.some(({ spec }) => spec.Name === Name)) return [];
+    const spec = withoutUnmetJobs(view, live.spec, jobs);
+    return spec === live.spec ? [] : { spec, after, auth: loginOf(view, live) };
+  });
+}
+
+/** Steps that remove what the stack did not have then. */
+function surplus(
+  view: ClusterView,
+  stack: string,
+  content: StackContent,
+  networkIds: ReadonlyMap<string, string>,
+  wanted: readonly DeployedService[],
+): Step[] {
+  const present = contentOf(view, stack);
+  const isInTheWay = (added: ServiceSpec): boolean =>
+    wanted.some(({ spec }) =>
+      takesOver({ before: view.serviceByName(spec.Name)?.spec, after: spec }, { before: added }),
+    );
+  return [
+    ...present.services
+      .filter(({ spec }) => !content.services.some((old) => old.spec.Name === spec.Name))
+      .map(({ spec }) =>
+        removalStep('service', spec.Name, view.serviceByName(spec.Name)!.id, isInTheWay(spec)),
+      ),
+    ...present.payloads
+      .filter(({ kind, name }) => !content.payloads.some((old) => old.kind === kind && old.name === name))
+      .map(({ kind, name, id }) => removalStep(kind, name, id)),
+    ...present.networks
+      .filter(({ id }) => ![...networkIds.values()].includes(id))
+      .map(({ id, spec }) => removalStep('network', spec.Name, id)),
+  ];
+}
+
+function changesOf(
+  view: ClusterView,
+  spec: ServiceSpec,
+  history: readonly Readonly<Deployment>[],
+): ServiceChanges[] {
+  const live = view.serviceByName(spec.Name)?.spec;
+  const differences = live ? differencesOf(view, live, spec) : [];
+  if (live === undefined || differences.length === 0) return [];
+  const unlike = history
+    .flatMap(({ content }) => content.services.filter((each) => each.spec.Name === spec.Name))
+    .map((each) => differencesOf(view, live, each.spec).map(({ field }) => field));
+  const overwrites = differences
+    .map(({ field }) => field)
+    .filter((field) => unlike.every((fields) => fields.includes(field)));
+  return [{ name: spec.Name, differences, overwrites }];
+}

@@ -1,0 +1,143 @@
+/**
+ * Plans a deployment's steps for services, and writes them. The dry run at submission and the leader use the same
+ * writes. Pure.
+ */
+import { EnxameError, isEnxameError, type ClusterView, type ServiceId, type ServiceSpec } from '#libs/model';
+import { isDeepStrictEqual } from 'node:util';
+import { modeOf } from '../../objects/services/admission/defaults.js';
+import {
+  planCreate,
+  planRemoval,
+  planRestore,
+  planUpdate,
+  type ServiceWrite,
+} from '../../objects/services/service-changes.js';
+import type { DeployedService, Deployment, Step } from './deployment-table.js';
+import { differencesOf, fingerprintOf, isPartOf, runsOnce, withAutoscaledCount } from './stack-content.js';
+import { Transaction } from './transaction.js';
+
+export function serviceStep(view: ClusterView, stack: string, { spec, after }: DeployedService): Step {
+  const live = view.serviceByName(spec.Name);
+  if (live !== undefined && !isPartOf(stack, live.spec))
+    throw new EnxameError(
+      'conflict',
+      `service ${spec.Name} already exists and is not part of stack ${stack}`,
+    );
+  return {
+    stage: 'services',
+    kind: 'service',
+    name: spec.Name,
+    action: actionFor(view, live?.spec, spec),
+    state: 'queued',
+    text: '',
+    after,
+    ...(runsOnce(view, spec) && { isJob: true }),
+    ...(live && { objectId: live.id, fingerprint: fingerprintOf(live.spec) }),
+  };
+}
+
+function actionFor(view: ClusterView, live: ServiceSpec | undefined, spec: ServiceSpec): Step['action'] {
+  if (live === undefined) return 'create';
+  if (modeOf(live) !== modeOf(spec)) return 'recreate';
+  return differencesOf(view, live, spec).length > 0 ? 'update' : 'keep';
+}
+
+export function removalStep(kind: Step['kind'], name: string, objectId: string, isFirst = false): Step {
+  const stage = isFirst ? 'make-way' : 'prune';
+  return { stage, kind, name, action: 'remove', state: 'queued', text: '', objectId };
+}
+
+/** Adds the service's changes to the transaction. Throws if admission rejects the spec. */
+export function writeService(
+  transaction: Transaction,
+  kind: Deployment['kind'],
+  { spec, auth }: DeployedService,
+): ServiceWrite {
+  let live = transaction.view.serviceByName(spec.Name);
+  if (live !== undefined && modeOf(live.spec) !== modeOf(spec)) {
+    transaction.add(planRemoval(transaction.context, live));
+    live = undefined;
+  }
+  const { context } = transaction;
+  const wanted = live ? withAutoscaledCount(spec, live.spec) : spec;
+  const write =
+    live === undefined
+      ? planCreate(context, context.newId<ServiceId>(), wanted, auth)
+      : kind === 'undo'
+        ? planRestore(context, live, {
+            spec: wanted,
+            action: 'undone',
+            auth,
+            order: undoOrder(live.spec, wanted),
+          })
+        : planUpdate(context, live, wanted, { version: live.version, auth });
+  if (write.refusals.length > 0) throw write.refusals[0];
+  transaction.add(write.changes);
+  return write;
+}
+
+/** Docker rolls back stop-first by default. An undo is a deployment, so it keeps serving if both versions ask that of an update. */
+function undoOrder(live: ServiceSpec, wanted: ServiceSpec): 'start-first' | undefined {
+  const startsFirst = [live, wanted].every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first');
+  return startsFirst && !wanted.RollbackConfig?.Order ? 'start-first' : undefined;
+}
+
+/**
+ * Runs the steps on a copy of the store, so that any rejection happens before the first change. Returns the services
+ * with the specs that the cluster would store.
+ */
+export function tryOut(
+  { context }: Transaction,
+  kind: Deployment['kind'],
+  steps: readonly Step[],
+  services: readonly DeployedService[],
+): DeployedService[] {
+  const copy = new Transaction(context);
+  const admitted = new Map(services.map((service) => [service.spec.Name, service]));
+  for (const { name, action } of steps.filter((step) => step.kind === 'service' && step.action !== 'keep')) {
+    const [live, service] = [copy.view.serviceByName(name), admitted.get(name)];
+    try {
+      if (service === undefined) {
+        if (live !== undefined) copy.add(planRemoval(copy.context, live));
+        continue;
+      }
+      const { spec } = writeService(copy, kind, service);
+      admitted.set(name, { ...service, spec });
+      // Simulate the leader, which would now free the ports that the service no longer publishes.
+      if (live && action === 'update' && !isDeepStrictEqual(live.spec.EndpointSpec, spec.EndpointSpec))
+        copy.add([{ op: 'patch', table: 'services', id: live.id, fields: { endpoint: undefined } }]);
+    } catch (error) {
+      throw isEnxameError(error) ? new EnxameError(error.code, `service ${name}: ${plainly(error)}`) : error;
+    }
+  }
+  return [...admitted.values()];
+}
+
+/** Returns the error's message without the "rpc error" prefix that Docker's routes keep for compatibility. */
+export function plainly({ message }: Error): string {
+  return message.replace(/^rpc error: code = \w+ desc = /, '');
+}
+
+/** Sorts the steps so that each comes after its dependencies. Throws on a cycle or an unknown dependency. */
+export function inOrder(steps: readonly Step[]): Step[] {
+  const byName = new Map(steps.map((step) => [step.name, step]));
+  const ordered = new Set<Step>();
+  const visit = (step: Step, path: readonly string[]): void => {
+    if (ordered.has(step)) return;
+    const chain = [...path, step.name];
+    if (path.includes(step.name))
+      throw new EnxameError('invalid-argument', `the services wait for each other: ${chain.join(' -> ')}`);
+    for (const { name } of step.after ?? []) {
+      const other = byName.get(name);
+      if (other === undefined)
+        throw new EnxameError(
+          'invalid-argument',
+          `service ${step.name} waits for ${name}, which is not in the deployment`,
+        );
+      visit(other, chain);
+    }
+    ordered.add(step);
+  };
+  for (const step of steps) visit(step, []);
+  return [...ordered];
+}

@@ -1,0 +1,232 @@
+/** The leader's writes to start, retry and withdraw a step. Each function returns the updated step. Pure. */
+import { EnxameError, isEnxameError, type Change, type Service } from '#libs/model';
+import { findRollout, isHalted } from '#libs/orchestrator';
+import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
+import { userOf } from '../../objects/networks/network-users.js';
+import { abortTarget } from '../rollouts/rollout-commands.js';
+import {
+  planCheck,
+  planRemoval,
+  planRestore,
+  rollbackTarget,
+  type ServiceWrite,
+} from '../../objects/services/service-changes.js';
+import type { Deployment, Step } from './deployment-table.js';
+import {
+  hasCrashedSince,
+  hasNeverStarted,
+  isRunningJob,
+  mayRunAgain,
+  needsAnotherTry,
+} from './judge-service.js';
+import { plainly, writeService } from './service-steps.js';
+import { fingerprintOf } from './stack-content.js';
+import { Transaction } from './transaction.js';
+
+export function startStep(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
+  return attempt(
+    transaction,
+    (draft) => (step.action === 'remove' ? remove(draft, step) : startService(draft, deployment, step)),
+    (error) => {
+      const verb = {
+        create: 'create',
+        remove: 'remove',
+        update: 'update',
+        recreate: 'update',
+        keep: 'check',
+      };
+      const text = `cannot ${verb[step.action]} ${step.kind} ${step.name}: ${plainly(error)}`;
+      // The new version is already running, so a failure to prune is only a warning.
+      return step.stage === 'prune'
+        ? { ...step, state: 'done', text: 'not removed', warnings: [text] }
+        : { ...step, state: 'refused', text };
+    },
+  );
+}
+
+/** Adds all changes of `write` to the transaction, or none if the cluster refuses one. */
+function attempt(
+  transaction: Transaction,
+  write: (draft: Transaction) => Step,
+  refused: (error: EnxameError) => Step,
+): Step {
+  const draft = new Transaction(transaction.context);
+  try {
+    const step = write(draft);
+    transaction.add(draft.changes);
+    return step;
+  } catch (error) {
+    if (!isEnxameError(error)) throw error;
+    return refused(error);
+  }
+}
+
+function startService(
+  transaction: Transaction,
+  { kind, content, data }: Readonly<Deployment>,
+  step: Step,
+): Step {
+  const live = transaction.view.serviceByName(step.name);
+  const isChanged = live?.id !== step.objectId || (live && fingerprintOf(live.spec)) !== step.fingerprint;
+  // Once the data is back, only the old spec fits it, whatever has happened to the service meanwhile.
+  if (isChanged && data?.action !== 'restore')
+    return {
+      ...step,
+      state: 'refused',
+      text: `service ${step.name} was changed by somebody else`,
+      isOverridden: true,
+    };
+  if (live && step.action === 'keep' && !isChanged && !needsAnotherTry(transaction.view, live))
+    return { ...step, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
+  const service = content.services.find(({ spec }) => spec.Name === step.name)!;
+  const { spec, warnings, rolloutId } = writeService(transaction, kind, service);
+  return {
+    ...step,
+    state: 'running',
+    text: live === undefined ? 'created' : 'updating',
+    objectId: transaction.view.serviceByName(step.name)!.id,
+    rolloutId,
+    hasWritten: true,
+    warnings: [...warnings, ...routeWarnings(spec, transaction.view)],
+  };
+}
+
+function check(transaction: Transaction, service: Readonly<Service>): string | undefined {
+  return accepted(transaction, planCheck(transaction.context, service)).rolloutId;
+}
+
+function accepted(transaction: Transaction, write: ServiceWrite): ServiceWrite {
+  if (write.refusals.length > 0) throw write.refusals[0];
+  transaction.add(write.changes);
+  return write;
+}
+
+export function checkAgain(transaction: Transaction, step: Step): Step {
+  const service = transaction.view.services.get(step.objectId ?? '')!;
+  const rollout = findRollout(transaction.view, step.rolloutId ?? '');
+  if (rollout?.state !== 'failed' || rollout.to.revisionId !== service.revisionId) return step;
+  return attempt(
+    transaction,
+    (draft) => ({ ...step, state: 'running', rolloutId: check(draft, service) }),
+    () => step,
+  );
+}
+
+/** Reopens a step that is done if its service has crashed since, perhaps because of a later step. Otherwise returns undefined. */
+export function checkAfterCrash(transaction: Transaction, step: Step): Step | undefined {
+  const { view } = transaction;
+  const service = view.services.get(step.objectId ?? '');
+  if (step.state !== 'done' || step.isJob || service === undefined) return undefined;
+  const rollout = findRollout(view, step.rolloutId ?? '');
+  if (rollout?.state !== 'succeeded' || rollout.to.revisionId !== service.revisionId) return undefined;
+  if (!hasCrashedSince(view, service, step.doneAtIndex ?? Infinity)) return undefined;
+  return attempt(
+    transaction,
+    (draft) => ({ ...step, state: 'running', text: 'checking', rolloutId: check(draft, service) }),
+    (error) => ({
+      ...step,
+      state: 'failed',
+      text: `it has crashed, and cannot be checked: ${plainly(error)}`,
+    }),
+  );
+}
+
+/** Ends a job's retries. One that ran after the deployment's end could migrate the data under the old code. */
+export function haltJob(transaction: Transaction, step: Step): Step {
+  const job = transaction.view.services.get(step.objectId ?? '');
+  const rollout = findRollout(transaction.view, step.rolloutId ?? '');
+  if (job === undefined || isHalted(job) || rollout?.to.revisionId !== job.revisionId) return step;
+  const fields = { haltedRevisionId: job.revisionId };
+  transaction.add([{ op: 'patch', table: 'services', id: job.id, ifVersion: job.version, fields }]);
+  return step;
+}
+
+function remove(transaction: Transaction, step: Step): Step {
+  const { context, view } = transaction;
+  const { kind, objectId: id = '' } = step;
+  const object = view[`${kind}s`].get(id);
+  const done: Step = { ...step, state: 'done', text: 'removed', hasWritten: true };
+  if (object === undefined) return done;
+  if (kind === 'service') transaction.add(planRemoval(context, object as Readonly<Service>));
+  else if (kind === 'network') {
+    const network = view.networks.get(id)!;
+    context.access.policy?.checkNetwork(view, network.spec);
+    const user = userOf(view, network.id);
+    if (user !== undefined) throw new EnxameError('conflict', `it is in use by ${user}`);
+    transaction.add([{ op: 'delete', table: 'networks', id: network.id }]);
+  } else {
+    const table = `${kind}s` as const;
+    // Try a deletion on a scratch transaction, which throws if the object is in use. Then keep the object as an old
+    // version, which an undo can restore.
+    new Transaction(context).add([{ op: 'delete', table, id } as Change]);
+    const spec = { ...object.spec, Name: `${step.name}@${id}` };
+    transaction.add([{ op: 'patch', table, id, ifVersion: object.version, fields: { spec } } as Change]);
+  }
+  return done;
+}
+
+/** For a step that cannot start, because a run of its job from before the deployment has not ended. */
+export function stopAwaitedJob(transaction: Transaction, step: Step): Step {
+  const job = transaction.view.services.get(step.objectId ?? '');
+  if (job === undefined) return step;
+  return attempt(
+    transaction,
+    (draft) => {
+      draft.add(planRemoval(draft.context, job));
+      return { ...step, state: 'cancelled', text: 'cancelled; the job was stopped and removed' };
+    },
+    (error) => ({ ...step, state: 'cancelled', text: `cancelled; cannot stop the job: ${plainly(error)}` }),
+  );
+}
+
+/** Ends a step whose rollout is still open, so that its version does not go live later with nobody watching. */
+export function withdraw(
+  transaction: Transaction,
+  { kind, cancel, onFailure }: Readonly<Deployment>,
+  step: Step,
+  state: 'failed' | 'cancelled',
+): Step {
+  const { view } = transaction;
+  const service = view.services.get(step.objectId ?? '');
+  const rollout = findRollout(view, step.rolloutId ?? '');
+  const ended = (result?: string): Step => ({
+    ...step,
+    state,
+    text: step.text + (result ? `; ${result}` : ''),
+  });
+  // An undo's version is the one to keep.
+  if (service === undefined || kind === 'undo') return ended();
+  // An untried version would start as soon as a node takes it.
+  const isOpenJob = step.isJob && rollout?.to.revisionId === service.revisionId && mayRunAgain(view, service);
+  if (rollout === undefined) return ended();
+  if (rollout.state !== 'running' && rollout.code !== 'no-node' && !isOpenJob) {
+    // There is no earlier version to return to, and removing the service would delete its logs.
+    const warning = `it is still being restarted, and goes live if it stops crashing. To prevent that, run: docker service rm ${step.name}`;
+    const keepsTrying =
+      onFailure === 'stop' && !step.isJob && rollout.kind === 'create' && rollout.state === 'failed';
+    return { ...ended(), ...(keepsTrying && { warnings: [...(step.warnings ?? []), warning] }) };
+  }
+  return attempt(
+    transaction,
+    (draft) => {
+      const isNew = step.hasWritten && (step.isJob || rollout.kind === 'create');
+      const isStopped = cancel?.stopsJobs && isRunningJob(view, service);
+      if (
+        isStopped ||
+        (isNew && (rollout.state === 'running' || !isOpenJob) && hasNeverStarted(view, service))
+      ) {
+        draft.add(planRemoval(draft.context, service));
+        return ended(isStopped ? 'the job was stopped and removed' : 'it never started, and was removed');
+      }
+      // The step stays open until the job's last task has ended.
+      if (isOpenJob) return haltJob(draft, step);
+      if (isNew && !step.isJob)
+        return ended(`it has started, and stays. To remove it, run: docker service rm ${step.name}`);
+      if (step.isJob || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
+      const target = (rollout.state === 'running' ? abortTarget : rollbackTarget)(view, service);
+      accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled' }));
+      return { ...ended('the update is rolled back'), ...(state === 'failed' && { state: 'rolled-back' }) };
+    },
+    (error) => ended(`cannot roll back: ${plainly(error)}`),
+  );
+}

@@ -1,0 +1,76 @@
+/** Takes the snapshot that precedes a deployment. The volumes of one node are copied at one instant. */
+import { errorCodeOf, formatBytes, type Draft } from '#libs/model';
+import { distinctNodes, stackSnapshots, type SnapshotCopy, type StackSnapshot } from '#libs/orchestrator';
+import type { HeldLock } from '../../data/volumes/volume-locks.js';
+import type { DataRun } from './data-run.js';
+import { removeCopies } from './snapshot-remover.js';
+import { maxPauseMsOf, newSnapshot, planDiscards } from './snapshot-rules.js';
+
+type Snapshot = Draft<StackSnapshot>;
+
+export async function takeSnapshot(run: DataRun, { signal }: HeldLock): Promise<void> {
+  const { view, nodes, write } = run;
+  const draft = newSnapshot(view(), run.read(), run.clock.nowMs());
+  await write(() => ({
+    data: { snapshotId: draft.id, text: 'taking a snapshot' },
+    changes: [stackSnapshots.put(draft)],
+  }));
+  const { takenAtMs, copies } = await copyAll(run, draft, signal).catch(async (error: unknown) => {
+    if (errorCodeOf(error) !== 'resource-exhausted' || planDiscards(view(), run.read(), draft).length === 0)
+      throw error;
+    // A disk with room for two snapshots must not stop every later deployment.
+    await write((now, deployment) => ({
+      changes: planDiscards(now, deployment, draft),
+      notes: ['An older snapshot was removed early, to make room for the new one.'],
+    }));
+    const discarded = stackSnapshots
+      .where(view(), 'stack', draft.stack)
+      .filter(({ state }) => state === 'discarded');
+    for (const row of [draft, ...discarded])
+      await removeCopies(view(), nodes, row, signal).catch(() => undefined);
+    return copyAll(run, draft, signal);
+  });
+  await write((now, deployment) => ({
+    data: {
+      state: 'done',
+      volumes: copies.map(({ volume: name, sizeBytes, node }) => ({
+        name,
+        text: `snapshot taken (${formatBytes(sizeBytes)} on ${node.hostname})`,
+      })),
+    },
+    changes: [
+      ...planDiscards(now, deployment, draft),
+      stackSnapshots.patch(stackSnapshots.rows(now).get(draft.id)!, { state: 'kept', takenAtMs, copies }),
+    ],
+  }));
+}
+
+/** All nodes work at once, so that their instants are close. Returns only when all have stopped. */
+async function copyAll(
+  run: DataRun,
+  draft: Snapshot,
+  signal: AbortSignal,
+): Promise<Pick<Snapshot, 'takenAtMs' | 'copies'>> {
+  const maxPauseMs = maxPauseMsOf(run.view(), run.read());
+  const failed = new AbortController();
+  const either = AbortSignal.any([signal, failed.signal]);
+  const [times, copies]: [number[], SnapshotCopy[]] = [[], []];
+  const nodes = distinctNodes(
+    run.view(),
+    draft.copies.map(({ node }) => node),
+  );
+  const jobs = nodes.map(async (node) => {
+    const own = draft.copies.filter((copy) => copy.node.id === node.id);
+    const targets = Object.fromEntries(own.map(({ volume, name }) => [volume, name]));
+    const { ageMs, clones } = await run.nodes.clone(node, { targets, maxPauseMs }, either);
+    times.push(run.clock.nowMs() - ageMs);
+    for (const copy of own) {
+      const { digest, diskBytes } = clones.find(({ volume }) => volume === copy.volume)!;
+      await run.nodes.commit(node, copy.name, { moveId: draft.id, digest, labels: {} }, either);
+      copies.push({ ...copy, sizeBytes: diskBytes });
+    }
+  });
+  await Promise.all(jobs.map((job) => job.catch((error: unknown) => failed.abort(error))));
+  failed.signal.throwIfAborted();
+  return { takenAtMs: Math.min(...times), copies: copies.sort((a, b) => (a.volume < b.volume ? -1 : 1)) };
+}

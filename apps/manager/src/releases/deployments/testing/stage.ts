@@ -1,0 +1,300 @@
+/**
+ * Runs deployments in virtual time, with the real leader loops. An image's tag determines how it behaves: see
+ * `leader/testing/agents.ts`.
+ */
+import {
+  isEnxameError,
+  isWanted,
+  supportedFeatures,
+  type Change,
+  type NodeId,
+  type ServiceSpec,
+} from '#libs/model';
+import { keptSnapshots, stackSnapshots } from '#libs/orchestrator';
+import { expect } from 'chai';
+import { parseCommand } from '../../../../../../libs/scheduler/src/testing/story-file.js';
+import { rootAccess } from '../../../api/routing/index.js';
+import { imageVolume } from '../../../cluster/leader/testing/agents.js';
+import { World } from '../../../cluster/leader/testing/world.js';
+import { promotion } from '../../rollouts/rollout-commands.js';
+import { planRemoval, planUpdate } from '../../../objects/services/service-changes.js';
+import { planHolds } from '../data-undo.js';
+import { deploymentFindings } from '../deployment-findings.js';
+import { deployments, historyOf, isOpen, type Deployment } from '../deployment-table.js';
+import type { DeploymentRequestDto, ServiceRequestDto } from '../deployments.dto.js';
+import { describeDeployment } from '../describe-deployment.js';
+import { judgeService } from '../judge-service.js';
+import { planDeployment, type Watches } from '../plan-deployment.js';
+import { planSubmission } from '../plan-submission.js';
+import { planUndo } from '../plan-undo.js';
+import { newSnapshot, planDiscards } from '../snapshot-rules.js';
+
+const stack = 'shop';
+const tickMs = 500;
+
+/** `web:crash,after=db,rollback`: a name, the tag of its image, and settings. */
+function serviceOf(text: string): ServiceRequestDto {
+  const [head = '', ...settings] = text.split(',');
+  const [key, tag] = head.split(':');
+  const values = (name: string): string[] =>
+    settings.flatMap((each) => (each.split('=')[0] === name ? (each.split('=')[1] ?? '') : []));
+  const has = (name: string): boolean => values(name).length > 0;
+  const spec: ServiceSpec = {
+    Name: `${stack}_${key}`,
+    Labels: {
+      ...(has('manual') && {
+        'enxame.rollout': 'blue-green',
+        'enxame.rollout.promote': 'manual',
+        'enxame.rollout.step-time': '1s',
+      }),
+      ...(has('volume') && { 'enxame.volumes': 'pinned' }),
+      ...(has('snapshot') && { 'enxame.snapshot': 'true' }),
+      ...(has('site') && { 'enxame.http': 'shop.example.com', 'enxame.http.port': '80' }),
+      ...(has('needs') && { 'enxame.depends-on': values('needs').join() }),
+    },
+    TaskTemplate: {
+      ContainerSpec: {
+        Image: `demo:${tag}`,
+        ...(has('volume') && { Mounts: [{ Type: 'volume', Source: `${stack}_data`, Target: '/data' }] }),
+        Secrets: values('secret').map((name) => ({ SecretName: `${stack}_${name}`, File: { Name: name } })),
+      },
+      RestartPolicy:
+        has('job') && !has('retries')
+          ? { Condition: 'none' }
+          : { Condition: has('on-failure') ? 'on-failure' : 'any', Delay: 1e9 },
+      Networks: values('network').map((name) => ({ Target: `${stack}_${name}` })),
+      ...(has('on') && { Placement: { Constraints: values('on').map((node) => `node.hostname==${node}`) } }),
+      ...(has('huge') && { Resources: { Reservations: { MemoryBytes: 8 * 2 ** 30 } } }),
+    },
+    EndpointSpec: { Ports: values('port').map((port) => ({ TargetPort: 80, PublishedPort: Number(port) })) },
+    Mode: has('job')
+      ? { ReplicatedJob: {} }
+      : has('global')
+        ? { Global: {} }
+        : { Replicated: { Replicas: Number(values('replicas')[0] ?? 1) } },
+    ...(has('start-first') && { UpdateConfig: { Order: 'start-first' } }),
+    ...(has('rollback') && { UpdateConfig: { FailureAction: 'rollback' } }),
+  };
+  if (has('exclusive')) {
+    spec.Labels!['enxame.volumes.exclusive'] = 'true';
+    spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
+    spec.UpdateConfig = { Order: 'start-first' };
+  }
+  return { spec, after: values('after').map((name) => ({ service: `${stack}_${name}` })) };
+}
+
+export class Stage {
+  /** How far the clock of the manager that takes the commands is ahead. */
+  skewMs = 0;
+  readonly #startMs: number;
+  readonly #lines: string[] = [];
+  #watches: Watches = new Map();
+
+  constructor(
+    readonly world = new World({
+      prepareMs: () => 500,
+      startMs: () => 500,
+      stopMs: () => 500,
+      lifeMs: () => 3_000,
+    }),
+  ) {
+    this.#startMs = world.nowMs;
+    const id = world.addNode('n1', { memoryBytes: 2 ** 30 });
+    const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
+    world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
+    world.checkers.push((before, after) => {
+      for (const row of historyOf(after, stack)) this.#tell(deployments.rows(before).get(row.id), row);
+    });
+  }
+
+  run(line: string): string {
+    this.#lines.length = 0;
+    try {
+      this.#do(parseCommand(line));
+    } catch (error) {
+      if (!isEnxameError(error)) throw error;
+      this.#lines.push(`refused: ${error.message}`);
+    }
+    return this.#lines
+      .join('\n')
+      .replaceAll(`${stack}_`, '')
+      .replace(/\b[a-z0-9]{25}\b/g, 'ID');
+  }
+
+  #do({ name, words, options }: ReturnType<typeof parseCommand>): void {
+    const world = this.world;
+    const { view, nowMs, newId } = world;
+    const context = { view, nowMs: nowMs + this.skewMs, newId, access: rootAccess() };
+    const [first = ''] = words;
+    const service = () => view.serviceByName(`${stack}_${first.split(':')[0]}`)!;
+    const pairs = (option: string) => (options.get(option) ?? []).map((text) => text.split(':'));
+    switch (name) {
+      case 'deploy': {
+        const request = {
+          services: words.map(serviceOf),
+          networks: pairs('network').map(([key]) => ({ Name: `${stack}_${key}`, Driver: 'overlay' })),
+          secrets: pairs('secret').map(([key, data = '']) => ({ Name: `${stack}_${key}`, Data: btoa(data) })),
+          remove: pairs('prune').map(([kind, key, when]) => ({
+            kind,
+            name: `${stack}_${key}`,
+            first: Boolean(when),
+          })),
+          onFailure: options.get('on-failure')?.[0],
+          snapshot: options.get('snapshot')?.map((value) => value === 'yes')[0],
+        } as DeploymentRequestDto;
+        return this.#commit(planSubmission(context, stack, request).changes);
+      }
+      case 'undo': {
+        const { changes, record } = planUndo(context, stack, {
+          to: first ? Number(first) : undefined,
+          withData: options.has('data'),
+        });
+        for (const { name, overwrites = [] } of record.changes)
+          if (overwrites.length > 0) this.#lines.push(`overwrites ${overwrites.join()} of ${name}`);
+        return this.#commit(changes);
+      }
+      case 'cancel': {
+        const cancel = { by: 'root', stopsJobs: first === 'jobs' };
+        return this.#commit([
+          deployments.patch(historyOf(view, stack).at(-1)!, { state: 'running', cancel }),
+        ]);
+      }
+      case 'update': {
+        const spec = structuredClone(service().spec) as ServiceSpec;
+        spec.TaskTemplate.ContainerSpec!.Image = `demo:${first.split(':')[1]}`;
+        return this.#commit(planUpdate(context, service(), spec, { version: service().version }).changes);
+      }
+      case 'pause':
+        return world.patchNode(first as NodeId, { spec: { Role: 'worker', Availability: 'pause' } });
+      case 'drop':
+        return this.#commit([{ op: 'delete', table: 'nodes', id: first as NodeId }]);
+      case 'node':
+        world.addNode(first);
+        return;
+      case 'scale': {
+        const spec = { ...service().spec, Mode: { Replicated: { Replicas: Number(words[1]) } } };
+        return this.#commit(planUpdate(context, service(), spec, { version: service().version }).changes);
+      }
+      case 'remove':
+        return this.#commit(planRemoval(context, service()));
+      case 'promote':
+        return this.#commit([promotion(service(), 'root')]);
+      case 'crash':
+        for (const task of view.tasksOfService(service().id))
+          if (task.status.state === 'running') world.failTask(task);
+        return this.#commit([]);
+      case 'exit':
+        for (const task of view.tasksOfService(service().id)) world.completeTask(task);
+        return this.#commit([]);
+      case 'new-leader':
+        this.#watches = new Map();
+        return world.changeLeader(1_000 * Number(first || 1), Number(words[1] ?? 0));
+      case 'run':
+      case 'quietly':
+        for (let tick = 0; tick < (Number(first) * 1_000) / tickMs; tick++) {
+          world.runFor(tickMs);
+          this.#commit([]);
+        }
+        if (name === 'quietly')
+          this.#lines.splice(0, Infinity, ...this.#lines.filter((each) => each.includes('Deployment')));
+        return;
+      case 'data':
+        return this.#commit(this.#advanceData(first));
+      case 'show':
+        return this.#show();
+      default:
+        throw new Error(`unknown command ${name}`);
+    }
+  }
+
+  /** Does the part of the `DataRunner`: `stop` stops the services for a restore, and `done` and `failed` end the step. */
+  #advanceData(word: string): Change[] {
+    const { view, nowMs } = this.world;
+    const row = historyOf(view, stack).at(-1)!;
+    if (word === 'stop') {
+      const data = { ...row.data!, isStopping: true as const };
+      return [...planHolds(view, { ...row, data }), deployments.patch(row, { data })];
+    }
+    const data = { ...row.data!, state: word as 'done' | 'failed', text: 'the disk is full' };
+    if (data.action === 'restore' && word === 'done')
+      data.volumes = data.volumes.map(({ name }) => ({ name, swapId: 'swap', isRestored: true }));
+    if (data.action === 'restore' || word === 'failed') return [deployments.patch(row, { data })];
+    const snapshot = { ...newSnapshot(view, row, nowMs), state: 'kept' as const };
+    return [
+      ...planDiscards(view, row, snapshot),
+      stackSnapshots.put(snapshot),
+      deployments.patch(row, { data }),
+    ];
+  }
+
+  #commit(changes: Change[]): void {
+    const world = this.world;
+    for (let next = changes, round = 0; round === 0 || next.length > 0; round++) {
+      expect(round, 'the planner comes to rest').to.be.below(50);
+      world.commit(next);
+      this.#checkBeforeLoops();
+      world.settle();
+      const open = historyOf(world.view, stack).find(isOpen);
+      if (open === undefined) return;
+      const { view, leaderMs: nowMs, newId } = world;
+      ({ changes: next, watches: this.#watches } = planDeployment(
+        { view, nowMs, newId },
+        open,
+        this.#watches,
+      ));
+    }
+  }
+
+  /**
+   * In a cluster, the planner may run before the other loops have seen its last write. Checks that it does not report a
+   * finished job as starting, and is not refused a port that is about to be released.
+   */
+  #checkBeforeLoops(): void {
+    const { view, leaderMs: nowMs } = this.world;
+    const open = historyOf(view, stack).find(isOpen);
+    if (open === undefined) return;
+    if (open.content.services.some(({ spec }) => spec.EndpointSpec?.Ports?.length)) {
+      const { changes } = planDeployment({ view, nowMs, newId: this.world.newId }, open, this.#watches);
+      expect(JSON.stringify(changes)).to.not.include('already in use');
+    }
+    for (const step of open.steps)
+      if (step.isJob && step.state === 'running' && !step.hasWritten)
+        expect(judgeService(view, step).text).to.not.equal('starting');
+  }
+
+  /** Prints what is actually running, regardless of the deployment records. */
+  #show(): void {
+    const { view } = this.world;
+    for (const { id, spec } of view.services.all()) {
+      const tasks = view
+        .tasksOfService(id)
+        .filter(isWanted)
+        .map(({ revisionId, status }) => {
+          const { Image, Secrets = [] } = view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!;
+          const secrets = Secrets.map(
+            ({ SecretID = '' }) => ` with ${atob(view.secrets.get(SecretID)!.spec.Data!)}`,
+          );
+          return `${Image} ${status.state}${secrets.join('')}`;
+        });
+      this.#lines.push(`${spec.Name}: ${tasks.join(', ') || 'no task'}`);
+    }
+    for (const { spec } of view.secrets.all())
+      if (!spec.Name.includes('@')) this.#lines.push(`secret ${spec.Name}: ${atob(spec.Data!)}`);
+    for (const { spec } of view.networks.all()) if (!spec.Ingress) this.#lines.push(`network ${spec.Name}`);
+    for (const { takenBy, dataOf } of keptSnapshots(view))
+      this.#lines.push(`snapshot by deployment ${takenBy}, with the data of ${dataOf}`);
+    for (const { what } of deploymentFindings(view)) this.#lines.push(`problem: ${what}`);
+  }
+
+  #tell(before: Readonly<Deployment> | undefined, after: Readonly<Deployment>): void {
+    if (before === after) return;
+    expect(before === undefined || isOpen(before), 'an ended deployment never changes').to.equal(true);
+    const say = (text: string) =>
+      this.#lines.push(`${((this.world.nowMs - this.#startMs) / 1_000).toFixed(1)}s ${text}`);
+    for (const [index, { name, action, state, text }] of after.steps.entries())
+      if (before && state !== before.steps[index]!.state)
+        say(`${action} ${name} is ${state}${text && `: ${text}`}`);
+    for (const { message } of describeDeployment({ before, after })) say(message);
+    for (const note of after.notes.slice(before?.notes.length)) say(note);
+  }
+}

@@ -1,0 +1,95 @@
+/** Plans the effect of `promote`, `abort` and `undo` on a service, or throws if the command does not apply. Pure. */
+import { findNetwork } from '#libs/docker-api';
+import {
+  bridgeNetwork,
+  EnxameError,
+  hostNetwork,
+  type Change,
+  type ClusterView,
+  type Service,
+} from '#libs/model';
+import {
+  isOnTrial,
+  lastGoodEntry,
+  latestRollout,
+  specHistory,
+  restoredSpec,
+  stableVersion,
+  type HistoryEntry,
+} from '#libs/orchestrator';
+import type { Restoration } from '../../objects/services/service-changes.js';
+
+/**
+ * Throws if `id` is given and is not the latest rollout. A user who has tested one version must not release or stop
+ * another.
+ */
+export function requireLatest(view: ClusterView, service: Readonly<Service>, id: string | undefined): void {
+  const latest = latestRollout(view, service);
+  if (id === undefined || id === latest.id) return;
+  throw new EnxameError(
+    'conflict',
+    `rollout ${id} is not the latest rollout of service ${service.spec.Name}. The latest is ${latest.id}, to revision ${latest.to.number}`,
+  );
+}
+
+export function promotion(service: Readonly<Service>, promotedBy: string): Change {
+  const { id, version, rollout, revisionId, spec } = service;
+  if (rollout?.revisionId !== revisionId || !isOnTrial(service))
+    throw refusal(`service ${spec.Name} has no canary or blue-green rollout to promote`);
+  const fields = { rollout: { ...rollout, promotedBy } };
+  return { op: 'patch', table: 'services', id, ifVersion: version, fields };
+}
+
+export function abortTarget(view: ClusterView, service: Readonly<Service>): Restoration {
+  const { spec, previousSpec, previousRevisionId, revisionId } = service;
+  const { kind, state, stage } = latestRollout(view, service);
+  const isUnproven = stableVersion(view, service)?.revisionId !== revisionId && state !== 'untried';
+  if (kind === 'rollback' || !(isUnproven || stage === 'replacing' || stage === 'paused')) {
+    throw refusal(
+      `service ${spec.Name} has no update to abort. To go back to an earlier revision, run "enxame rollout undo ${spec.Name}"`,
+    );
+  }
+  const earlier = previousRevisionId === revisionId ? undefined : previousSpec;
+  return {
+    spec: restoredSpec('undo', spec, earlier ?? lastGood(spec.Name, specHistory(view, service)).spec),
+    action: 'aborted',
+  };
+}
+
+export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: number): Restoration {
+  const name = service.spec.Name;
+  const stable = stableVersion(view, service);
+  // An undo that follows an undo goes further back, even before the first has succeeded.
+  const isUnproven =
+    stable?.revisionId !== service.revisionId && latestRollout(view, service).kind !== 'rollback';
+  if (to === undefined && stable !== undefined && isUnproven)
+    return { spec: restoredSpec('undo', service.spec, stable.spec), action: 'undone' };
+  const history = specHistory(view, service);
+  const entry = to === undefined ? lastGood(name, history) : history.find(({ number }) => number === to);
+  if (entry === undefined) {
+    const numbers = history.map(({ number }) => number).join(', ');
+    throw new EnxameError(
+      'not-found',
+      `service ${name} has no revision ${to} in its history. Available revisions: ${numbers}`,
+    );
+  }
+  if (entry === history.at(-1))
+    throw refusal(`nothing to undo: revision ${to} is the current revision of service ${name}`);
+  for (const { Target = '' } of entry.spec.TaskTemplate.Networks ?? []) {
+    if (Target !== hostNetwork && Target !== bridgeNetwork && findNetwork(view, Target) === undefined)
+      throw refusal(`revision ${entry.number} of service ${name} uses network ${Target}, which was removed`);
+  }
+  return { spec: restoredSpec('undo', service.spec, entry.spec), action: 'undone' };
+}
+
+function lastGood(name: string, history: readonly HistoryEntry[]): HistoryEntry {
+  const entry = lastGoodEntry(history);
+  if (entry !== undefined) return entry;
+  throw refusal(
+    `service ${name} has no earlier revision that succeeded. See "enxame rollout history ${name}"`,
+  );
+}
+
+function refusal(message: string): EnxameError {
+  return new EnxameError('failed-precondition', message);
+}

@@ -1,0 +1,116 @@
+import { findService } from '#libs/docker-api';
+import type { ClusterStore, Service } from '#libs/model';
+import { findRollout } from '#libs/orchestrator';
+import { Body, Controller, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
+import { proposeInSequence } from '../../api/edge/in-sequence.js';
+import { storeToken } from '../../api/edge/providers.js';
+import {
+  authorOf,
+  Caller,
+  Operation,
+  Permission,
+  requireInScope,
+  type Access,
+} from '../../api/routing/index.js';
+import { UpdatePlanDto } from '../../objects/services/admission/update-plan.dto.js';
+import { ServiceWriter, type Written } from '../../objects/services/service-writer.js';
+import { abortTarget, promotion, requireLatest, undoTarget } from './rollout-commands.js';
+import { HistoryDto, NamedRolloutDto, RolloutDto, UndoRequestDto } from './rollouts.dto.js';
+import { presentHistory, presentRecord, presentRollout } from './rollouts.presenter.js';
+
+@Controller('enxame/v1/services/:service')
+export class RolloutsController {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(ServiceWriter) private readonly writer: ServiceWriter,
+  ) {}
+
+  @Get('rollout')
+  @Permission('viewer', { scoped: true })
+  @Operation({ summary: "Get the progress of a service's latest rollout", response: RolloutDto })
+  getRollout(@Caller() access: Access, @Param('service') reference: string): RolloutDto {
+    return presentRollout(this.store.view(), this.#find(access, reference));
+  }
+
+  @Get('history')
+  @Permission('viewer', { scoped: true })
+  @Operation({ summary: "List a service's last ten revisions", response: HistoryDto })
+  listServiceHistory(@Caller() access: Access, @Param('service') reference: string): HistoryDto {
+    return presentHistory(access, this.store.view(), this.#find(access, reference));
+  }
+
+  @Post('rollout/promote')
+  @HttpCode(200)
+  @Permission('operator', { scoped: true })
+  @Operation({
+    summary: 'Promote the new version in a canary or blue-green rollout',
+    response: RolloutDto,
+  })
+  async promoteRollout(
+    @Caller() access: Access,
+    @Param('service') reference: string,
+    @Query() { id }: NamedRolloutDto,
+  ): Promise<RolloutDto> {
+    await proposeInSequence(this.store, () => {
+      const service = this.#find(access, reference);
+      requireLatest(this.store.view(), service, id);
+      return [promotion(service, authorOf(access))];
+    });
+    return this.getRollout(access, reference);
+  }
+
+  @Post('rollout/abort')
+  @HttpCode(200)
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: 'Roll back an unfinished update', response: RolloutDto })
+  async abortRollout(
+    @Caller() access: Access,
+    @Param('service') reference: string,
+    @Query() { id }: NamedRolloutDto,
+  ): Promise<RolloutDto> {
+    const written = await this.writer.restore(access, reference, (view, service) => {
+      requireLatest(view, service, id);
+      return abortTarget(view, service);
+    });
+    return this.#answer(access, reference, written);
+  }
+
+  @Get('rollout/undo/plan')
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: 'Show what a rollback to an earlier revision would do', response: UpdatePlanDto })
+  planRolloutUndo(
+    @Caller() access: Access,
+    @Param('service') reference: string,
+    @Query() { to }: UndoRequestDto,
+  ): UpdatePlanDto {
+    return this.writer.describeRestore(access, reference, (view, service) => undoTarget(view, service, to));
+  }
+
+  @Post('rollout/undo')
+  @HttpCode(200)
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: 'Roll back a service to an earlier revision from its history', response: RolloutDto })
+  async undoRollout(
+    @Caller() access: Access,
+    @Param('service') reference: string,
+    @Body() { to }: UndoRequestDto,
+  ): Promise<RolloutDto> {
+    const written = await this.writer.restore(access, reference, (view, service) =>
+      undoTarget(view, service, to),
+    );
+    return this.#answer(access, reference, written);
+  }
+
+  /** Returns the record of the caller's own rollout, even if another write has already followed it. */
+  #answer(access: Access, reference: string, { warnings, rolloutId }: Written): RolloutDto {
+    const view = this.store.view();
+    const record = presentRecord(view, findRollout(view, rolloutId)!);
+    return { ...this.getRollout(access, reference), record, warnings };
+  }
+
+  #find(access: Access, reference: string): Readonly<Service> {
+    const service = findService(this.store.view(), reference);
+    requireInScope(access, 'service', service.spec);
+    return service;
+  }
+}

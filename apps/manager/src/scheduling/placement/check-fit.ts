@@ -1,0 +1,185 @@
+/**
+ * Runs the scheduler on a copy of the store in which some services have new specs. Checks only the final state,
+ * although a start-first update also needs room for its temporary extra tasks. Pure.
+ */
+import {
+  invalidArgument,
+  isTerminal,
+  isWanted,
+  satisfiesConstraints,
+  wantedReplicas,
+  type Change,
+  type ClusterView,
+  type Draft,
+  type IdSource,
+  type NodeId,
+  type RevisionId,
+  type Service,
+  type ServiceId,
+  type ServiceSpec,
+  type Task,
+  type TaskId,
+} from '#libs/model';
+import { findPortConflict } from '#libs/network';
+import { DataPlanner, planVolumeHomes, TemplateComparison } from '#libs/orchestrator';
+import { schedule } from '#libs/scheduler';
+import { previewChanges } from '#libs/store';
+import { applyRules } from '../../objects/services/admission/admit.js';
+import { explainRefusals } from '../../problems/why/node-refusals.js';
+import type { FitDto, ServiceFitDto } from './fit.dto.js';
+
+const tasksMax = 20_000;
+
+interface Input {
+  view: ClusterView;
+  nowMs: number;
+  newId: IdSource;
+}
+
+type Seat = Pick<Task, 'slot' | 'nodeId'>;
+
+export function checkFit(input: Input, specs: readonly ServiceSpec[], remove: readonly string[]): FitDto {
+  const { nowMs, newId } = input;
+  let { view } = input;
+  const apply = (changes: Change[]): void => {
+    view = previewChanges(view, changes, { index: view.index + 1, atMs: nowMs }).state;
+  };
+  for (const name of remove) apply(removal(view, name));
+  for (const spec of specs) apply(replacement(view, spec, newId));
+  const services = specs.map(({ Name }) => view.serviceByName(Name)!);
+  const total = services.reduce((sum, service) => sum + countOf(view, service), 0);
+  if (total > tasksMax)
+    throw invalidArgument(`the services have ${total} tasks, but at most ${tasksMax} can be checked at once`);
+  for (const service of services) apply(taskChanges({ view, nowMs, newId }, service));
+
+  apply(
+    planVolumeHomes(
+      view,
+      services.map(({ id }) => id),
+    ),
+  );
+  const { dataOf, onPlaced } = new DataPlanner(view);
+  const { placements, unplaced } = schedule(view, { nowMs, dataOf, onPlaced });
+  const status = { state: 'assigned', atMs: nowMs, message: '' } as const;
+  apply(
+    placements.map(({ task, ...fields }) => ({
+      op: 'patch',
+      table: 'tasks',
+      id: task.id,
+      fields: { ...fields, status },
+    })),
+  );
+  const results = services.map((service) => {
+    const refused = unplaced.find(({ task }) => task.serviceId === service.id);
+    const before = input.view.services.get(service.id);
+    const labelError = applyRules({ view, spec: service.spec, before }).refusals[0]?.message;
+    return { ...presentFit(view, service, refused), ...(labelError !== undefined && { labelError }) };
+  });
+  return { fits: results.every(({ fits }) => fits), services: results };
+}
+
+function removal(view: ClusterView, name: string): Change[] {
+  const service = view.serviceByName(name);
+  if (service === undefined) return [];
+  return [
+    { op: 'delete', table: 'services', id: service.id },
+    ...view.tasksOfService(service.id).map(({ id }): Change => ({ op: 'delete', table: 'tasks', id })),
+  ];
+}
+
+function replacement(view: ClusterView, sent: ServiceSpec, newId: IdSource): Change[] {
+  const before = view.serviceByName(sent.Name);
+  const id = before?.id ?? newId<ServiceId>();
+  const revisionId = newId<RevisionId>();
+  const Networks = sent.TaskTemplate.Networks?.map((network) => ({
+    ...network,
+    Target: view.networkByName(network.Target ?? '')?.id ?? network.Target,
+  }));
+  const spec = { ...sent, TaskTemplate: { ...sent.TaskTemplate, ...(Networks && { Networks }) } };
+  const revision = {
+    id: revisionId,
+    serviceId: id,
+    serviceName: spec.Name,
+    serviceLabels: spec.Labels ?? {},
+  };
+  return [
+    { op: 'put', table: 'revisions', object: { ...revision, taskTemplate: spec.TaskTemplate } },
+    before === undefined
+      ? { op: 'put', table: 'services', object: { id, spec, revisionId } }
+      : { op: 'patch', table: 'services', id, fields: { spec, revisionId, endpoint: undefined } },
+  ];
+}
+
+function isGlobal({ spec }: Readonly<Service>): boolean {
+  return (spec.Mode?.Global ?? spec.Mode?.GlobalJob) !== undefined;
+}
+
+function globalNodes(view: ClusterView, { spec }: Readonly<Service>): NodeId[] {
+  return [...view.nodes.all()]
+    .filter((node) => node.status.state === 'ready' && node.spec.Availability === 'active')
+    .filter((node) => satisfiesConstraints(node, spec.TaskTemplate.Placement?.Constraints))
+    .map(({ id }) => id);
+}
+
+function countOf(view: ClusterView, service: Readonly<Service>): number {
+  if (isGlobal(service)) return globalNodes(view, service).length;
+  return wantedReplicas(service) ?? service.spec.Mode?.ReplicatedJob?.MaxConcurrent ?? 1;
+}
+
+function seatsOf(view: ClusterView, service: Readonly<Service>): Seat[] {
+  if (isGlobal(service)) return globalNodes(view, service).map((nodeId) => ({ slot: 0, nodeId }));
+  const first = service.spec.Mode?.ReplicatedJob === undefined ? 1 : 0;
+  return Array.from({ length: countOf(view, service) }, (_, index) => ({ slot: first + index }));
+}
+
+/** Tasks that the new spec would not replace keep their nodes. The other seats get a pending task. */
+function taskChanges({ view, nowMs, newId }: Input, service: Readonly<Service>): Change[] {
+  const templates = new TemplateComparison(view);
+  const keyOf = ({ slot, nodeId }: Seat): unknown => (isGlobal(service) ? nodeId : slot);
+  const open = new Map(seatsOf(view, service).map((seat) => [keyOf(seat), seat]));
+  const changes: Change[] = [];
+  for (const task of view.tasksOfService(service.id)) {
+    const stays =
+      isWanted(task) && !isTerminal(task.status.state) && templates.same(task.revisionId, service.revisionId);
+    if (!stays || !open.delete(keyOf(task))) changes.push({ op: 'delete', table: 'tasks', id: task.id });
+  }
+  for (const seat of open.values()) {
+    const object: Draft<Task> = {
+      ...seat,
+      id: newId<TaskId>(),
+      serviceId: service.id,
+      revisionId: service.revisionId,
+      networks: [],
+      desiredState: 'running',
+      cause: 'create',
+      status: { state: 'pending', atMs: nowMs, message: '' },
+    };
+    changes.push({ op: 'put', table: 'tasks', object });
+  }
+  return changes;
+}
+
+function presentFit(
+  view: ClusterView,
+  service: Readonly<Service>,
+  refused: { task: Readonly<Task>; explanation: string } | undefined,
+): ServiceFitDto {
+  const tasks = view.tasksOfService(service.id);
+  const placed = tasks.filter(({ status }) => status.state !== 'pending');
+  const counts = new Map<string, number>();
+  for (const { nodeId = '' } of placed) counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
+  const nodes = Array.from(counts, ([id, count]) => ({
+    node: view.nodes.get(id)?.description.hostname ?? id,
+    tasks: count,
+  }));
+  const reason = findPortConflict(view, service) ?? refused?.explanation;
+  return {
+    name: service.spec.Name,
+    fits: reason === undefined,
+    wanted: tasks.length,
+    placed: placed.length,
+    nodes: nodes.sort((a, b) => a.node.localeCompare(b.node, 'en', { numeric: true })),
+    ...(reason === undefined ? {} : { reason }),
+    details: refused === undefined ? [] : explainRefusals(view, refused.task).details,
+  };
+}

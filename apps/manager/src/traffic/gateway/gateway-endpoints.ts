@@ -1,0 +1,54 @@
+/** The tasks that gateways may send requests to. Pure. */
+import { changedListeners, declarationOf, type GatewayEndpoint } from '#libs/gateway';
+import {
+  withRevisionLabels,
+  type ClusterView,
+  type RevisionId,
+  type ServiceId,
+  type Task,
+} from '#libs/model';
+import { specOfRevision } from '#libs/orchestrator';
+import { isUnconfined, mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
+import { readingOf } from './cluster-routes.js';
+
+export function isServing(task: Readonly<Task> | undefined): boolean {
+  return (
+    task?.status.state === 'running' && (task.desiredState === 'running' || task.desiredState === 'complete')
+  );
+}
+
+export function gatewayEndpoints(view: ClusterView, serviceId: ServiceId): GatewayEndpoint[] {
+  const byRevision = new Map<RevisionId, GatewayEndpoint['listeners']>();
+  return view.tasksOfService(serviceId).flatMap((task): GatewayEndpoint | [] => {
+    const node = isServing(task) ? view.nodes.get(task.nodeId ?? '') : undefined;
+    if (node === undefined || !mayBalanceTo(node)) return [];
+    const isOnHost = isUnconfined(view, task) && view.revisions.get(task.revisionId) !== undefined;
+    const address = isOnHost ? node.status.address : task.networks[0]?.address;
+    if (!address) return [];
+    const [exposedPort, another] = task.status.container?.exposedPorts ?? [];
+    if (!byRevision.has(task.revisionId)) byRevision.set(task.revisionId, listenersOf(view, task));
+    const listeners = byRevision.get(task.revisionId);
+    return {
+      taskId: task.id,
+      revisionId: task.revisionId,
+      nodeId: node.id,
+      address,
+      ...(isOnHost && { isOnHost }),
+      ...(exposedPort !== undefined && another === undefined && { exposedPort }),
+      ...(listeners && { listeners }),
+    };
+  });
+}
+
+function listenersOf(
+  view: ClusterView,
+  { serviceId, revisionId }: Readonly<Task>,
+): GatewayEndpoint['listeners'] {
+  const service = view.services.get(serviceId);
+  if (service === undefined || service.revisionId === revisionId) return undefined;
+  const reading = readingOf(view);
+  return changedListeners(
+    declarationOf(service.spec, reading),
+    declarationOf(withRevisionLabels(specOfRevision(view, service, revisionId)), reading),
+  );
+}

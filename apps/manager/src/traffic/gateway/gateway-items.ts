@@ -1,0 +1,136 @@
+/**
+ * The assignment items that the leader sends to gateways. The route table is updated incrementally with each store
+ * change.
+ */
+import { RouteTable, type EndpointsItem, type GatewayItem, type RoutesItem } from '#libs/gateway';
+import { settingsOf, type AppliedChange, type ClusterView, type ServiceId } from '#libs/model';
+import { heldServices, volumeLocks, volumeMoves } from '#libs/orchestrator';
+import { mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
+import type { ItemKind } from '../../cluster/sessions/index.js';
+import { newRouteTable, readingOf, settle } from './cluster-routes.js';
+import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
+import { gatewayAudience } from './gateway-nodes.js';
+import { gatewaySettings, settingsId, settingsTable, traefikTable } from './gateway-settings.js';
+import { isBeingReplaced } from './replacement.js';
+
+const servicesPerPart = 100;
+
+/** The order matters: the dispatcher asks each kind in turn, and the first one keeps the table up to date for the others. */
+export function gatewayItemKinds(): ItemKind[] {
+  let table: RouteTable;
+  /** The services whose routes the latest change may have affected. */
+  let affected: Iterable<ServiceId> = [];
+
+  /** Routed services that have no endpoints. Any change of their tasks may begin or end a replacement. */
+  const unserved = new Set<string>();
+
+  function follow(change: AppliedChange, view: ClusterView): Iterable<ServiceId> {
+    if (change.table === 'services') {
+      table.set(change.id, change.after);
+      return settle(table, view);
+    }
+    if (change.table === 'secrets') {
+      table.secretsChanged();
+      return settle(table, view);
+    }
+    if (change.table !== settingsTable.name && change.table !== traefikTable.name) return [];
+    const before = table.serviceIds();
+    if (table.reading !== readingOf(view)) table = newRouteTable(view);
+    return [...before, ...table.serviceIds()];
+  }
+
+  const settings: ItemKind = {
+    kind: 'gateway/settings',
+    ...gatewayAudience,
+    // A new leader pauses between the IDs that this yields, so yield regularly to build the table in parts.
+    *ids(view) {
+      table = new RouteTable(readingOf(view));
+      unserved.clear();
+      for (const service of view.services.all()) {
+        table.set(service.id, service);
+        settle(table, view);
+        if (table.serviceCount % servicesPerPart === 0) yield settingsId;
+      }
+      yield settingsId;
+    },
+    build(view): GatewayItem | undefined {
+      const { isEnabled, trustedPeers, expectsProxyProtocol, writesAccessLog } = gatewaySettings(view);
+      if (!isEnabled || !table.hasRoutes) return undefined;
+      return {
+        kind: 'gateway/settings',
+        id: settingsId,
+        trustedPeers,
+        expectsProxyProtocol,
+        writesAccessLog,
+      };
+    },
+    onChange(change, view, rebuild) {
+      const hadRoutes = table.hasRoutes;
+      affected = follow(change, view);
+      if (change.table === settingsTable.name || hadRoutes !== table.hasRoutes) rebuild(settingsId);
+    },
+  };
+
+  const routes: ItemKind = {
+    kind: 'gateway/routes',
+    ...gatewayAudience,
+    ids: () => Array.from(table.all(), ({ service }) => service.id),
+    build(view, id): RoutesItem | undefined {
+      const resolved = table.get(id);
+      if (!resolved?.routes.length || !gatewaySettings(view).isEnabled) return undefined;
+      return {
+        kind: 'gateway/routes',
+        id: resolved.service.id,
+        name: resolved.service.name,
+        routes: resolved.routes,
+      };
+    },
+    onChange(_change, _view, rebuild) {
+      for (const id of affected) rebuild(id);
+    },
+  };
+
+  const endpoints: ItemKind = {
+    kind: 'gateway/endpoints',
+    ...gatewayAudience,
+    ids: () => table.serviceIds().filter((id) => table.isReached(id)),
+    build(view, id): EndpointsItem | undefined {
+      const service = view.services.get(id);
+      unserved.delete(id);
+      if (service === undefined || !table.isReached(id) || !gatewaySettings(view).isEnabled) return undefined;
+      const { traffic, spec } = service;
+      const all = gatewayEndpoints(view, service.id);
+      if (all.length === 0) unserved.add(id);
+      return {
+        kind: 'gateway/endpoints',
+        id: service.id,
+        name: spec.Name,
+        endpoints: all,
+        ...(traffic && { traffic }),
+        ...(settingsOf(spec).balance.mode === 'local' && { prefersLocal: true }),
+        ...(all.length === 0 && isBeingReplaced(view, service.id) && { isBeingReplaced: true }),
+      };
+    },
+    reaches: (item) => [item.id as ServiceId],
+    onChange({ table: name, id, before, after }, view, rebuild) {
+      for (const each of affected) rebuild(each);
+      if (!table.hasRoutes) return;
+      const ofService = (serviceId: string): void => void (table.isReached(serviceId) && rebuild(serviceId));
+      if (name === 'services') ofService(id);
+      if (
+        name === 'tasks' &&
+        (isServing(before) || isServing(after) || unserved.has((after ?? before)!.serviceId))
+      )
+        ofService((after ?? before)!.serviceId);
+      if (name === volumeLocks.name || name === volumeMoves.name || name === heldServices.name)
+        unserved.forEach(ofService);
+      if (
+        name === 'nodes' &&
+        (mayBalanceTo(before) !== mayBalanceTo(after) || before?.status.address !== after?.status.address)
+      )
+        for (const task of view.tasksOfNode(id)) ofService(task.serviceId);
+    },
+  };
+
+  return [settings, routes, endpoints];
+}

@@ -1,0 +1,104 @@
+import type { Change, NodeId, Task, TaskState } from '#libs/model';
+import { volumeHomes, volumeLocks, volumeMoves, type VolumeMove } from '#libs/orchestrator';
+import { applyChanges, StoreState } from '#libs/store';
+import { expect } from 'chai';
+import { plainNode, plainTask, revision, web } from '../../cluster/sessions/testing/example-cluster.js';
+import { isBeingReplaced } from './replacement.js';
+
+const [a, b] = ['a', 'b'].map((id) => ({ id: id as NodeId, hostname: `host-${id}` })) as [
+  VolumeMove['from'],
+  VolumeMove['to'],
+];
+const taskTemplate = {
+  ContainerSpec: { Image: 'web', Mounts: [{ Type: 'volume' as const, Source: 'data', Target: '/data' }] },
+};
+const cluster: Change[] = [
+  ...[plainNode('a', 1, 'ready'), plainNode('b', 2, 'ready'), plainNode('lost', 3, 'down')].map(
+    (object): Change => ({ op: 'put', table: 'nodes', object }),
+  ),
+  {
+    op: 'put',
+    table: 'revisions',
+    object: { id: revision, serviceId: web, serviceName: 'web', serviceLabels: {}, taskTemplate },
+  },
+  {
+    op: 'put',
+    table: 'services',
+    object: { id: web, revisionId: revision, spec: { Name: 'web', TaskTemplate: taskTemplate } },
+  },
+];
+
+let count = 0;
+function old(state: TaskState, node = 'a', hasRun = true): Change {
+  const task = plainTask(`t${count++}`, node, state, 'shutdown');
+  if (hasRun && state !== 'running') task.status.container!.exitCode = 0;
+  return { op: 'put', table: 'tasks', object: task };
+}
+function next(cause: Task['cause'], state: TaskState = 'ready'): Change {
+  const task = plainTask(`t${count++}`, state === 'pending' ? undefined : 'a', state, 'ready');
+  if (state === 'pending') task.status.error = 'no suitable node';
+  return { op: 'put', table: 'tasks', object: { ...task, cause } };
+}
+const home = (node: VolumeMove['from']) =>
+  volumeHomes.put({ id: 'data', pinnedBy: ['web'], node, hasData: true });
+const move = (state: VolumeMove['state']) =>
+  volumeMoves.put({
+    id: 'data',
+    moveId: 'm',
+    from: a,
+    to: b,
+    replace: false,
+    state,
+    copiedBytes: 0,
+    totalBytes: 0,
+  });
+const restore = volumeLocks.put({
+  id: 'data',
+  operation: 'restore',
+  holderId: 'h',
+  renewals: 0,
+  stopsTasksOn: [a.id],
+});
+
+describe('a service without endpoints', () => {
+  const table: [what: string, isPlanned: boolean, ...history: Change[]][] = [
+    ['its task drains for an update', true, next('update'), old('running')],
+    ['the new version starts', true, old('shutdown'), next('update', 'starting')],
+    ['an update waits for the port of the old task', true, next('update', 'pending'), old('running')],
+    ['it is updated long after a crash', true, old('failed'), next('update'), old('running')],
+    ['its node is drained', true, next('drain'), old('shutdown')],
+    ['its volume moves', true, home(a), move('stopping'), next('drain', 'pending'), old('shutdown')],
+    ['its volume has just moved', true, home(b), next('drain', 'pending'), old('shutdown'), move('done')],
+    [
+      'the move of its volume has just failed',
+      true,
+      home(a),
+      next('drain', 'pending'),
+      old('shutdown'),
+      move('failed'),
+    ],
+    [
+      'its volume moved earlier, and no node can take it',
+      false,
+      home(b),
+      move('done'),
+      next('drain', 'pending'),
+      old('shutdown'),
+    ],
+    ['its volume is restored', false, home(a), restore, next('drain'), old('shutdown')],
+    ['it was scaled to zero', false, old('running')],
+    ['it is scaled up again', false, old('shutdown'), next('scale')],
+    ['it is new', false, next('create')],
+    ['its task crashed', false, old('failed'), next('restart')],
+    ['it is updated in a crash loop', false, old('failed'), old('shutdown', 'a', false), next('update')],
+    ['the new version crashed and is rolled back', false, old('shutdown'), old('failed'), next('update')],
+    ['its node was lost', false, old('running', 'lost'), next('drain')],
+  ];
+  for (const [what, isPlanned, ...history] of table)
+    it(`is ${isPlanned ? 'being replaced' : 'down'} when ${what}`, () => {
+      let view = StoreState.empty();
+      for (const [index, change] of [...cluster, ...history].entries())
+        view = applyChanges(view, [change], { index: index + 1, atMs: 1 }).state;
+      expect(isBeingReplaced(view, web)).to.equal(isPlanned);
+    });
+});

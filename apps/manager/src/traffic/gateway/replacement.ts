@@ -1,0 +1,51 @@
+/**
+ * Distinguishes a planned gap between two tasks of a service from an outage. Gateways hold requests only during a
+ * planned gap. Pure.
+ */
+import { isTerminal, isWanted, type ClusterView, type ServiceId, type Task } from '#libs/model';
+import { holdOn, isHeldBy, lockHolding, moveHolding, volumeMoves } from '#libs/orchestrator';
+import { mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
+
+/**
+ * For a service without endpoints, returns true if its last task was stopped by an update or a move and the next task
+ * can start.
+ */
+export function isBeingReplaced(view: ClusterView, serviceId: ServiceId): boolean {
+  const tasks = view.tasksOfService(serviceId);
+  if (!tasks.some((task) => isSuccessor(task) && canStart(view, task))) return false;
+  let last: Readonly<Task> | undefined;
+  for (const task of tasks) if (hasRun(task) && task.version > (last?.version ?? -1)) last = task;
+  // The last task may already have been pruned from a short task history.
+  return last === undefined || wasStoppedOnPurpose(view, last);
+}
+
+function isSuccessor(task: Readonly<Task>): boolean {
+  return (
+    isWanted(task) && !isTerminal(task.status.state) && ['update', 'drain', 'rebalance'].includes(task.cause)
+  );
+}
+
+function canStart(view: ClusterView, task: Readonly<Task>): boolean {
+  // A restore or an import can take hours.
+  if ((lockHolding(view, task) ?? holdOn(view, task)) !== undefined) return false;
+  const { state, error } = task.status;
+  if (state !== 'pending') return task.nodeId === undefined || mayBalanceTo(view.nodes.get(task.nodeId));
+  // An update stops a task before its successor has a node only if that makes room for the successor.
+  if (!error || task.cause === 'update' || moveHolding(view, task) !== undefined) return true;
+  // The task can start if its volume's move has just ended and the scheduler has not reconsidered it yet.
+  return [...volumeMoves.rows(view).all()].some(
+    (move) =>
+      move.version > task.version &&
+      isHeldBy(view, task, { ...move, from: move.state === 'done' ? move.to : move.from }),
+  );
+}
+
+function hasRun({ status }: Readonly<Task>): boolean {
+  return status.state === 'running' || status.state === 'failed' || status.container?.exitCode !== undefined;
+}
+
+function wasStoppedOnPurpose(view: ClusterView, { status, nodeId }: Readonly<Task>): boolean {
+  return (
+    status.state === 'shutdown' || (status.state === 'running' && mayBalanceTo(view.nodes.get(nodeId ?? '')))
+  );
+}
