@@ -1,4 +1,4 @@
-/* `enxame-ports generation`: for each byte of input, prints the number that the kernel raises with every change of nftables. */
+/* `enxame-ports generation`: for each byte on stdin, prints nftables' generation, which grows with every change. */
 #include "ports.h"
 
 #include <linux/netfilter/nf_tables.h>

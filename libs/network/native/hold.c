@@ -79,8 +79,9 @@ static void print_packets(int fd) {
 }
 
 /*
- * A virtual address has no route, so the packet is routed to its sender. The balancer translates the destination on the way out,
- * and the kernel then routes it again. A packet that is not translated reaches nobody but the container that sent it.
+ * The packet's destination is a virtual address, which has no route, so the packet is routed towards its sender
+ * instead. The balancer translates the destination on the way out, and the kernel then routes it again. If it is not
+ * translated, it reaches only the container that sent it.
  */
 static void send_packet(int ipv4, int ipv6, const char *line) {
   uint8_t packet[PACKET_BYTES_MAX] = {0};

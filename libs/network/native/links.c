@@ -9,9 +9,7 @@
 #include <unistd.h>
 
 enum { READ_BYTES = 65536 };
-/*
- * The container's program may have only just started, so a refused connection is retried this often, at this interval.
- */
+/* A refused connection is retried, because the container's program may have only just started. */
 enum { TRIES_MAX = 25, PAUSE_NANOSECONDS = 20000000 };
 
 struct end {

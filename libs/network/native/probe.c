@@ -37,7 +37,7 @@ enum outcome {
   UNREACHABLE = 12,
   WRONG_ANSWER = 13,
   NO_EFFECT = 14,
-  /* Plus the errno of a system call that failed. */
+  /* A failed system call exits with this number plus its errno. */
   FIRST_ERRNO = 32,
 };
 

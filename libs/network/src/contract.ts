@@ -44,7 +44,7 @@ export interface AddressPlan {
   auxiliaryAddresses?: Record<string, string>;
 }
 
-/** Addresses of the node's own `bridge`. */
+/** The addresses of the node's default `bridge` network. */
 export type BridgePlan = Pick<AddressPlan, 'subnet' | 'gateway'> & { ipv6?: AddressPlan };
 
 /** A node-local network other than the default `bridge`. */
@@ -125,7 +125,7 @@ export interface LocalPort {
 export interface LocalProgram {
   networks: readonly LocalNetworkItem[];
   endpoints: readonly LocalEndpoint[];
-  /** Link-local addresses of containers on the cluster's networks, by id, and on the node's `bridge`. */
+  /** Containers' link-local addresses, keyed by the ID of a cluster network, or by `bridge` for the default one. */
   linkLocalAddresses?: Readonly<Record<string, readonly string[]>>;
   /** Ids and addresses of containers that are on internal networks only: the node forwards no DNS queries for them. */
   isolated?: readonly string[];
@@ -186,8 +186,8 @@ export interface NodeNetworkOptions {
   /** Absent: containers without IPv6 have no published ports on IPv6 addresses. */
   ports?: PortsProgram;
   /**
-   * TCP ports that the HTTP gateway listens on. They stay open in the machine's firewall, and count as free for services, because
-   * the gateway gives way to those.
+   * TCP ports that the HTTP gateway listens on. They stay open in the machine's firewall. Services may still publish
+   * them, because the gateway then gives them up.
    */
   gatewayPorts?(): readonly GatewayPort[];
   /** Each DNS client connection runs in its own fault domain. By default, a fault ends the process. */
@@ -215,7 +215,7 @@ export interface ServicePort {
   targetPort: number;
   /** True for a port that is open only where a task of the service runs. */
   isHostMode: boolean;
-  /** The limits of a private port: see `BalanceItem`. */
+  /** For a private port: the clients that may connect, and the node addresses that serve it. See `BalanceItem`. */
   allowedClients?: readonly string[];
   addresses?: readonly string[];
 }
@@ -235,7 +235,7 @@ export interface PeerLink {
   /** The peer's own address in the overlay networks. */
   overlayAddress: string;
   overlayPort: number;
-  /** Its TCP ports are reached by the same encrypted link. */
+  /** True if the peer's TCP ports are also reached over the encrypted link. */
   isLinked?: boolean;
   /** The firewall mark that routes packets to the peer through the overlay. */
   mark: number;
@@ -311,8 +311,9 @@ export interface NodeNetwork {
   findSubnet(wanted?: string): Promise<string>;
   findIpv6Subnet(wanted?: string): Promise<string>;
   /**
-   * Name for the Linux bridge of a new network. Undefined if the machine has other hosts in that subnet: containers could not
-   * answer those with the subnet on their link, so such a network must be routed.
+   * Returns a name for a new network's Linux bridge. Undefined if the machine already routes that subnet to other
+   * hosts. Containers on a bridge would treat those hosts as on-link and could not reply, so such a network must be
+   * routed.
    */
   findBridge(network: { id: string; subnet: string }): string | undefined;
   /**
@@ -349,7 +350,7 @@ export interface NodeNetwork {
   announceStopping(): Promise<void>;
   /** Counts the connections to an address and its IPv6 twin that conntrack knows of. */
   countConnections(address: string, idleMs: number): Promise<ConnectionCount>;
-  /** Returns the name server addresses to give to containers. */
+  /** Returns the link-local gateway, at which the node's DNS server answers. */
   nameservers(): string[];
   /** Returns the cluster's networks, according to the latest program. */
   clusterNetworks(): readonly NetworkItem[];
@@ -375,7 +376,10 @@ export interface NodeNetwork {
   firewallWarnings(tcpPorts: readonly number[]): string[];
   /** Returns warnings about overlay networks whose subnets contain an address that the node uses. */
   subnetWarnings(): string[];
-  /** Call this before connecting to a server that no setting names. Resolves when no overlay hides it. Never rejects. */
+  /**
+   * Call before connecting to a server that no setting names, so that an overlay with the same addresses does not
+   * capture the connection. Resolves when the routes are updated, or after a few seconds. Never rejects.
+   */
   keepReachable(server: OutsideHost): Promise<void>;
   /** Calls the listener while containers use or wait for services that may sleep. Returns a function that stops watching. */
   watchCalls(listener: (report: CallReport) => void): () => void;

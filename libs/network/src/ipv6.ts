@@ -1,4 +1,4 @@
-/** IPv6 addresses and prefixes as numbers, for the networks that only one node has. */
+/** IPv6 addresses and prefixes as numbers. */
 
 /** A prefix with its host bits cleared. */
 export interface Ipv6Prefix {

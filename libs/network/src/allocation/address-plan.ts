@@ -14,7 +14,10 @@ import type { Prefix } from '../ipv4.js';
 const blockedSubnetLengthMax = 20;
 const blockLengthMin = 24;
 
-/** Prefix length of a subnet's blocks: 256 of them where that leaves at least 16 addresses each. */
+/**
+ * Returns the prefix length of a subnet's blocks: /24 or longer, so that there are at most 256. Undefined if the subnet
+ * is too small for 256 blocks of 16 addresses.
+ */
 export function blockLength(subnet: Prefix): number | undefined {
   if (subnet.length > blockedSubnetLengthMax) return undefined;
   return Math.max(blockLengthMin, subnet.length + 8);
@@ -113,7 +116,7 @@ export function* virtualIpRanges(pool: AddressPool, blocks: ReadonlySet<string>)
     return;
   }
   yield prefixAt(subnet.base, length);
-  // Nodes take blocks from the low end, so both meet only when no block is left: with some 250 nodes on the network.
+  // Nodes take blocks from the low end, so this reaches a node's block only when none is free, at about 250 nodes.
   const size = 2 ** (32 - length);
   for (let base = subnet.base + subnet.size - size; base > subnet.base; base -= size) {
     const range: Prefix = { base, length, size };

@@ -19,8 +19,8 @@ export interface TaskAddresses {
 }
 
 /**
- * Addresses for newly placed tasks, one per network, from blocks that belong to their nodes. A node's first task on
- * a network brings it a block; the patch is guarded by the network's version. A task gets all its addresses or none.
+ * Allocates one address per network for each newly placed task, from its node's blocks. A node gets a block with its
+ * first task on a network, in a patch that is guarded by the network's version. A task gets all its addresses or none.
  */
 export function allocateTaskAddresses(
   view: ClusterView,

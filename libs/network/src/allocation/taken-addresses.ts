@@ -18,8 +18,8 @@ interface Cut {
 
 const numbersMax = 256;
 /**
- * The prefix length of Docker's subnets. Enxame's are larger, so that each node gets its own block. They are taken from
- * the end of a pool, because stack files name subnets near its start (`10.0.9.0/24`), among those that Docker assigns.
+ * The prefix length of Docker's subnets. Enxame's are larger, so that each node gets its own block. Larger subnets are
+ * taken from the end of a pool, because stack files often name subnets near its start, such as `10.0.9.0/24`.
  */
 const dockersLength = 24;
 

@@ -120,8 +120,8 @@ export function answerFromZone(
 }
 
 /**
- * Encodes a response whose answers all have the question's name. That name is compressed, which `dns-packet` does not do and which
- * about doubles the addresses in a datagram. Answers that do not fit are left out, and the truncation bit says so.
+ * Encodes a response whose answers all have the question's name. Unlike `dns-packet`, it compresses that name, so that
+ * about twice as many addresses fit in a datagram. If answers do not fit, omits them and sets the truncation bit.
  */
 export function encodeResponse({ answers = [], ...response }: Packet, limitBytes: number): Buffer {
   const empty = dnsPacket.encode(response);

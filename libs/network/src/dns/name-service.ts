@@ -46,7 +46,7 @@ export class NameService {
   }
 
   async start(): Promise<void> {
-    // Only containers from the first version use this server, so a failure is just a warning.
+    // Current containers send their queries through their shims instead, so a failure is just a warning.
     await this.#server.start().catch((error: unknown) => this.#warn?.(describeError(error)));
     await this.#shimQuestions?.start();
   }

@@ -16,7 +16,7 @@ export interface ResponderOptions {
   networksOf(address: string): readonly string[] | undefined;
   /** The service of a task's container on this node. */
   serviceOf?(containerId: string): ServiceId | undefined;
-  /** The stack of such a container, known before the cluster lists it as an endpoint. */
+  /** The stack of a task's container on this node, known before the cluster lists it as an endpoint. */
   stackOf?(containerId: string): string | undefined;
   /** The node's own addresses, from which names on all networks can be resolved. */
   nodeAddresses: readonly string[];
@@ -85,7 +85,7 @@ export class Responder {
     const { name, networkIds } = zone.meant(question?.name.replace(/\.$/, '') ?? '', who, scope);
     const named =
       question?.type === 'A' || question?.type === 'AAAA' ? zone.sleepersNamed(name, networkIds, stack) : [];
-    // A starting task that looks for its peers must not wait for itself.
+    // A starting task may look up its own service to find its peers, and must not wait for that service to wake.
     const own = this.#options.serviceOf?.(asker.container ?? '');
     const sleepers = named.filter((id) => id !== own);
     if (sleepers.length > 0) {

@@ -219,10 +219,10 @@ export class Zone {
   }
 
   /**
-   * Addresses of a name on the first of these networks that has it, in Docker's order: the cluster's before the node's, internal
-   * ones last, then by name. If the caller's `stack` has the name on any of them, other stacks are ignored, even while the stack's own
-   * service has no address. `web.front` asks for one network. Empty when the name exists without an address; undefined when it does
-   * not exist.
+   * Returns a name's addresses on the first of these networks that has it. Empty if the name exists without an address,
+   * and undefined if it does not exist. `web.front` searches only the network `front`.
+   * The order is Docker's: cluster networks before local ones, then internal ones last, then by name. If the caller's
+   * `stack` has the name on any of them, other stacks are ignored, even while its own service has no address.
    */
   lookup(name: string, networkIds: readonly string[], stack?: string): string[] | undefined {
     const entry = this.#entry(name, networkIds, stack);
@@ -268,7 +268,10 @@ export class Zone {
     return [full, found.name].find(isDomainName);
   }
 
-  /** Whether the container with this id or address is on internal networks only. DNS must not be its way out. */
+  /**
+   * Returns true if the container with this ID or address is on internal networks only. The node must not forward its
+   * queries.
+   */
   isIsolated(asker: string): boolean {
     return this.#isolated.has(asker);
   }

@@ -259,7 +259,8 @@ export function desiredKernelState(program: NetworkProgram, options: DesiredStat
   const [secret] = encrypted;
   const peersById = new Map(peers.map((peer) => [peer.id as string, peer]));
   for (const network of networks) {
-    // These two networks carry replies to every node. The others only need to reach nodes that have containers on them.
+    // The widest network and the first encrypted one carry replies to every node. Other networks only need to reach the
+    // nodes that have containers on them.
     const isForAnswers = network.vni === widest?.vni || network.vni === secret?.vni;
     const reached = isForAnswers ? peers : peersOn(network, peersById, options);
     addNetwork(state, network, reached, { program, own: self }, options);

@@ -54,7 +54,7 @@ export class EncryptedLinks implements LinkKeys {
     this.#file = join(stateDir, 'link-keys.json');
   }
 
-  /** Undefined where this node cannot have such links. */
+  /** Undefined if this machine has no WireGuard. */
   get publicKey(): string | undefined {
     return this.#keys.at(-1)?.publicKey;
   }
@@ -151,8 +151,8 @@ export class EncryptedLinks implements LinkKeys {
   }
 
   /**
-   * An IPv4 socket that is bound to a device sends through it, but IPv6 still follows the routes. So these packets get
-   * their own route and rule.
+   * Adds a route and a rule for IPv6 packets from sockets that are bound to the WireGuard device. In IPv4, binding is
+   * enough to send through a device, but IPv6 still follows the routes.
    */
   async #leadIpv6(): Promise<void> {
     await this.#forgetIpv6();

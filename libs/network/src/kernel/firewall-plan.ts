@@ -170,7 +170,9 @@ function catchAllOf(table: FirewallTable, path: readonly string[]): Rule | undef
   );
 }
 
-/** A rule as `passageRules` writes it. Any other rule comes out as something that equals none of those. */
+/**
+ * Formats a rule in the syntax of `passageRules`, for comparison. The text of a foreign rule never equals one of ours.
+ */
 function textOf({ expr }: Rule): string {
   const parts = expr.map((part) => {
     if ('accept' in part) return 'accept';

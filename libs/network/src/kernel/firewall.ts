@@ -103,7 +103,10 @@ async function listLegacyTables(): Promise<IptablesTable[]> {
   return found.filter((table) => table !== undefined);
 }
 
-/** Every chain is in one of the two lists. `listing`: what `nft -j list chains` prints. */
+/**
+ * Reads the table of each foreign base chain, with iptables if that owns it and can read it, or else with nft.
+ * `listing` is the output of `nft -j list chains`.
+ */
 async function readFirewalls(
   listing: string,
   rules: RuleListings,

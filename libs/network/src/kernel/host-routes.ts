@@ -20,7 +20,7 @@ export interface HostRoutes {
 const privateBlocks = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'].map(
   (text) => parsePrefix(text)!,
 );
-/** Full-tunnel VPNs override the default route with two /1 routes. */
+/** Prefixes up to this length count as default routes, because full-tunnel VPNs use two /1 routes instead of one. */
 const defaultLengthMax = 7;
 const rejected = 0x200;
 /** Matches container and overlay devices of every cluster on this machine, and the `*` of routes without a device. */

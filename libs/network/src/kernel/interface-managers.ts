@@ -25,8 +25,8 @@ export function ownDevices(tag: string): string[] {
 }
 
 /**
- * A `.network` file for `e*` would give containers' interfaces the machine's address and default route. `dm-` and `dn-` are
- * parents of macvlan and ipvlan networks.
+ * Marks our interfaces as unmanaged. Otherwise a `.network` file that matches `e*` would give containers' interfaces
+ * the machine's address and default route. `dm-` and `dn-` are parents of macvlan and ipvlan networks.
  */
 function networkdFile(tag: string): string {
   const devices = [...ownDevices(tag), 'dm-????????????', 'dn-????????????'];
@@ -34,8 +34,8 @@ function networkdFile(tag: string): string {
 }
 
 /**
- * udev runs systemd-sysctl for every new interface, which applies patterns like `net.ipv4.conf.*.rp_filter = 2`. The sysctl
- * file alone would undo that a moment later, but a container's first packet could be lost in between.
+ * Stops udev from running systemd-sysctl for our new interfaces, which applies patterns like `net.ipv4.conf.*.rp_filter
+ * = 2`. Our sysctl file would undo that a moment later, but a container's first packet could be lost in between.
  */
 function udevRule(tag: string): string {
   return `ACTION=="add", SUBSYSTEM=="net", KERNEL=="${ownDevices(tag).join('|')}", RUN="/bin/true"\n`;
@@ -102,8 +102,8 @@ export async function claimInterfaces(tag: string): Promise<void> {
 /** Call before one of these bridges is created. */
 export async function claimBridges(tag: string, bridges: readonly string[]): Promise<void> {
   if (!isInMachineNamespace()) return;
-  // Ubuntu also sets the filter of `all`, which overrides that of each interface. The agent has moved that value to the
-  // machine's interfaces, so they lose nothing.
+  // Ubuntu also sets `all.rp_filter`, which overrides a lower value on an interface, so reset it to 0. The machine's
+  // own interfaces keep their filter, because the agent has copied the value to each of them.
   const setsAll = (await readSysctlFiles()).some((text) =>
     /^[^#;\n]*conf[./]all[./]rp_filter\s*=\s*[12]/m.test(text),
   );

@@ -79,7 +79,10 @@ function matchOf({ conditions }: IptablesRule, port: NodePort | undefined): Matc
   return results.includes(undefined) ? 'maybe' : 'yes';
 }
 
-/** With a port, a rule that may accept it counts as one that does. Without one, only rules for all packets count. */
+/**
+ * Evaluates the last chain in `path`. With a `port`, an accept rule counts even if it only may match. Without one, only
+ * rules that match every packet count.
+ */
 function verdictOf(rules: readonly IptablesRule[], path: readonly string[], port?: NodePort): Verdict {
   let mayHaveReturned = false;
   for (const rule of rules.filter(({ chain }) => chain === path.at(-1))) {

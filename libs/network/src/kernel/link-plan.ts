@@ -123,7 +123,7 @@ export function portsByLinks(program: NetworkProgram): string[] {
 
 /**
  * Returns the TCP ports in `own` that must be open in addition to the links' UDP port: none if all other nodes use
- * links. New nodes join through a manager's first port. A node that is alone still needs all its ports.
+ * links. A node that is alone needs them all, because new nodes join through a manager's first port.
  */
 export function tcpPortsBesideLinks(program: NetworkProgram, own: readonly number[]): readonly number[] {
   const others = program.peers.filter(({ id }) => id !== program.self);
@@ -176,7 +176,7 @@ export function udpPorts(program: NetworkProgram): NodePort[] {
 
 const lacking = warningEndings.noWireGuard;
 
-/** Takes the program as the managers sent it. */
+/** Describes which traffic is encrypted. Pass the whole program, including the networks that this node refused. */
 export function encryptedTraffic(program: NetworkProgram): EncryptedTraffic {
   const { self, peers, networks, settings } = program;
   const own = peers.find(({ id }) => id === self);

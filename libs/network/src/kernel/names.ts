@@ -96,9 +96,12 @@ export function linkMarks(markBase: number): { link: number; plain: number } {
 }
 
 /**
- * Returns this node's routing rule priorities. `overlay`, the overlay's exception, precedes `marks`, the lookups in
- * other tables, and both lie between local and main. `last` follows main and default, where the kernel would otherwise
- * find no route. `own` and `unmarked` sort out packets before those rules, and unmarked packets continue at `passed`.
+ * Returns this node's routing rule priorities. In order, between the kernel's local and main rules:
+ * - `own`: locally generated packets jump to `overlay`.
+ * - `unmarked`: other packets without one of the node's marks jump to `passed`.
+ * - `overlay`: exceptions that must precede `marks`.
+ * - `marks`: lookups in the node's own routing tables.
+ * `last` follows main and default, for packets that would otherwise have no route.
  */
 export function rulePriorities(
   markBase: number,

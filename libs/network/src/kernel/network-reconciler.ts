@@ -382,7 +382,8 @@ export class NetworkReconciler {
     const relayed = this.answersIpv6 ? sharedPorts.relayed(publishedPorts) : [];
     const relay = (ports: readonly ServicePort[]): Promise<void> | undefined =>
       this.#ipv6Ports?.reconcile(ipv6PortsOf(ports, wanted.local));
-    // Update the relay first here, so that it never forwards IPv6 clients to a program that listens only on 127.0.0.1.
+    // If other programs keep some published ports, update the relay before the balancer. Otherwise it could forward
+    // IPv6 clients to a program that listens only on 127.0.0.1.
     if (kept.length > 0) await relay(relayed.filter((port) => this.#relayGuard.covers(port)));
     // Yield between steps, each of which is slow if a container has tens of thousands of ports.
     await othersHaveTheirTurn();
@@ -410,7 +411,7 @@ export class NetworkReconciler {
     if (failures.length > 0) throw new EnxameError('internal', failures.join('; '));
     this.#kernel = next;
     this.#siteKey = siteKey;
-    // After an empty script, the kernel still has the previous generation.
+    // An empty script leaves the previous generation in the kernel, so keep the previous program too.
     if (script !== '' || !this.#balancer) this.#balancer = { program: balancer, ruleset };
     for (const go of this.#waiting) go();
     this.#waiting.clear();

@@ -64,7 +64,7 @@ import { Withdrawals } from './withdrawals.js';
 
 const tagPattern = /^[a-z0-9]{1,8}$/;
 const serversIntervalMs = 60_000;
-/** A connection waits no longer for a silent name server, because it asks that server again itself. */
+/** The longest that `keepReachable` waits for a DNS lookup. The connection that follows does its own lookup anyway. */
 const contactWaitMsMax = 3_000;
 
 class KernelNodeNetwork implements NodeNetwork {
@@ -400,7 +400,7 @@ class KernelNodeNetwork implements NodeNetwork {
     return this.#connections.count({
       addresses: twin === undefined ? [address] : [address, twin],
       idleMs,
-      // Services have no published ports in IPv6, so all of those clients are containers.
+      // Published ports reach services only over IPv4, so every IPv6 client is a container.
       isContainer: (client) => {
         const value = parseIpv4(client);
         return value === undefined || subnets.some((subnet) => contains(subnet, value));
@@ -433,7 +433,7 @@ class KernelNodeNetwork implements NodeNetwork {
   }
 
   async updateFirewall(): Promise<void> {
-    // The first may be a check that began before the change.
+    // Check twice, because the first call may join a check that began before the change.
     await this.#firewall.look();
     await this.#firewall.look();
   }

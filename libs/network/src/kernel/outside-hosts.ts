@@ -46,7 +46,7 @@ export class OutsideHosts {
     return this.#lookUp(server.host);
   }
 
-  /** Looks up the names of the settings again when that is due, one at a time, because each lookup occupies a thread. */
+  /** Resolves the settings' host names again when due. One at a time, because each lookup occupies a thread. */
   async refresh(): Promise<void> {
     const { named, nowMs } = this.#options;
     for (const [host, { atMs }] of this.#contacts)

@@ -97,7 +97,7 @@ export class PeerWatch {
   async #checkUnanswered(): Promise<void> {
     if (this.#isReadingUnanswered) return;
     this.#isReadingUnanswered = true;
-    // Without this hint every node still gets its turn.
+    // A failure is harmless: every node is still probed in its turn.
     const addresses = await this.#options.unanswered().catch(() => []);
     this.#isReadingUnanswered = false;
     const suspects = [...new Set(addresses.flatMap((address) => this.#byAddress.get(address) ?? []))].filter(

@@ -7,7 +7,10 @@ import { commonMark, linkMarks, peerMark, rulePriorities } from './names.js';
 /** The number of peers whose rules form one row, which is a group that is reached by a jump. */
 const rowLength = 64;
 
-/** With other bases, the priorities and marks that jumps need may belong to another cluster on this machine. */
+/**
+ * Jumps need a whole range of 65,536 marks and priorities. With an unaligned base, another cluster on this machine may
+ * own part of it.
+ */
 function hasRoomForJumps(markBase: number): boolean {
   return markBase % 0x10000 === 0;
 }
@@ -69,9 +72,9 @@ export interface PeerPlace {
 }
 
 /**
- * The first peers' rules are among the node's own. The others' are in rows after all of the machine's rules, with marks
- * as their priorities. Two jumps lead to a row: one by the index's highest bit, and one by the row's number. With
- * 10,000 nodes, a reply passes about 130 rules instead of 5,000.
+ * Places a peer's rules. Those of the first `rowLength` indexes are among the node's own rules. The rest are grouped in
+ * rows after all of the machine's rules, with marks as their priorities. Two jumps lead to a row: one by the index's
+ * highest bit, and one by the row's number. With 10,000 nodes, a reply passes about 130 rules instead of 5,000.
  */
 export function peerPlace(markBase: number, nodeIndex: number): PeerPlace {
   const { overlay, marks, passed } = rulePriorities(markBase);

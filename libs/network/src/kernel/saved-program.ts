@@ -44,7 +44,7 @@ export class SavedProgram {
     );
     if (limits === this.#portLimits) return;
     this.#portLimits = limits;
-    // At the next start an older copy would open ports that are private by now, so no copy is better.
+    // If the write fails, remove the older copy: at the next start it would open ports that are now private.
     (this.#write() ? this.#copies.settled() : this.remove()).catch(() => undefined);
   }
 

@@ -16,7 +16,10 @@ import { containerPorts, portName, readListeners, type PortHolder } from './port
 
 /** How often reserved ports are checked for a program that has started or exited. */
 const checkIntervalMs = 2_000;
-/** The IPv6 relay does hold a socket, which would keep a program that restarts from binding its port. So it waits this long. */
+/**
+ * How long the IPv6 relay waits before it opens a port that a program has released. The relay's socket would stop that
+ * program from binding the port again after a restart.
+ */
 const relayDelayMs = 10 * 60_000;
 
 export interface SharedPortsOptions
@@ -58,7 +61,7 @@ export class SharedPorts {
       // No port was ever reserved.
     }
     for (const name of this.#reserved) this.#withoutRelay.set(name, performance.now());
-    // Reserved ones count as new, so that `follow` checks them before it publishes anything.
+    // Treat reserved ports as newly published, so that `follow` checks them before it publishes anything.
     const settled = ports.filter((port) => !this.#reserved.has(nameOf(port)));
     this.#published = new Map(settled.map((port) => [nameOf(port), port]));
   }
@@ -154,7 +157,10 @@ export class SharedPorts {
     return this.#onReserved([...this.#listeners, ...containerPorts(this.#options.local())]);
   }
 
-  /** The relay connects to 127.0.0.1, and must find the service there: a program on another address is not in its way. */
+  /**
+   * Keeps the relay off ports that a program holds on 127.0.0.1, where the relay connects to reach the service. A
+   * program on another address does not interfere.
+   */
   #updateRelay(kept: readonly PortHolder[]): void {
     const nowMs = performance.now();
     for (const [name, atMs] of this.#withoutRelay)

@@ -10,8 +10,9 @@ import { partsOf } from '../subnet-parts.js';
 import type { SingleRoutes } from './desired-state.js';
 
 /**
- * A task that the leader listed as draining has ended when it leaves that list. Any other may still be draining, because a leader before
- * 0.7.0 has no such list: it gets longer than any sensible stop grace period.
+ * How long a route outlives its address. `drained`: the task has left the leader's list of draining tasks, so it has
+ * ended. `unknown`: the task may still be draining, because leaders before 0.7.0 send no such list, so the route
+ * outlasts any sensible stop grace period.
  */
 const lingerMs = { drained: 10_000, unknown: 15 * 60_000 };
 

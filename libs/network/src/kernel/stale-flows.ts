@@ -15,7 +15,7 @@ export type Translations = Pick<BalancerProgram, 'virtualAddresses' | 'published
 export interface Changes {
   /** Addresses that are no longer a backend of any virtual address or port. */
   backends: Set<string>;
-  /** The subset of `backends` that is unreachable. */
+  /** Those of `backends` that were removed in a change in which a node became unreachable. */
   silent: Set<string>;
   /** UDP ports that were published, unpublished or given different backends. */
   ports: Set<number>;

@@ -14,7 +14,10 @@ const savedFiles = { ipv4: 'sysctls.json', ipv6: 'sysctls-ipv6.json' } as const;
 export type Family = keyof typeof savedFiles;
 const root = '/proc/sys/net';
 
-/** The kernel answers from memory, so the thread pool would only add five round trips. The pause lets other work run between reads. */
+/**
+ * Reads synchronously, because the kernel answers from memory and the thread pool would only add five round trips.
+ * Yields first, so that other work can run between reads.
+ */
 async function read(name: string, family: Family = 'ipv4'): Promise<string> {
   await nextTurn();
   return readFileSync(join(root, family, name), 'utf8').trim();

@@ -10,7 +10,7 @@ const retryMs = 5_000;
 export class PacketLog {
   readonly #node: NodeNetworkOptions;
   readonly #receive: (packet: Buffer) => void;
-  /** Clusters that share a network namespace differ in these bits. */
+  /** The netfilter log group, taken from the bits of `markBase` that differ between clusters in one namespace. */
   readonly #group: number;
   #child: ChildProcessWithoutNullStreams | undefined;
   #opening: Promise<number | undefined> | undefined;
