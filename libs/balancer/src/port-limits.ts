@@ -6,8 +6,9 @@ export const checkPortLimits = `meta l4proto . th dport vmap @bound_ports
     meta l4proto . th dport vmap @allowed_clients`;
 
 /**
- * For IPv4 these run before a port is translated, so `accept` leaves the connection to the node's own programs. IPv6 clients are checked
- * in front of the relay, which then connects to 127.0.0.1. Only the node itself can reach a loopback address.
+ * For IPv4, these rules run before a port is translated, so `accept` leaves the connection to the node's own programs.
+ * For IPv6, they run before the relay, which then connects to 127.0.0.1. Connections to loopback addresses skip the
+ * client check, because only the node itself can make them.
  */
 export function portLimitRules(
   family: 'ip' | 'ip6',

@@ -116,7 +116,7 @@ export interface BalancerProgram {
   flowTable?: 'open' | 'closed';
   /** No container may connect to anything outside the cluster. */
   blocksOutside?: boolean;
-  /** The node is in no cluster, so the overlay's port is not its own to guard: another program, such as dockerd, may use it. */
+  /** The node is in no cluster, so it does not filter the overlay's port, which a program such as dockerd may use. */
   isStandalone?: boolean;
   /** UDP port of the overlay. */
   dataPathPort: number;
