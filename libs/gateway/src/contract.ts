@@ -304,7 +304,7 @@ export type Verdict =
 
 /** Parsed from HAProxy's log, which sends a line to `gatewayFiles.logSocket` when a request has ended. */
 export interface RequestRecord {
-  /** The number of requests that the record stands for: 1 for a failure or a retry. The bytes are their sum. */
+  /** The number of requests merged into this record, whose bytes are summed. Always 1 for a failure or a retry. */
   count: number;
   scheme: Scheme;
   /** The request was for the gateway's health path. */

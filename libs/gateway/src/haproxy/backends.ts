@@ -24,7 +24,10 @@ export const bucketCount = 10_000;
 /** `new` or `old` picks a side, which is how a version without traffic is tested. */
 export const versionHeader = 'enxame-version';
 
-/** gRPC needs HTTP/2. Few servers can upgrade an HTTP/2 stream, so the servers of the backend for upgrades lack this option. */
+/**
+ * Offers HTTP/2 to tasks with TLS, because gRPC needs it. The backend for `Upgrade` requests omits this option, because
+ * few servers can upgrade an HTTP/2 stream.
+ */
 const offerHttp2 = ' alpn h2,http/1.1 ws h1';
 
 export interface RenderedRoute {
@@ -62,7 +65,7 @@ function targetLines(target: Target): (string | false | undefined)[] {
     // A running server cannot change its port or options. Putting them in a comment makes a change cause a reload.
     `# servers: ${target.port ?? 'exposed port'} ${targetOptions(target).join(' ')}`,
     timeoutMs !== undefined && `timeout server ${timeoutMs}`,
-    // For a request that passed the frontend before the pause, and then waited for a password check or forward auth.
+    // Holds a request that passed the frontend before its service was paused, and then waited for authentication.
     `http-request lua.hold if { nbsrv eq 0 } { be_name,map_str(${mapFiles.paused}) -m found }`,
     ...errorRules(503, '{ nbsrv eq 0 }'),
     target.splits &&

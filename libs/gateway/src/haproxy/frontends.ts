@@ -194,7 +194,7 @@ function lookupRules(scheme: Scheme): string[] {
     `acl guarded ${site} -m str guarded`,
     // Some servers trim bytes such as 0xA0 as white space, and would then serve the guarded path before them.
     `${badRequest} if !plain guarded { path -m reg ${word(String.raw`[\x80-\xff]`)} }`,
-    // Servers disagree on `%2F`, backslashes and `;`. Next to a password, both readings must lead to the same route.
+    // Servers disagree on `%2F`, backslashes and `;`. On a guarded site, both readings must lead to the same route.
     `http-request set-var(req.loose) ${word(`path,${loose}`)} if !plain guarded`,
     'acl ambiguous var(req.loose) -m found',
     `${badRequest} if { var(req.loose) -m reg ${word(String.raw`/\.\.?(?:/|$)|\x00`)} }`,
@@ -209,7 +209,10 @@ function isIn(map: string, key: string): string {
   return `${key},map_str(${map}) -m found`;
 }
 
-/** These paths win over every route. A CA follows redirects, so a proxy in front of the gateway may bring its challenge to port 443. */
+/**
+ * The gateway's own paths, which win over every route. Challenges are answered on port 443 too, because a CA follows
+ * redirects, and a proxy in front of the gateway may redirect it to HTTPS.
+ */
 function ownPathRules({ httpChallengeSocket }: GatewayHost): string[] {
   const isChallenge = `{ path_beg /.well-known/acme-challenge/ } { ${isIn(mapFiles.challenged, 'var(req.name)')} }`;
   return [
@@ -312,7 +315,7 @@ export function routeDefaults(settings: GatewayItem): string {
     fill('x-real-ip', '%[src]'),
     fill('x-forwarded-host', '%[req.fhdr(host)]'),
     fill('x-forwarded-proto', '%[fe_name]'),
-    // A host with a port is never a key of the route map, so `req.host` is set for it.
+    // A Host header with a port always misses the first route lookup, so the later rules have set `req.host`.
     'http-request add-header x-forwarded-port %[req.fhdr(host),port_only] if { var(req.host) -m found } { req.fhdr(host),port_only gt 0 } !{ req.fhdr(x-forwarded-port) -m found }',
     'http-request add-header x-forwarded-port %[fe_id] unless { req.fhdr(x-forwarded-port) -m found }',
     // Once the response has begun, an event stream may be idle for a long time.

@@ -2,7 +2,7 @@
 import type { RequestRecord } from '../contract.js';
 import { healthBackend, routeOfBackend, taskOfServer } from './names.js';
 
-/** Workers outlive an upgrade, so the agent also reads the lines of the previous version's configuration. */
+/** Change these with care: HAProxy's workers outlive an upgrade, so the agent also reads the previous format. */
 const fields = '%f %[var(txn.route)] %s %[var(txn.picked)] %HM %HV %ST %rc %ts %Ta %Tr %U %B'.split(' ');
 const accessTexts = { host: 'req.fhdr(host)', target: 'pathq', agent: 'req.fhdr(user-agent)' };
 

@@ -98,7 +98,10 @@ function removeHeader(name: string, end = '$'): string {
   return `http-request del-header ${word(`^${pattern}${end}`)} -m reg`;
 }
 
-/** The agent compares the hash, because bcrypt would block all routes. A table remembers the logins that it accepted. */
+/**
+ * The agent checks the password, because bcrypt in HAProxy would block all routes. A stick table caches accepted
+ * logins.
+ */
 function basicAuth(auth: BasicAuth): string[] {
   const { realm, userHeader } = auth;
   const challenge = formatWord(`Basic realm="${realm.replace(/["\\]/g, '\\$&')}"`);

@@ -20,7 +20,10 @@ export const mapFiles = {
   holds: 'holds.map',
   /** Backends that hold every new request, even while they have servers. */
   paused: 'paused.map',
-  /** While traffic is split: the new side's share of the buckets and its number of tasks, and those tasks by number. */
+  /**
+   * While traffic is split, `splits` has the new revision's share of the buckets and its number of tasks, and `picks`
+   * has its servers by index.
+   */
   splits: 'splits.map',
   picks: 'picks.map',
   /** Backends whose tasks get the path as the client sent it. */

@@ -35,7 +35,7 @@ export function publicPortOf(address: string): number | undefined {
   return port === undefined ? undefined : Number(port);
 }
 
-/** An address that no version of the gateway serves, for an entry point that only looks like a public one. */
+/** Returns a placeholder address that no version of the gateway serves, to mark an entry point as private. */
 export function privateAddress(address: string): string {
   return `private:${publicPortOf(address)}`;
 }
@@ -151,7 +151,7 @@ export function bindingsOf(router: Router, all: readonly EntryPoint[], warnings:
     return steps || plain.middlewares.join() === secure.middlewares.join()
       ? [{ ...on(secure, 'http', 'https'), steps }]
       : [on(secure, 'https'), { ...on(plain, 'http'), prefix: `${plain.name.replace(/\W/g, '-')}-` }];
-  // HTTPS is assumed if the entry point is unknown, or if the redirect would otherwise lead nowhere.
+  // Serve only HTTP, unless the HTTPS entry point's configuration is unknown or a redirect needs HTTPS as its target.
   if (onPort443 === undefined || (onPort443.address !== undefined && !steps))
     return [{ ...on(plain, 'http'), steps }];
   const entryPointMiddlewares = [...new Set([...plain.middlewares, ...onPort443.middlewares])];

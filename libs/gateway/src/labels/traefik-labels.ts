@@ -106,7 +106,8 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
       read(options, () => parseService(name, options, serviceName)),
     );
   const routerLabels = all.below('http.routers');
-  // A label such as `routers.service=web` lacks the router's name. As a router of its own, it would have no password.
+  // Skip labels that lack a router's name, such as `routers.service=web`. Read as a router named `service`, such a
+  // label would expose the service without its password.
   const routers = routerLabels.groups().filter(([, options]) => options.groups().length > 0);
   const nameless = attempt(() => requireNoUnreadGuard(routerLabels.matching(/^[^.]+$/), routerGuards));
   const isForHttp = declaration.services.size > 0 || (all.below('tcp').isEmpty && all.below('udp').isEmpty);

@@ -20,7 +20,7 @@ import type { Step } from './declaration.js';
 import type { Options } from './options.js';
 import { headerName, parseHeaders } from './traefik-headers.js';
 
-/** A route works without these, so their labels only get the warning for unsupported ones. */
+/** Unsupported middleware types that a route can do without. They cause a warning instead of closing the route. */
 const skippedTypes = ['circuitbreaker', 'contenttype', 'errors', 'inflightreq', 'retry'];
 /** A higher bcrypt cost would take seconds of CPU for each attempt. */
 const passwordHash =
@@ -243,7 +243,7 @@ function rateLimit(options: Options): Step | Step[] {
   const client = clientSource(source.below('ipStrategy'));
   if (average === 0) return [];
   const intervalMs = periodMs / average;
-  // HAProxy's tables keep an entry for 24 days at most.
+  // The bucket's entry must last one interval longer than this, and HAProxy keeps an entry for 24 days at most.
   if (intervalMs * burst > 14 * 86_400_000)
     throw invalidArgument(
       '"burst" * "period" / "average" must be at most 14 days: lower "burst" or "period", or raise "average"',

@@ -76,7 +76,7 @@ export function traefikSetup({ options, service }: TraefikConfig): TraefikSetup 
 
 export const unknownSetup = traefikSetup({ options: {} });
 
-/** Finds the routers that some later configuration could turn on. */
+/** The most permissive setup. It enables every router that a later configuration could turn on. */
 export const widestSetup: TraefikSetup = {
   ...unknownSetup,
   isExposedByDefault: true,

@@ -21,7 +21,7 @@ export function targetFor(target: Target, { listeners }: GatewayEndpoint): Targe
 /** `GatewayEndpoint.listeners` for the tasks of a revision whose labels declared `earlier`. */
 export function changedListeners(current: Declaration, earlier: Declaration): GatewayEndpoint['listeners'] {
   const [now, before] = [listenersOf(current), listenersOf(earlier)];
-  // If both versions have one listener, it is the same one, even if the update renames its route.
+  // If each version has exactly one listener, treat them as the same, even if the update renames the route.
   const only = onlyListener(now) && onlyListener(before);
   const changed = [...now].flatMap(([name, listener]): [string, Listener][] => {
     const old = before.get(name) ?? only;

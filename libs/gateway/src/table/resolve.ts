@@ -100,8 +100,8 @@ function mayBeGuarded({ hasBrokenGuard, steps, entryPointMiddlewares, middleware
 }
 
 /**
- * Whether a router that names no entry point also answers HTTPS. That is a guess, so it must never lead around the
- * password of another route. `middlewares` is undefined for a route with an error.
+ * Whether a router that names no entry point also answers HTTPS. That is a guess, so it must never let a request bypass
+ * another route's password. `middlewares` is undefined for a route with an error.
  */
 function gainsHttps(route: DeclaredRoute, middlewares: Middleware[] | undefined, others: Others): boolean {
   if (!route.mayServeHttps) return false;
@@ -117,7 +117,7 @@ function gainsHttps(route: DeclaredRoute, middlewares: Middleware[] | undefined,
   if (wider.some((host) => routesAt(`site ${host}`).some(isSecureGuard))) return false;
   return !keys.flatMap(routesAt).some((other) => {
     const isSameRule = other.rules.some(({ match }) => isDeepStrictEqual(match, route.rules[0]?.match));
-    // The route is either the plain half of a pair of routers, or stands beside a guard that exists only on port 80.
+    // No HTTPS if another router already serves it for this route, or if it would bypass a guard on port 80 only.
     return other.schemes.includes('https') ? isSameRule || mayRedirect : !isSameRule && mayBeGuarded(other);
   });
 }
@@ -148,7 +148,7 @@ function pipelineOf(
   return { middlewares, target: owner.pauseMs > 0 ? outlasting(owner.pauseMs, target) : target };
 }
 
-/** A frozen task answers late. That must fail neither a request nor the check that keeps the task in the gateway. */
+/** Extends the timeouts by `pauseMs`, so that a task that a backup freezes fails neither requests nor health checks. */
 function outlasting(pauseMs: number, target: Target): Target {
   const { healthCheck, timeoutMs = settingsOf({}).http.timeoutMs } = target;
   return {
