@@ -29,7 +29,7 @@ void crew_run(struct crew *crew, void (*work)(void *job), void *job) {
   *crew = (struct crew){.work = work, .job = job, .owner = pthread_self()};
   work(job);
   if (crew->helper_count == 0) return;
-  /* A helper's last piece may be a large file or directory, which can use this thread's core meanwhile. */
+  /* Count this thread's core as idle while it waits, so that a helper with a large file or directory can use it. */
   idle_cores++;
   for (int index = 0; index < crew->helper_count; index++) pthread_join(crew->helpers[index], NULL);
   idle_cores--;

@@ -109,7 +109,10 @@ int main(int argc, char **argv) {
   umask(0);
   bool growing = argc == 4 && strcmp(argv[1], "growing") == 0;
   bool follows = argc >= 6 && argc % 2 == 0 && strcmp(argv[1], "follow") == 0;
-  /* Closes descriptors inherited from the agent's parent. Descriptor 3 is the archive of `growing`, and takes the answers of `follow`. */
+  /*
+   * Closes descriptors inherited from the agent's parent. Keeps descriptor 3 for `growing`, which reads its archive
+   * there, and for `follow`, which writes its answers there.
+   */
   syscall(SYS_close_range, growing || follows ? 4 : 3, ~0U, 0);
   if (argc == 4 && strcmp(argv[1], "layer") == 0) return unpack_layer(argv[2], argv[3]);
   if (argc == 4 && strcmp(argv[1], "volume") == 0) return unpack_volume(argv[2], argv[3]);

@@ -27,8 +27,9 @@ struct folder_job {
 };
 
 /*
- * When a directory of the copy was last updated, and from which source. Renaming a directory changes no time below it,
- * so times count only while the source is the same. Stored in a sparse file, by the copy's inode number.
+ * Records when a directory of the copy was last updated, and from which source directory. The time counts only while
+ * the source inode is the same, because renaming a directory changes no ctime below it. Stored in a sparse file,
+ * indexed by the copy's inode number.
  */
 struct visit {
   uint64_t copy, source;

@@ -59,8 +59,9 @@ bool clone_data(int from, int to) {
   struct stat source, copy;
   if (!may_clone || fstat(from, &source) < 0 || fstat(to, &copy) < 0) return false;
   /*
-   * The time for cloning grows with the number of extents, and writes to a cloned file multiply those. A busy file is
-   * therefore cloned once and compared from then on, unless the pause would have to wait for the disk to read it.
+   * Cloning takes longer the more extents a file has, and writes to a cloned file add extents. So a busy file is cloned
+   * once and compared from then on. The frozen pass clones a large file again if its copy is not cached, because
+   * comparing would have to wait for the disk.
    */
   bool is_cloned =
       is_frozen ? source.st_size > compared_bytes_max && (copy.st_size == 0 || !is_in_memory(to)) : copy.st_size == 0;

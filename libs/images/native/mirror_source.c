@@ -105,7 +105,7 @@ char *list_xattrs(const char *path, char keys[XATTR_LIST_MAX], const char *name)
 enum flush flush_for(int fd) {
   struct statfs disk;
   if (fstatfs(fd, &disk) < 0) fail_system("cannot read the type of a file system");
-  /* Writing only the pages spares a flush of the disk's cache for each file, but btrfs may defer it. */
+  /* `flush_pages` avoids flushing the disk's cache for each file, but btrfs may defer such writes. */
   if (disk.f_type == BTRFS_SUPER_MAGIC) return flush_file;
   /* Some file systems, such as tmpfs, do not update times for writes through mmap. */
   return disk.f_type == EXT4_SUPER_MAGIC || disk.f_type == XFS_SUPER_MAGIC ? flush_pages : flush_none;

@@ -17,7 +17,7 @@ static struct record record;
 static char name[NAME_MAX + 1], payload[payload_bytes_max + 1];
 static int numbered_files, file = -1;
 static unsigned depth;
-/* The round of a standby may have been applied before, so any name may already be what a later record makes of it. */
+/* True for a standby, whose round may be a replay: any entry may already be in the state of a later record. */
 static bool may_repeat;
 /* The name that the previous record gave to a numbered file, if it did. */
 static char linked_name[NAME_MAX + 1];
@@ -207,7 +207,7 @@ int transfer_receive(const char *folder) {
 int transfer_apply(const char *folder) {
   may_repeat = true;
   transfer_receive(folder);
-  /* Waits for the end of the input, because the source's verdict on the round comes with it. */
+  /* Wait for the end of the input, because only then does the caller know whether the source completed the round. */
   require(getchar() == EOF);
   return 0;
 }

@@ -23,7 +23,9 @@ enum {
   /* File times are coarse: a second write soon after the first may leave them as they are. */
   settled_seconds = 3,
   nesting_max = 900,
-  /* A standby compares larger files by chunks. They are usually sparse, and their page hashes would not be. */
+  /*
+   * A standby hashes files from this size on by chunk. They are usually sparse, and page hashes would take much space.
+   */
   paged_gibibytes_max = 64,
   answer_fd = 3,
 };
@@ -113,7 +115,7 @@ static void free_hashes(struct sent *sent) {
   return_memory(sent->hashes, hash_count(sent) * sizeof *sent->hashes);
 }
 
-/* Both sides of a standby must come to the same answer. */
+/* Depends only on the size, because `describe` and `follow` must choose the same value. */
 static uint32_t standby_bytes_per_hash(off_t size) {
   return size >> 30 < paged_gibibytes_max ? page_bytes : chunk_bytes;
 }
@@ -460,7 +462,7 @@ static void describe_children(void) {
       if (fchdir(dirfd(list)) < 0) fail_system("cannot leave \"%s\"", name);
       emit(record_leave, "", 0, NULL, 0);
     } else if (S_ISREG(status.st_mode) && status.st_nlink == 1) describe_file(name, status.st_size);
-    /* The sender replaces everything else, hard links too. */
+    /* Describe everything else, including hard links, as special, so that the sender replaces it. */
     else emit(record_special, name, 0, NULL, 0);
   }
   if (errno) fail_system("cannot list a directory of the standby");
@@ -469,7 +471,7 @@ static void describe_children(void) {
 
 int transfer_describe(const char *folder) {
   prepare(folder);
-  /* The numbers were those of an earlier sender. */
+  /* Discard the numbered links, because their numbers came from an earlier sender. */
   remove_folder("numbered");
   if (chdir("_data") < 0) fail_system("cannot enter \"%s\"", folder);
   emit(record_key, "", 0, key, sizeof key);

@@ -203,7 +203,10 @@ static void scan_entries(void *argument) {
   }
 }
 
-/* Frees the space of deleted files. A pass can also miss a file whose directory is moved, which is then read again. */
+/*
+ * Drops the copies of files that this pass did not see, which are usually deleted. A file that was missed because its
+ * directory moved is read again by the next pass.
+ */
 static void drop_unseen_copies(void) {
   for (int bucket = 0; bucket < bucket_count; bucket++)
     for (struct inode *inode = buckets[bucket]; inode; inode = inode->next_in_bucket)

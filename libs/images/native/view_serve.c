@@ -21,7 +21,7 @@ enum {
   reply_pages = 128,
   /* Nothing in a view ever changes. */
   valid_seconds = 365 * 86400,
-  /* The priorities of restic, for which these threads read: nice 10, and the lowest of the best-effort class. */
+  /* These threads read for restic, so they use its priorities: nice 10, and the lowest best-effort I/O priority. */
   server_niceness = 10,
   server_io_priority = 2 << 13 | 7,
   io_priority_of_thread = 1,

@@ -49,11 +49,11 @@ export interface Image {
   dockerVersion: string;
   /** The image that this one was built on. Absent unless it was built on this node or loaded with its parent. */
   parent?: ImageId;
-  /** It adds a layer to its parent that no build made, as `docker commit` does. No build can make it again. */
+  /** The image adds a layer to its parent outside a build, as `docker commit` does, so it cannot be rebuilt. */
   isCommitted?: true;
-  /** When a name was last given to it here; 0: never. */
+  /** When the image was last tagged on this node, or 0 if never. */
   lastTaggedAtMs: number;
-  /** It was fetched for a task, and no user has pulled, loaded, built or tagged it here. */
+  /** The image was fetched for a task, and no user has pulled, loaded, built or tagged it on this node. */
   isFetchedForTask?: true;
   /** Bytes of all unpacked layers. */
   sizeBytes: number;

@@ -58,7 +58,10 @@ export function selectSaved(storage: ImageStorage, names: readonly string[]): Sa
   return [...chosen.values()];
 }
 
-/** For a backup: each image under exactly the name that a service uses, even a digest, and with the tag that points to that digest. */
+/**
+ * Selects images for a backup. Unlike `selectSaved`, it keeps the digest of a name that is pinned to one. If tags point
+ * to that digest, the image is saved under those tags.
+ */
 export function selectNamed(storage: ImageStorage, names: readonly string[]): SavedImage[] {
   const { catalog } = storage;
   return names.flatMap((text) => {

@@ -22,7 +22,7 @@ export function chooseTag({ own, others, architecture }: TagQuestion): TagChoice
   const all = own === undefined ? others : [own, ...others];
   const native = all.filter((claim) => claim.architecture === '' || claim.architecture === architecture);
   const claims = (native.length > 0 ? native : all).toSorted(newestFirst);
-  // A pull or push on a manager hands the tag back to the registry.
+  // The newest user action on a manager decides. If that was a pull or push, the registry has authority again.
   const decided = claims.find(
     ({ isManager, source }) => isManager && (source === 'user' || source === 'pull'),
   );

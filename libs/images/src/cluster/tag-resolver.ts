@@ -50,7 +50,7 @@ export class TagResolver {
     const own = held && { ...held, isManager: located?.isManager ?? true };
     const peers = located?.peers ?? [];
     const others = located && [...located.claims, ...(await this.#askOldNodes(reference, peers, own))];
-    // A pull fetches the tag again from wherever this copy came from.
+    // A user's pull ignores a local tag that was copied from a worker, so that it is fetched again.
     const isIgnored = purpose === 'pull' && own?.source === 'worker';
     const { architecture } = hostPlatform();
     const choice = chooseTag({ own: isIgnored ? undefined : own, others, architecture });

@@ -8,7 +8,7 @@ import { rm, writeFile } from 'node:fs/promises';
 
 /** Wait for a pause in writing, so that the sync does not slow down work in progress. */
 const quietMs = 2000;
-/** By then the kernel starts writing back anyway. */
+/** The longest that a sync is put off. By then the kernel starts writing back anyway. */
 const waitingMsMax = 30_000;
 
 const bootIdFile = '/proc/sys/kernel/random/boot_id';

@@ -130,7 +130,7 @@ export class LayerStore {
     if (this.#sizes.has(diffId) || this.#running.has(diffId) || this.#limiter.isFull) return undefined;
     const growth = new Growth();
     const unpacked = this.#limiter.run(() => this.#unpack(diffId, blobPath, growth));
-    // Callers that await `unpacked` get the error; without one it must not be an unhandled rejection.
+    // Prevents an unhandled rejection if nobody awaits `unpacked`. Callers that do still get the error.
     const settled = unpacked.catch(() => undefined);
     return {
       grown: () => growth.grown(),

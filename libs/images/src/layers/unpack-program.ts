@@ -173,7 +173,7 @@ async function* outputOf(program: string, argv: readonly string[], what: string)
       fulfil({ exitCode, signal, output: '', message: message.trim() }),
     );
   });
-  // Awaited below, but not when the caller stops reading: then it must not be an unhandled rejection.
+  // Prevents an unhandled rejection if the caller stops reading before `ended` is awaited below.
   ended.catch(() => undefined);
   try {
     yield* child.stdout as AsyncIterable<Buffer>;

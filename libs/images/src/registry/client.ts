@@ -74,7 +74,7 @@ export class RegistryClient {
     return new RegistryClient({ ...this.#options, signal }, this.#credentials);
   }
 
-  /** A client with the same endpoint, and credentials of its own for these scopes as well. */
+  /** Returns a client for the same endpoint that authenticates separately, with these scopes added. */
   withScopes(scopes: readonly string[]): RegistryClient {
     return new RegistryClient({ ...this.#options, scopes: [...(this.#options.scopes ?? []), ...scopes] });
   }
@@ -145,7 +145,7 @@ export class RegistryClient {
     });
   }
 
-  /** By HEAD where the registry supports it: Docker Hub does not count those against its pull limit. */
+  /** Resolves a tag with HEAD if the registry supports it, because Docker Hub does not count that as a pull. */
   async manifestDigest(tag: string): Promise<Digest> {
     const said = await this.retried(async () => {
       const answer = await this.send('HEAD', this.#url('manifests', tag), { accept: manifestAccept });

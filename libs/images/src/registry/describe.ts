@@ -28,7 +28,7 @@ export async function describeRemote(
   });
 }
 
-/** For a pinned reference to an image that did not come from a registry. */
+/** Describes a pinned reference from this node's store. Undefined if the image is missing or came from a registry. */
 export async function describeLocal(
   { storage: { catalog, content } }: RegistryContext,
   pinned: string,
@@ -42,7 +42,7 @@ export async function describeLocal(
   return { mediaType, digest: name.digest, size: bytes.length, platforms };
 }
 
-/** `describeLocal` on other nodes. Undefined when none of them has the image other than from its registry. */
+/** Like `describeLocal`, but asks other nodes. Ignores nodes whose copy came from a registry. */
 export async function describeAtPeers(
   context: RegistryContext,
   { reference, peers }: { reference: Reference; peers: readonly PeerSource[] },

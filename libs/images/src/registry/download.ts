@@ -13,7 +13,7 @@ const connectionsMax = 64;
 export interface DownloadOptions {
   /** Opens the blob at an offset, or earlier if the server cannot start there. */
   open: (from: number) => Promise<OpenedBlob>;
-  /** Below this rate over a while the download counts as stuck. */
+  /** The download counts as stuck if its average rate over `rateWindowMs` is below this. */
   bytesPerSecondMin: number;
   content: ContentStore;
   blob: Pick<Descriptor, 'digest' | 'size'>;

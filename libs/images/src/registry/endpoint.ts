@@ -42,7 +42,7 @@ export interface Endpoint {
   route: Route;
   headersTimeoutMs: number;
   idleTimeoutMs: number;
-  /** Below this rate over a while a download counts as stuck. */
+  /** A download counts as stuck if its rate stays below this. */
   bytesPerSecondMin: number;
 }
 
@@ -137,7 +137,7 @@ async function speaksHttps(route: Route, host: string, signal: AbortSignal | und
     return true;
   } catch (error) {
     signal?.throwIfAborted();
-    // The TLS handshake succeeded: the registry is slow, and speaks https.
+    // A timeout after the TLS handshake means that the registry is slow, but does speak HTTPS.
     return isSilence(error);
   }
 }

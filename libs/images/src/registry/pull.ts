@@ -67,9 +67,9 @@ export function clientFor(
 }
 
 /**
- * Peers are only asked by digest, which they cannot forge. Otherwise the manifest comes from a mirror or the registry,
- * and each layer from any peer that has it, even as part of another image. Rejects with the registry's error, and logs
- * the errors of other sources.
+ * Pulls the whole image from a peer only if its digest is known, because a peer cannot forge that. Otherwise the
+ * manifest comes from a mirror or the registry, and each layer from any peer that has it, even as part of another
+ * image. Rejects with the registry's error, and logs the errors of other sources.
  */
 export async function pullImage(
   context: RegistryContext,

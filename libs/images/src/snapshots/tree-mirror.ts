@@ -24,7 +24,7 @@ export interface MirrorOptions {
   what: string;
   /** Each `copy` and `scratch` are empty directories on one file system. */
   trees: readonly { source: string; copy: string; exclude?: Exclusions }[];
-  /** Remove it before using the copies: it has one more name of each hard link. */
+  /** Remove this directory before using the copies, because it holds an extra link to each hard-linked file. */
   scratch: string;
   /** A pass fails rather than leave less free space than this. */
   reserveBytes: number;

@@ -396,7 +396,7 @@ export class Catalog {
       const parent = before?.parent ?? image.parent;
       const buildKey = before?.buildKey ?? image.buildKey;
       const isForTask = image.forTask === true && (before === undefined || before.fetchedForTask === true);
-      // A pull with credentials of an image that was already here without them reveals nothing new.
+      // An image that is already public here stays public, even if it is pulled again with credentials.
       const isPrivate = before?.isPrivate ?? image.isPrivate ?? this.#isOnPrivateBase(image.config);
       const record: ImageRecord = {
         id: image.id,
@@ -418,7 +418,7 @@ export class Catalog {
     });
   }
 
-  /** Notes that a user has asked for the image: by tagging it at `lastTaggedAtMs`, or by a pull. */
+  /** Clears `fetchedForTask`, because a user has pulled or tagged the image. `tagged` records the time of tagging. */
   async markWanted(id: ImageId, tagged: Pick<ImageRecord, 'lastTaggedAtMs'> = {}): Promise<void> {
     await this.#changes.run(async () => {
       const entry = this.#entries.get(id);
