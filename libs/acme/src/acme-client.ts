@@ -94,7 +94,7 @@ export class AcmeClient {
     try {
       return locationOf(await this.#post('the CA refused the order', newOrder, order));
     } catch (error) {
-      // An earlier order may have claimed that certificate, or the CA may not know it.
+      // Retry without `replaces`: an earlier order may already replace that certificate, or the CA may not know it.
       if (isReplacement && error instanceof AcmeError && !error.isTemporary) return this.createOrder(name);
       throw error;
     }

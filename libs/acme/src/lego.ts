@@ -106,7 +106,10 @@ async function runLego(
   return stdout;
 }
 
-/** lego has no error codes, but quotes the status and method of a request that the CA refused. A failed challenge has no method. */
+/**
+ * Returns an `AcmeError` if lego's message shows that the CA was busy. lego has no error codes, but it quotes the
+ * status and method of a refused request. The message of a failed challenge has no method, so it does not match.
+ */
 function errorOf(reason: string): Error {
   const [, status] = /\b(429|5\d\d) :: ?(?:GET|HEAD|POST) :: /.exec(reason) ?? [];
   if (status === undefined) return new Error(reason);
