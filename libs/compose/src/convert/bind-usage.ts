@@ -106,8 +106,8 @@ function bindOf(field: Field, service: Field, resources: Resources): ProjectBind
   const isRead = isBuiltIn
     ? content.some(isSource)
     : content.every((file) => isSource(file) || (isFile && isSettings(file)));
-  // A bind of the whole project is not guessed to be edited. Its volume would also contain all other bound files, and
-  // changes to those would no longer be deployed.
+  // A bind of the whole project counts as edited only if it is explicitly writable. Its volume would also contain all
+  // other bound files, and changes to those would no longer be deployed.
   const isProject = isWithin(resources.project.directory, path);
   const isEdited =
     readOnly === false || (!isProject && (!isRead || content.some((file) => dataFile.test(file.path))));

@@ -87,7 +87,7 @@ export class BindVolumes {
     return place(outermost, this.#nameOf(outermost));
   }
 
-  /** Uses the plain name unless a named volume or another path conflicts with it. */
+  /** Returns the path's volume name. It ends in a hash if a named volume or another path would have the same name. */
   #nameOf(path: string): string {
     const [plain, unique] = this.#namesFor(path);
     if (this.#existing.has(unique)) return unique;

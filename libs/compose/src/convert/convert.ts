@@ -127,7 +127,8 @@ function serviceOf(
     EndpointSpec: endpoint.spec,
   });
   spec.Labels = resources.labels({ ...labelsOf(service, relations, resources), [imageLabel]: written });
-  // The user's own bindings add to those of `ports`. Replacing them would make those ports public.
+  // If the user has set the bindings label, merge it with the bindings from `ports`. Dropping those would make their
+  // ports public.
   for (const [name, value] of Object.entries(endpoint.labels ?? {}))
     spec.Labels[name] = [value, spec.Labels[name]].filter(Boolean).join(',');
   spec.Labels = { ...spec.Labels, ...pinLabelOf(spec) };
@@ -144,7 +145,8 @@ function labelsOf(
   resources: Resources,
 ): Record<string, string> {
   const deploy = service.get('deploy');
-  // The cluster reads service labels, but a file written for one machine has routes among the container's labels.
+  // The cluster reads routes from service labels, but a file written for one machine has them in container labels. Copy
+  // them to the service.
   const lifted = Object.entries(service.get('labels').mapping()).filter(
     ([name]) => name.startsWith('enxame.') || name.startsWith('traefik.'),
   );
@@ -177,8 +179,9 @@ function noteLocalKeys(service: Field): void {
 }
 
 /**
- * Compose does not restart a service without a `restart` key, but a cluster must bring it back after a crash or a power cut. That is
- * wrong only for a program that is meant to exit, so the warning leaves out servers and services that were written for a cluster.
+ * Warns that services without a `restart` key are restarted. Compose leaves them stopped, but a cluster must bring them
+ * back after a crash or a power cut. That only harms a program that is meant to exit, so services that look like
+ * servers or were written for a cluster get no warning.
  */
 function warnOfRestarts(services: readonly StackService[], declared: Field): void {
   const signs = ['restart', 'deploy', 'ports', 'expose', 'healthcheck'];

@@ -138,8 +138,8 @@ export class ProjectBinds {
   }
 
   /**
-   * A large directory usually holds data. But if it has an index page, it is a website's code, and the web server would
-   * get an empty volume.
+   * Fails for a read-only directory that is too large to send and has an index page. A large directory usually holds
+   * data, but this one is a website's code, and the web server would get an empty volume.
    */
   #refuseEmptySite({ field, path, files, isReadOnly }: ProjectBind, { volume }: VolumePlace): void {
     if (!isReadOnly || files !== undefined || this.#volumes?.exists(volume)) return;

@@ -74,8 +74,9 @@ export function filesIn(
 }
 
 /**
- * A private file becomes a secret, because the API shows the content of configs. It keeps its permissions and, as with a bind mount, its
- * owner, unless the service has a numeric `user`. Other files are open to every user of the container.
+ * Keys and private files become secrets if they are small enough, because the API shows the content of configs. A
+ * private file keeps its permissions. It also keeps its owner, as with a bind mount, unless the service has a numeric
+ * `user`. Other files are readable by every user of the container.
  */
 export function sendFile(
   { path, target, facts }: ProjectFile,

@@ -75,8 +75,8 @@ export function pinLabelOf(spec: ServiceSpec): Record<string, string> {
 }
 
 /**
- * Services are created one by one. If a backup service mounts the volumes of two others, the cluster must know that before it places
- * those two. So each service names the volumes that need the same node as its own.
+ * Labels each service with the volumes that must be on the same node as its own. Services are created one by one, so if
+ * a backup service mounts the volumes of two others, the cluster must learn that before it places those two.
  */
 export function withVolumeGroups(services: readonly StackService[]): StackService[] {
   const pinnedBy = ({ spec }: StackService): string[] =>

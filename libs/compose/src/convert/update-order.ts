@@ -1,4 +1,7 @@
-/** A website with one replica would drop requests at each release, so its new task starts before the old one stops, where that is safe. */
+/**
+ * Makes start-first the default for a website with one replica, where that is safe. With stop-first, the site would
+ * drop requests at each release.
+ */
 import { hostNetwork, serviceLabels, settingsOf, type ServiceSpec, type UpdateConfig } from '#libs/model';
 import type { Field } from './field.js';
 import { mountedDataOf } from './service-data.js';
@@ -17,14 +20,16 @@ export function startFirstDefaults(
 ): Pick<ServiceSpec, 'Labels' | 'UpdateConfig' | 'RollbackConfig'> {
   const { Mode, UpdateConfig: update, RollbackConfig: rollback, TaskTemplate: template } = spec;
   if (!hasRoute(spec) || Mode?.Replicated?.Replicas !== 1 || update?.Order !== undefined) return {};
-  // The second task would wait for ever, or fail, if there is only one node for it.
+  // With these settings the old and the new task cannot share a node. If only one node fits, the new task would wait
+  // forever or fail.
   const needsNodeToItself =
     template.Placement?.MaxReplicas === 1 ||
     template.Networks?.some(({ Target }) => Target === hostNetwork) ||
     spec.EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === 'host') ||
     service.get('devices').isSet;
   if (needsNodeToItself || mountedDataOf(spec).some(({ isWritable }) => isWritable)) return {};
-  // The cluster takes the label beside these defaults for ours, and would let a canary share a volume that the file declares exclusive.
+  // The file itself declares the volumes exclusive. If the defaults below were added, the cluster would assume that
+  // `enxame deploy` had set that label, and would let a canary share the volumes.
   if (settingsOf(spec).volumes.isExclusive && serviceLabels.rollout.strategy.isSetOn(spec)) return {};
   const defaults: UpdateConfig = { Parallelism: 1, MaxFailureRatio: 0, Order: 'start-first' };
   // Only the node knows whether the image has a VOLUME. If it does, this label makes the cluster stop the old task

@@ -28,7 +28,7 @@ export function parseYaml(text: string, source: Omit<Origin, 'line'>): Value[] {
   });
 }
 
-/** Docker also accepts a comment directly after a quote or a bracket. */
+/** Ignores the error for a comment directly after a quote or a bracket, because Docker accepts that. */
 function firstError(documents: readonly Document.Parsed[]): YAMLError | undefined {
   return documents
     .flatMap(({ errors }) => errors)

@@ -61,7 +61,7 @@ export interface ClusterState {
   /** The stack's own networks, and the others that it refers to. */
   networks: readonly LiveNetwork[];
   payloads: readonly LivePayload[];
-  /** These three are read only for the plan that the user sees. */
+  /** This field and the next two are read only for the plan that the user sees. */
   volumes?: readonly LiveVolume[];
   /** The names of the services that have anonymous volumes. Only the cluster knows about an image's `VOLUME`. */
   withAnonymousVolumes?: readonly string[];

@@ -99,7 +99,7 @@ function hasFirstFiles({ TaskTemplate }: ServiceSpec, volume: string): boolean {
   );
 }
 
-/** The cluster does not know the paths of an image's volumes, so one line stands for all of them. */
+/** Returns one entry for all of an image's `VOLUME` directories, because the cluster does not know their paths. */
 function imageVolumesOf(spec: ServiceSpec, { services, withAnonymousVolumes }: ClusterState): ServiceData[] {
   const live =
     withAnonymousVolumes?.includes(spec.Name) && services.find(({ Spec }) => Spec.Name === spec.Name)?.Spec;

@@ -115,7 +115,7 @@ function wantedSpec(
   const container = template.ContainerSpec as ContainerSpec;
   const isAutoscaled =
     serviceLabels.scale.range.isSetOn(spec) && spec.Mode?.Replicated && live?.Mode?.Replicated;
-  // A manager adds this label for a token that is limited to stacks.
+  // Keep this label from the live service. A manager adds it when the deploying token is limited to some stacks.
   const { name: limited } = serviceLabels.http.limitedMiddlewares;
   const added = live?.Labels?.[limited];
   return {
@@ -145,7 +145,10 @@ function wantedSpec(
   };
 }
 
-/** A manager adds this label to the volumes of a deployer's token. Without it, every plan would show a change. */
+/**
+ * Copies `plainVolumeLabel` from the live mount. A manager adds that label to the volumes that a deployer's token
+ * mounts, so without the copy every plan would show a change.
+ */
 function withPlainLabel(mount: Mount, live: ServiceSpec | undefined): Mount {
   const { VolumeOptions: options } = mount;
   const before = live?.TaskTemplate.ContainerSpec?.Mounts?.find(({ Source }) => Source === mount.Source);
