@@ -7,8 +7,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 
 /**
- * A callback that runs later than this after the response is assumed to belong to something shared that outlives the
- * request.
+ * How long after the response a callback still belongs to the request. A later one is assumed to belong to something
+ * shared that outlives the request.
  */
 const lateCallbackMsMax = 10_000;
 
@@ -42,7 +42,7 @@ export class RequestDomain implements FaultDomain {
 
   faulted(error: unknown, when: 'during' | 'after'): void {
     this.#hasFaulted = true;
-    // A pending handler has been rejected, and its caller sends the response.
+    // With `during`, the handler's promise has been rejected, so the handler's caller sends the error response.
     if (when === 'after' && this.#response?.writableFinished !== true) this.#refuse(error);
   }
 
