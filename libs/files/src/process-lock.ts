@@ -22,7 +22,7 @@ export async function takeLock(name: string): Promise<ProcessLock | undefined> {
   await close(probe);
   const padded = await bind(address.padEnd(addressBytes, '\0'));
   if (padded === undefined) return undefined;
-  // Undefined on a Node.js that pads, where this is the same address.
+  // On a Node.js that pads addresses, this is the address that was just bound, so `exact` is undefined.
   const exact = await bind(address);
   return { release: async () => void (await Promise.all([close(padded), exact && close(exact)])) };
 }
