@@ -108,7 +108,8 @@ async function open(
   const first = proxy
     ? { host: hostOf(proxy), port: Number(proxy.port || (proxyPorts[proxy.protocol] ?? socksPort)) }
     : { host, port, localAddress };
-  // Each step waits for its own errors. This listener is for errors between the steps.
+  // Each step below handles the errors that occur during it. This listener keeps an error between two steps from being
+  // uncaught.
   let socket = connect({ ...first, noDelay: true }).on('error', () => undefined);
   const timer = setTimeout(
     () => socket.destroy(new Error(`no answer within ${timeoutMs / 1000} s`)),
