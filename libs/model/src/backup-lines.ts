@@ -123,7 +123,8 @@ export function restoreCandidates(
     const own = inTime(groups.get(id));
     const [latest, signed] = [own.at(-1), own.findLast((backup) => backup.writer !== undefined)];
     if (latest === undefined) continue;
-    // Version 0.6.0 has written since, from another copy: on an older node of this cluster, or in another cluster.
+    // The choice is unclear if version 0.6.0, which records no writer, made the latest backup from another copy of the
+    // volume. That copy may be on an older node of this cluster, or in another cluster.
     const isUnclear = signed !== undefined && signed.volumeCreatedAtMs !== latest.volumeCreatedAtMs;
     return isUnclear ? [signed, latest] : [latest];
   }

@@ -12,7 +12,10 @@ export const backupMade = '/_enxame/backup-made';
 export const publicBackup = '/enxame/v1/backup';
 export const publicBackupMade = '/enxame/v1/backup-made';
 
-/** `isRemote`: the backup was stored by another machine, so its destination must not replace that of the daily backups. */
+/**
+ * `isRemote`: a client on another machine stored the backup, so its destination must not replace the destination of the
+ * daily backups.
+ */
 export type BackupReport = Partial<BackupPlan> & { isRemote?: boolean };
 
 /** On a node: takes a list of image names, and returns a `HeldImage` for each one that the node has. */

@@ -70,7 +70,10 @@ export interface LinkReport {
   /** The number of nodes probed. In a large cluster, each check probes only some of them. */
   tried: number;
   faults: LinkFault[];
-  /** The nodes to which no overlay packet could be sent. Absent before 0.7.0, which counted them as open. */
+  /**
+   * The nodes to which no overlay packet could be sent. Versions before 0.7.0 omit this, and count those links as
+   * working.
+   */
   untested?: { to: NodeId; hostname: string; reason: string }[];
 }
 

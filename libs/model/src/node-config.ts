@@ -188,7 +188,7 @@ export const defaultBuildCacheLimits: readonly BuildCacheLimit[] = [{ filters: {
 
 /**
  * Returns the number of the routing table for the node's containers and their networks, which is also the firewall mark
- * of packets that use the table. The following marks belong to other nodes, by their index, starting at 1.
+ * of packets that use the table. The mark for another node is this number plus that node's index, which starts at 1.
  */
 export function containerTable(markBase: number): number {
   return markBase;

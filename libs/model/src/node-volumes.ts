@@ -90,7 +90,7 @@ export interface VolumeOwnerItem {
 
 /** A node's answer when it has staged copies of volumes. */
 export interface Clones {
-  /** How long ago the copies' instant was. A time would depend on the node's clock. */
+  /** How long ago the copies were taken. It is an age because a timestamp would depend on the node's clock. */
   ageMs: number;
   clones: { volume: string; digest: string; diskBytes: number }[];
 }

@@ -1,6 +1,6 @@
 /**
- * The objects of a cluster, as the replicated store holds them. Every top-level field has exactly one writer, which its
- * comment names. That lets each writer patch its own fields without locks.
+ * The objects of a cluster, as the replicated store holds them. The comment on a top-level field names its writer. Most
+ * fields have only one, which lets each writer patch its own fields without locks.
  */
 import type {
   NetworkSpec,
@@ -260,7 +260,10 @@ export interface Service extends ObjectMeta {
   rollouts?: Rollout[];
   /** Writer: updater. The last version that was proven. Read it with `stableVersion`. */
   stableRevisionId?: RevisionId;
-  /** Writer: a deployment that gives a job up. While this is the job's revision, no further task starts, and running ones go on. */
+  /**
+   * Writer: a deployment that abandons a job. While this is the job's revision, no further task starts, but running
+   * tasks continue.
+   */
   haltedRevisionId?: RevisionId;
   /** Derived from the latest rollout and written with it, for Docker's clients and for managers before 0.7.0. */
   updateStatus?: UpdateStatus;

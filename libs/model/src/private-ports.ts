@@ -29,7 +29,8 @@ export function splitPorts(
     const key = [port, { ...port, PublishedPort: 0 }]
       .map(bindingKey)
       .find((each) => asked.has(`${each} ${port.TargetPort}`));
-    // The endpoint lags behind the spec. A port that was removed together with its label must not be public meanwhile.
+    // Skip a port that the spec no longer has. The endpoint lags behind the spec, and a private port that was removed
+    // together with its label would be public until the endpoint catches up.
     if (key === undefined) continue;
     const addresses = bindings?.get(key);
     if (addresses !== undefined) privatePorts.push({ ...port, addresses });

@@ -52,7 +52,7 @@ export interface Rollout {
   /** For a rollback: the ID of the rollout that it undoes, and why. */
   undoes?: string;
   cause?: string;
-  /** Of a stack's undo: the order to use, because the spec names none for rollbacks. */
+  /** Set by a stack's undo if both versions update start-first and the spec names no order for rollbacks. */
   order?: 'start-first';
   startedAtMs: number;
   endedAtMs?: number;

@@ -1,4 +1,7 @@
-/** A feature's rule about the services that the cluster accepts. The manager lists the rules in `services/admission/rules.ts`. */
+/**
+ * A feature's rule about the services that the cluster accepts. The manager lists the rules in
+ * `objects/services/admission/rules.ts`.
+ */
 import type { ClusterView } from './changes.js';
 import type { ServiceSpec } from './docker-spec.js';
 import type { EnxameError } from './errors.js';

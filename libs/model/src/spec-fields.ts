@@ -32,7 +32,10 @@ export function specFields(spec: ServiceSpec): Map<string, string> {
   return fields;
 }
 
-/** Stored specs have sorted keys after a snapshot, and the client's order before. */
+/**
+ * Makes the JSON independent of key order. A stored spec has the client's key order at first, and sorted keys after a
+ * snapshot.
+ */
 function sortKeys(_: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));

@@ -1,35 +1,41 @@
-/** What the leader and the nodes exchange to keep standby copies of volumes. */
+/**
+ * What the leader and the nodes exchange to keep standby copies of volumes. A round is one transfer that brings a
+ * standby up to date.
+ */
 import type { NodeId } from './ids.js';
 
 export const standbysFeature = 'volume-standbys';
 
-/** A node's answer to a round for a copy that has become the volumes. */
+/** The error with which a node refuses a round after its standby copy has been promoted. */
 export const promotedAlready = 'the standby has been promoted already';
 
 export interface CopiedVolume {
   name: string;
   labels: Record<string, string>;
-  /** Of the original, by its node's clock. It changes when the volume is replaced. */
+  /** When the original volume was created, by its node's clock. It changes when the volume is replaced. */
   createdAtMs: number;
 }
 
 /** The source node's answer when the leader asks it for a round. */
 export interface RoundOffer {
   ticket: string;
-  /** The round after which the source can send changes without a description of the standby. */
+  /**
+   * The ID of the last round that the source sent. If the standby has that round, the source can send changes without
+   * first getting a description of the standby's files.
+   */
   follows?: string;
   volumes: CopiedVolume[];
 }
 
 /** A round that the standby's node has received in full. */
 export interface RoundResult {
-  /** The time from the offer to the instant that the round shows. */
+  /** The time from the offer until the volumes' writers were frozen. The copy shows the data at that moment. */
   takenAfterMs: number;
   pauseMs: number;
   sentBytes: number;
 }
 
-/** Volumes that were promoted elsewhere while their node could not be reached. */
+/** Volumes whose standby was promoted on another node while their own node could not be reached. */
 export interface DivergedItem {
   kind: 'volume-standbys/diverged';
   id: string;

@@ -55,7 +55,7 @@ export interface VolumeBackup {
   labels: Record<string, string>;
   service?: string;
   image?: { reference: string; id?: string };
-  /** Version 0.6.0 recorded none of the next six. See `backup-lines.ts`. */
+  /** Backups made by version 0.6.0 lack this field and the next five. See `backup-lines.ts`. */
   writer?: Pick<Writer, 'id' | 'host'>;
   line?: string;
   /** The order in the repository, independent of clocks. */
@@ -69,7 +69,7 @@ export interface VolumeBackup {
    * finds that cluster's data.
    */
   isBranch?: true;
-  /** The user has accepted this data, so it is no loss if earlier backups are much larger. */
+  /** The user has accepted this data, so being much smaller than earlier backups does not count as data loss. */
   isAccepted?: true;
   /** The snapshot has the tag `keep`, so retention never removes it. */
   isKept?: true;

@@ -77,7 +77,7 @@ export function labelErrors(spec: Labelled): EnxameError[] {
   return declaredLabels.flatMap((label) => readLabel(label, spec).error ?? []);
 }
 
-// Most services use few groups or none, and share the defaults of the rest.
+// Parses only the groups that have a label set. Most services use few or none, so the others share their defaults.
 const settingsOfLabels = memoized((Labels: Readonly<Record<string, string>>): ServiceSettings => {
   let settings = defaults;
   for (const [key, group] of Object.entries<LabelGroup>(groups))
