@@ -29,7 +29,7 @@ export function planGlobal(board: ServiceBoard): void {
     if (slot?.tasks.some(isWanted)) continue;
     const newest = slot && board.lastTask(slot);
     if (slot !== undefined && newest !== undefined && board.isFinished(slot)) {
-      // The restart policy was never applied to a task that failed while its node was drained.
+      // Apply the restart policy now, because it was not applied if the task failed while its node was drained.
       const mayRestart = restartVerdict(board, slot, newest, newest.status.atMs).kind === 'restart';
       if (!mayRestart || !board.isCurrent(newest)) continue;
     }

@@ -46,7 +46,7 @@ function mayStop(
   const waits =
     incoming.startGate?.afterTask === outgoing.id ||
     (incoming.desiredState === 'ready' && board.isSingleWriter(incoming) && isWriter(view, outgoing));
-  // A successor that waits out its restart delay would leave the slot empty meanwhile.
+  // Keep the old task until the successor's restart delay is over, or the slot would be empty during the delay.
   if (waits && incoming.status.state === 'ready' && isPastRestartDelay(board, incoming)) return true;
   const leaves = board.mustLeave(outgoing);
   if (isUnplaceable(incoming) && (leaves || fitsInPlaceOf(view, { incoming, outgoing }))) return true;

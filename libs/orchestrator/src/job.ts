@@ -24,7 +24,10 @@ export function isHalted({ haltedRevisionId, revisionId }: Readonly<Service>): b
   return haltedRevisionId === revisionId;
 }
 
-/** Replaces the other planners for a job that was given up. Only a task that its node may have started goes on. */
+/**
+ * Runs instead of the other planners for a job that its deployment has abandoned. Shuts down every unfinished task,
+ * except those that their node may already have started.
+ */
 export function planHaltedJob(board: ServiceBoard): void {
   for (const task of board.tasks().filter((each) => isWanted(each) && !isDone(each))) {
     const mayRun = task.desiredState !== 'ready' && compareTaskStates(task.status.state, 'ready') >= 0;
@@ -42,7 +45,7 @@ function planCompletions(board: ServiceBoard): void {
     taken.add(slot.order);
     if (slot.tasks.some((task) => isWanted(task) && !isDone(task))) active += 1;
   }
-  // A replicated service that runs on a schedule keeps its slots' numbers, and with them its volumes.
+  // A replicated service that runs on a schedule numbers its slots from 1 as usual, so that they keep their volumes.
   const first = board.service.spec.Mode?.ReplicatedJob === undefined ? 1 : 0;
   for (let slot = first; slot < first + TotalCompletions && active < MaxConcurrent; slot++) {
     if (taken.has(slot)) continue;

@@ -38,8 +38,9 @@ export function planReplicas(board: ServiceBoard): void {
 }
 
 /**
- * Sorts slots by what to keep: running, then starting, then ended. Among those that run, the first of each node comes before the second
- * of any. So scaling down removes tasks that do not run, then those of the nodes with most copies, higher slots first.
+ * Sorts slots so that those to keep come first: running, then starting, then ended. Among running slots, every node's
+ * first slot comes before any node's second. So scaling down first removes tasks that are not running, then tasks on
+ * the nodes with the most replicas, highest slot first.
  */
 function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
   const copiesOnNode = new Map<NodeId, number>();

@@ -30,7 +30,8 @@ export function restartVerdict(
   const restarts = slot.tasks.filter(
     (task) => task.cause === 'restart' && task.revisionId === ended.revisionId,
   );
-  // The age of an earlier leader's attempt is unknown. Counting it as recent could stop a replica for good.
+  // Attempts under an earlier leader are left out, because their age is unknown. Counting them as recent could stop a
+  // replica permanently.
   const countWithin = (windowMs: number): number =>
     restarts.filter(
       (task) =>

@@ -389,7 +389,8 @@ export class ServiceBoard {
   }
 }
 
-// A wanted task always came after the unwanted ones of its slot; times alone may mislead after a change of leader.
+// Sorts oldest first. A wanted task is always newer than the unwanted ones of its slot. That is compared first, because
+// creation times may come from different leaders' clocks.
 function byAge(a: Readonly<Task>, b: Readonly<Task>): number {
   return (
     Number(isWanted(a)) - Number(isWanted(b)) ||

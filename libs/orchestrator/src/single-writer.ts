@@ -1,11 +1,12 @@
 /**
- * Never two writers: unless its service asks for start-first, a task with a writable mount starts only after its predecessors have
- * exited or their nodes are down. Every such task is created with the desired state `ready`, whichever planner creates it, and only the
- * start gate releases it. So the rule holds on every path by which one task follows another.
+ * Prevents two tasks from writing to the same data at once. Unless its service asks for start-first, a task with a
+ * writable mount starts only after its predecessors have exited or their nodes are down. Every planner creates such a
+ * task with the desired state `ready`, and only the start gate releases it, so the rule holds however one task comes to
+ * follow another.
  *
- * A task's predecessors are the other writers of its slot, and stopping writers of the same data that no task of their own slot takes
- * over from: those of a removed service, of a slot that was scaled away, or of a node that a global service has left. Start-first
- * lets a task overlap only with tasks of its own service.
+ * A task's predecessors are the other writers in its slot, and any stopping writer of the same data that has no
+ * successor in its own slot. That happens when a service is removed, a slot is scaled away, or a global service leaves
+ * a node. Start-first lets a task overlap only with tasks of its own service.
  */
 import { isWanted, type ClusterView, type Task } from '#libs/model';
 import { nodeAvailability } from './node-availability.js';

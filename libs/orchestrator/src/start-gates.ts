@@ -34,7 +34,7 @@ export function isPastRestartDelay(board: ServiceBoard, task: Readonly<Task>): b
   const { startGate, createdAtMs } = task;
   if (startGate?.notBeforeMs === undefined) return true;
   return hasWaited(board, task, {
-    // One leader wrote both times.
+    // The same leader wrote both times, so their difference is the delay even if the leaders' clocks differ.
     ms: startGate.notBeforeMs - createdAtMs,
     sinceMs: createdAtMs,
     saved: startGate.waited,

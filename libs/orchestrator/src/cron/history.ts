@@ -59,7 +59,8 @@ export class RunHistory {
 
   end(run: Readonly<CronRun>, state: CronRun['state'], reason?: string): Readonly<CronRun> {
     const fields = reason === undefined ? { state } : { state, reason };
-    // A run that ends as it starts has no stored version yet. A patch guarded by one would fail, and with it the leader's whole pass.
+    // A run that ends in the pass that started it is not stored yet, so its pending `put` is replaced. A patch would
+    // fail its version check, and that would fail the leader's whole pass.
     const putAt = this.changes.findIndex((change) => change.op === 'put' && change.object.id === run.id);
     const { version: _version, createdAtMs: _created, updatedAtMs: _updated, ...draft } = run;
     if (putAt < 0) this.changes.push(cronRuns.patch(run, fields));

@@ -107,7 +107,8 @@ function readLabel<T>(spec: ServiceSpec, name: string, parse: (text: string) => 
 export function* cronRule({ view, spec }: RuleInput): Objections {
   const { job, error } = readCron(view, spec);
   if (error !== undefined) yield invalidArgument(error);
-  // Following crontab would make stored schedules, and those of swarm-cronjob, skip most of their runs.
+  // Only warn. Switching to crontab's rule would make existing schedules, and those of swarm-cronjob, skip most of
+  // their runs.
   if (job !== undefined && 'calendar' in job.schedule && job.schedule.calendar.differsFromCrontab)
     yield `the schedule "${job.expression}" runs on days that match either the day of month or the day of week, while crontab would require both. To require both, set one field to * and check the date in the job. If either is what you want, write the step with a range, such as 1-31/2`;
   for (const other of [serviceLabels.scale.range, serviceLabels.rollout.strategy])

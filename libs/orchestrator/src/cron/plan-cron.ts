@@ -116,7 +116,10 @@ function handledUntilMs(sinceMs: number, runs: readonly Readonly<CronRun>[]): nu
   return Math.max(sinceMs, runs.findLast(({ trigger }) => trigger === 'schedule')?.scheduledAtMs ?? 0);
 }
 
-/** Of the times that passed while the cluster had no leader, only the latest runs. The others are recorded as skipped. */
+/**
+ * Starts the run that is due. If several scheduled times passed while the cluster had no leader, only the latest gets a
+ * run, and the others are recorded as skipped.
+ */
 function startDueRun(
   { input: { nowMs } }: ServiceBoard,
   { job: { schedule }, history, boards }: { job: CronJob; history: RunHistory; boards: RunBoards },

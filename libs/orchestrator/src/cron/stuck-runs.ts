@@ -2,7 +2,7 @@
 import { formatDuration } from '#libs/model';
 import type { CronRun } from './tables.js';
 
-/** Frequent jobs often skip a few times by design. */
+/** A run is stuck once this many later runs have come due. Frequent jobs often skip a few by design. */
 const overtakenTimesMax = 10;
 const replacedInRowMax = 3;
 const longRunMs = 3_600_000;

@@ -19,7 +19,10 @@ export interface CronRun extends ObjectMeta {
   number: number;
   trigger: (typeof runTriggers)[number];
   scheduledAtMs: number;
-  /** Writer: the leader, and the API when the run is cancelled or a manual run replaces it. Only `running` changes. */
+  /**
+   * Writer: the leader, and the API when the run is cancelled or a manual run replaces it. Every state but `running` is
+   * final.
+   */
   state: (typeof runStates)[number];
   reason?: string;
   /** The size of a replicated service's run, fixed when the run began. */

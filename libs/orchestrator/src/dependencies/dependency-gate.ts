@@ -1,4 +1,6 @@
-/** Holds the tasks of a service that starts from zero until its dependencies are met. It never stops a task. */
+/**
+ * Holds back the new tasks of a service that has no running task until its dependencies are met. It never stops a task.
+ */
 import {
   canScaleToZero,
   isJob,
@@ -57,7 +59,7 @@ export class DependencyGate {
     this.#running ??= board
       .sortedSlots()
       .flatMap(({ tasks }) => tasks.filter((each) => isWanted(each) && this.#isKnownTo(each, ['running'])));
-    // A task that has to stop before this one starts does not keep the service above zero.
+    // There is no wait if another task keeps running. A task that must stop before this one starts does not count.
     const stopsFirst = task.startGate?.afterTask !== undefined || board.isSingleWriter(task);
     const keepsRunning = (other: Readonly<Task>): boolean => {
       const home = board.slotFor(other);

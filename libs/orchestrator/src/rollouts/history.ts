@@ -68,7 +68,8 @@ function pastSpecsOf(view: ClusterView, id: ServiceId): Readonly<PastSpec>[] {
 function currentEntry(view: ClusterView, stored: Readonly<Service>): HistoryEntry {
   const service = withRollouts(view, stored);
   const { release, spec, revisionId, createdAtMs, updateStatus } = service;
-  // Scaling a failed version to 0 is no reason to forget its failure: an undo may go to an untried version.
+  // Skip the `untried` records that scaling this version to 0 adds. They would hide its failure, and an undo may choose
+  // an untried version.
   const tried = service.rollouts!.findLast(
     (each) => each.state !== 'untried' || each.to.revisionId !== revisionId,
   );
@@ -164,7 +165,7 @@ export function specOfRevision(view: ClusterView, service: Readonly<Service>, id
   const past = pastSpecsOf(view, service.id).findLast(
     (row) => canonical(shownTaskSpec(row.spec.TaskTemplate)) === template,
   );
-  // The revision's own copy of the labels comes last, because it misses later changes to them.
+  // The revision's own copy of the labels is the last resort, because it misses later changes to them.
   return past?.spec ?? { ...spec, Labels: revision.serviceLabels, TaskTemplate: revision.taskTemplate };
 }
 

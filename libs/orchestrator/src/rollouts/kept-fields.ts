@@ -18,14 +18,16 @@ interface KeptField {
 }
 
 export const keptFields: readonly KeptField[] = [
-  // The number of replicas follows the load, not the version. A stack's deployment includes it, so its undo restores it.
+  // The number of replicas follows the load, not the version. A stack's undo restores it all the same, because the
+  // stack's deployment set it.
   {
     keptBy: ['trial', 'undo'],
     keepsNew: true,
     read: ({ Mode }) => Mode?.Replicated?.Replicas,
     copy: ({ Mode }, to) => (Mode?.Replicated === undefined ? to : { ...to, Mode }),
   },
-  // Restoring `ForceUpdate` would restart services that have not changed. For one service, the user asked for just that.
+  // In a stack's undo, restoring `ForceUpdate` would restart services that have not changed. When a single service goes
+  // back, the user has asked for that restart.
   {
     keptBy: ['stack-undo'],
     keepsNew: false,

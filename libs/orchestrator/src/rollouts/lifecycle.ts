@@ -75,7 +75,7 @@ function planReplacing(board: ServiceBoard): void {
   adoptTasks(board);
   const rules = rolloutRules(board.service);
   const evidence = gatherEvidence(board);
-  // A replica that had died before the rollout makes it fail in the end, but must not stop it.
+  // Only the rollout's own tasks can stop it. A replica that had died earlier makes it fail only at the end.
   const crashed = evidence.failed.filter((task) => hasFailedEarly(board, task, proofMsOf(rules)));
   const total = evidence.proven + evidence.waiting + evidence.failed.length;
   const stops = rules.failureAction !== 'continue' && crashed.length / total > rules.maxFailureRatio;
@@ -104,7 +104,10 @@ function endingWithoutReplicas({ kind }: Readonly<Rollout>): Partial<Rollout> {
     : { state: 'failed', stage: 'watching', reason: 'scaling to 0 before the new version was proven' };
 }
 
-/** There are no old tasks to keep or to go back to, so a failure changes only the record. */
+/**
+ * Plans a rollout that has no old tasks to replace. There is nothing to go back to, so a failure changes only the
+ * rollout's record.
+ */
 function planWatching(board: ServiceBoard): void {
   const { service } = board;
   if ((wantedReplicas(service) ?? service.spec.Mode?.ReplicatedJob?.TotalCompletions) === 0)
@@ -145,7 +148,10 @@ function isComplete({ proven, waiting }: Evidence): boolean {
   return proven > 0 && waiting === 0;
 }
 
-/** Progress is a new task that runs. The delay between slots and the monitor time do not count as waiting. A lost node restarts the clock. */
+/**
+ * Returns a failure if the rollout has made no progress within its deadline. The clock restarts when a new task starts
+ * running or is replaced because its node was lost. The delay between slots and the monitor time do not count.
+ */
 function checkDeadline(board: ServiceBoard): Failure | undefined {
   const { service } = board;
   if (board.isJob || rolloutSettings(service.spec).deadlineMs === undefined) return undefined;

@@ -12,7 +12,8 @@ export function nodesOnTrial(view: ClusterView, service: Readonly<Service>): Nod
 }
 
 export function hasJustLostTask(view: ClusterView, service: Readonly<Service>, nowMs: number): boolean {
-  // An earlier leader's faster clock must not hide the new version's errors for longer than the aftermath.
+  // `atMs` may be in the future if an earlier leader's clock was ahead. `Math.abs` keeps such a time from hiding the
+  // new version's errors for long.
   const isRecent = (atMs: number): boolean => Math.abs(nowMs - atMs) < aftermathMs;
   return newTasks(view, service).some((task) => {
     // A node that reconnects at once stops its task cleanly, so only the successor still shows the loss.

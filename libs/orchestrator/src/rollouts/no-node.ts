@@ -13,7 +13,10 @@ export function nodesMeantFor(view: ClusterView, { spec, revisionId }: Readonly<
   );
 }
 
-/** An update that takes every node from a version that worked has stopped the service, usually by a mistyped constraint. */
+/**
+ * Returns the outcome of a rollout for which no node qualifies. If it replaces a proven version, it has stopped a
+ * working service (usually by a mistyped constraint), so it counts as failed.
+ */
 export function endingWithoutNode(service: Readonly<Service>): Partial<Rollout> {
   const { kind, to } = latestOf(service);
   const replacesStable = (service.stableRevisionId ?? to.revisionId) !== to.revisionId;

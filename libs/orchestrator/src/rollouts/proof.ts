@@ -7,7 +7,7 @@ import { latestOf, rolloutRules } from './record.js';
 import { hasRunFor, lifetimeMsOf, proofMsOf } from './uptime.js';
 
 /**
- * A task as the verdict means that the slot has failed. An `empty` slot needs no task now, for example because its node
+ * The verdict of a failed slot is the task that failed. An `empty` slot needs no task now, for example because its node
  * is drained.
  */
 type SlotVerdict = 'proven' | 'waiting' | 'empty' | Readonly<Task>;

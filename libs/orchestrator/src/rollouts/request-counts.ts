@@ -56,7 +56,7 @@ export function countRequests(
   const fields = { ...counts, revisionId: rollout.revisionId, windowMs: rollout.windowMs };
   const row = requestCounts.rows(view).get(id);
   if (row !== undefined) return [requestCounts.patch(row, fields)];
-  // The empty patch fails if the service has been removed, which would leave the row behind.
+  // The empty patch fails the transaction if the service has been removed. Otherwise the new row would be left behind.
   return [{ op: 'patch', table: 'services', id, fields: {} }, requestCounts.put({ id, ...fields })];
 }
 

@@ -64,7 +64,10 @@ export function restoredSpec(
   return withOwnerOf(current, withPortLimitsOf(current, withRolloutLabelsOf(current, spec)));
 }
 
-/** A failed update must not lock the stack's tokens out. A rollback that is only about the labels restores them. */
+/**
+ * Keeps the current `tokenStackLabel`, so that a failed update does not lock out the stack's tokens. A rollback that
+ * leaves the task template unchanged restores the earlier labels instead.
+ */
 function withOwnerOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
   const owner = current.Labels?.[tokenStackLabel];
   if (owner === undefined || earlier.Labels?.[stackLabel] !== undefined) return earlier;

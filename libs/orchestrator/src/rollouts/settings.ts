@@ -71,8 +71,9 @@ export function exclusiveRefusal(
 }
 
 /**
- * `enxame deploy` adds the exclusive label, with these orders, to a site with one replica and no writable mount. Nobody has declared
- * anything then, so a canary shares the image's `VOLUME` with a warning, as in 0.6.0.
+ * Whether the spec has the defaults that `enxame deploy` gives a site with one replica and no writable mount. The
+ * exclusive label is then assumed to come from that command and not from the user. So a canary may share the image's
+ * `VOLUME` with a warning, as in 0.6.0.
  */
 function hasDeployDefaults(spec: Readonly<ServiceSpec>): boolean {
   const { Labels, Mode, UpdateConfig, RollbackConfig, TaskTemplate } = spec;

@@ -17,7 +17,8 @@ import type { ServiceBoard, Slot } from '../service-board.js';
 export function planSides(board: ServiceBoard, percent: number): Readonly<Task> | undefined {
   const { service } = board;
   const isNew = (task: Readonly<Task>): boolean => task.revisionId === service.revisionId;
-  // The endpoint follows the new spec. It may have networks that old tasks cannot join, which must not make them move.
+  // Plan the old tasks without the endpoint. It follows the new spec and may have networks that they cannot join, which
+  // would make them move.
   const asBefore = { ...service, revisionId: service.previousRevisionId!, endpoint: undefined };
   const oldSide = board.part(asBefore, (task) => !isNew(task));
   const newSide = board.part(service, isNew);

@@ -113,7 +113,7 @@ function recordFields(service: Readonly<Service>, change: SpecChange, number: nu
     stage: 'replacing',
     replacingSinceMs: atMs,
     message: isAutomatic ? `update rolled back due to ${reason}` : 'manually requested rollback',
-    // Services without the labels keep Swarm's exact messages.
+    // Only a service with a rollout deadline repeats the cause. The others keep Swarm's exact messages.
     ...(isAutomatic && rolloutSettings(service.spec).deadlineMs !== undefined && { repeatsCause: true }),
   };
   return appended(
@@ -131,7 +131,10 @@ function recordFields(service: Readonly<Service>, change: SpecChange, number: nu
   );
 }
 
-/** Docker's `PreviousSpec` is the spec that was replaced, except that an unproven version never takes the place of a better one. */
+/**
+ * Chooses the rollback target, Docker's `PreviousSpec`. It is normally the spec being replaced. If that version is
+ * unproven and the existing target is better, the existing target stays.
+ */
 function previousFields(
   view: ClusterView,
   service: Readonly<Service>,

@@ -51,12 +51,13 @@ export function planTrial(board: ServiceBoard): boolean {
   const isAbsent =
     wantedReplicas(board.service) !== 0 &&
     !newTasks(board).some((task) => isWanted(task) && board.isRunning(task));
-  // Time without a new task proves nothing, so the step starts again.
+  // The step starts again if no new task is running, because that time proves nothing about the new version.
   if (isAbsent && rollout.phase === 'testing' && rollout.promotedBy === undefined)
     enter(board, { ...rollout, phase: 'starting' });
   else if (awaited !== undefined) checkDeadline(board, rollout, awaited);
   else if (!isAbsent || rollout.promotedBy !== undefined) advance(board, rollout, result);
-  // No node that runs an old task of this global service takes a new one. Drained nodes are waited for instead.
+  // Old tasks of this global service are running, but none of their nodes accepts a new task, so the deadline applies.
+  // If no old task runs, as when the nodes are drained, the rollout waits without a deadline.
   else if (board.isGlobal && board.tasks().some((task) => board.isRunning(task)))
     checkDeadline(board, rollout, undefined);
   return true;

@@ -107,13 +107,13 @@ export class Autoscaler {
         isRollingOut: isRolloutActive(service),
         olderNode: isCallable ? olderNode : undefined,
         openRequests: open.get(id) ?? 0,
-        // A cluster without routes runs no gateway.
+        // A cluster without routes runs no gateway, so missing reports are normal for a service that containers call.
         trafficGap: trafficGap ?? (isCallable ? undefined : noGateway),
       });
       scaled.verdict = verdict;
       if (verdict.replicas !== replicas)
         changes.push(scaleTo(service, verdict.replicas, verdict.reason, nowMs));
-      // Otherwise the old count would come back when the range grows again.
+      // Store the count that the range has clamped. Otherwise the old count would come back when the range grows again.
       else if (last !== undefined && last.to !== replicas)
         changes.push(
           scaleTo(

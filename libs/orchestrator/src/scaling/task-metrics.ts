@@ -41,7 +41,7 @@ export function readTaskMetric(
   const isUnreadable = loads.some(({ isWarmingUp }) => !isWarmingUp);
   if (values.length === 0) return { ...base, replicas, isUnreadable, text: `no ${metric} samples` };
   if (field === 'value') {
-    // Every task reports the number of the whole service.
+    // Each task reports the value for the whole service, so take the highest and not the sum.
     const value = values.reduce((highest, each) => Math.max(highest, each));
     const current = value / replicas;
     const text = `the service reports ${rounded(value)} (target ${target} per task)`;

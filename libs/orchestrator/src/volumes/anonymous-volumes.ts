@@ -15,7 +15,10 @@ export function carriesAnonymousVolumes(view: ClusterView, task: Readonly<Task>)
   return task.run === undefined && (spec === undefined || !isJob(spec));
 }
 
-/** The rows stay after an update that drops the volumes, because a rollback needs them. So running tasks decide, if there are any. */
+/**
+ * Asks the service's live containers, if it has any. The `replicaNodes` rows are not enough, because they are kept for
+ * a rollback after an update drops the volumes.
+ */
 export function usesAnonymousVolumes(view: ClusterView, serviceId: ServiceId): boolean {
   if (replicaNodes.rows(view).startingWith(`${serviceId}/`).length === 0) return false;
   const containers = view

@@ -53,7 +53,7 @@ export interface BackupRecord extends ObjectMeta {
     formerNode?: NodeReference;
     /** It restored the latest backup, so the volume needs no new one. */
     isOfLatest?: true;
-    /** Volumes have the same value if their earlier data is from the same instant. */
+    /** The same for all volumes whose data from before the restore is from the same instant. */
     moment?: string;
     /** A swap has begun, and the node has not confirmed it. The other fields may describe the restore before. */
     isUnconfirmed?: true;
@@ -72,10 +72,13 @@ export function latestOf(
   return record?.listing === undefined ? record?.lastBackup : record.listing.latest;
 }
 
-/** Small volumes often shrink by large factors, so below this loss only an empty one counts. */
+/** Small volumes often shrink by large factors, so a smaller loss than this counts only if the backup is empty. */
 const lossBytesMin = 1_000_000;
 
-/** A backup that is smaller than this has collapsed: it has under a quarter of the reference's size, or is empty. */
+/**
+ * Returns the size below which a backup has collapsed: it is empty, or it has under a quarter of the reference's size
+ * and has lost more than `lossBytesMin`.
+ */
 export function collapseLimitOf(
   reference: Pick<KnownBackup, 'kind' | 'sizeBytes'> | undefined,
   kind: KnownBackup['kind'],
@@ -85,8 +88,8 @@ export function collapseLimitOf(
 }
 
 /**
- * Returns the last good backup if the volume had collapsed by the time of `backup`. `backups` are those of its writer,
- * in written order. Only they can tell a cluster that did not see the loss happen.
+ * Returns the last good backup if the volume had collapsed by the time of `backup`. `backups` are those of the same
+ * writer, in written order. They are the only evidence for a cluster that did not see the loss happen.
  */
 export function goodBeforeCollapse(
   backups: readonly VolumeBackup[],
@@ -95,7 +98,7 @@ export function goodBeforeCollapse(
   let good: VolumeBackup | undefined;
   let hasCollapsed = false;
   for (const each of backups.slice(0, backups.indexOf(backup) + 1)) {
-    // The user chose the data that a restore began a new line with.
+    // A backup has not collapsed if the user accepted its data, or chose it by a restore, which begins a new line.
     const isChosen: boolean | undefined =
       each.isAccepted ?? (each.parent !== undefined && each.line === `${each.writer?.id}.${each.sequence}`);
     const limit: number =

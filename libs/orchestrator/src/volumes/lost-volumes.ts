@@ -15,7 +15,10 @@ export interface LostVolume extends ObjectMeta {
   isUndo?: true;
   /** Set instead by the undo of a stack: the command that finishes it. */
   command?: string;
-  /** The ID of the restore or undo that stopped the volume's tasks. One that finishes it keeps this. */
+  /**
+   * The ID of the restore or undo that stopped the volume's tasks. A later operation that finishes the work keeps this
+   * ID.
+   */
   restoreId?: string;
 }
 

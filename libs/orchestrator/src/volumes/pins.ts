@@ -1,7 +1,10 @@
 /** What a service's spec says about its volumes. */
 import { scaleRangeOf, stackLabel, settingsOf, type Service, type ServiceSpec, type Task } from '#libs/model';
 
-/** A standby is the copy of one directory, so its label pins the volumes too. */
+/**
+ * Whether the labels pin the service's volumes. The standby label does so by default, because a standby copies one
+ * node's directory.
+ */
 export function hasPinLabel(spec: Readonly<ServiceSpec> | undefined): boolean {
   if (spec === undefined) return false;
   const { volumes, standby } = settingsOf(spec);

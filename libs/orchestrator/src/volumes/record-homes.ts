@@ -126,7 +126,10 @@ function recordedNode(view: ClusterView, volume: string, pinnedBy: string[]): No
   return chosen?.node;
 }
 
-/** A task that was placed before the volume was pinned may start at any moment. */
+/**
+ * Returns the node of a live task of a service that pins the volume. A task that was placed before the volume was
+ * pinned may start there at any moment.
+ */
 function assignedNode(
   view: ClusterView,
   uses: readonly Use[],

@@ -76,7 +76,7 @@ function sharedLocationsOf(view: ClusterView, task: Readonly<Task>): Readonly<Vo
   );
 }
 
-/** A slot has two started tasks during a start-first handover. */
+/** Returns each slot's oldest started task. A slot has two during a start-first handover. */
 function oldestOfEachSlot(tasks: readonly Readonly<Task>[]): Iterable<Readonly<Task>> {
   const bySlot = new Map<number, Readonly<Task>>();
   for (const task of tasks) {

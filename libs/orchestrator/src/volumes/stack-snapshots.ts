@@ -31,7 +31,7 @@ export interface StackSnapshot extends ObjectMeta {
   stack: string;
   /** Orders the snapshots of a stack without a clock. */
   sequence: number;
-  /** The row exists before the copies and after them, so that no copy is left behind unrecorded. */
+  /** The row is created before the copies and deleted after them, so that no copy is left behind unrecorded. */
   state: 'taking' | 'kept' | 'discarded';
   /** The deployment that took the snapshot. Absent once the stack has been removed. */
   takenBy?: number;
@@ -39,7 +39,7 @@ export interface StackSnapshot extends ObjectMeta {
   dataOf?: number;
   /** The services that deployments had changed since `dataOf`, without succeeding. */
   changed: string[];
-  /** The earliest of the nodes' instants, by the leader's clock. */
+  /** The earliest time at which a node took its copies, by the leader's clock. */
   takenAtMs: number;
   copies: SnapshotCopy[];
 }

@@ -71,7 +71,10 @@ export function localVolumesOf(view: ClusterView, task: Readonly<Task>): readonl
     });
 }
 
-/** A renamed service, or a second one with the same volume, goes where the data is. Replicas of one service keep their own nodes. */
+/**
+ * Returns another service's record for the volume, so that a renamed service, or a second one with the same volume,
+ * goes where the data is. Replicas of one service do not inherit each other's records.
+ */
 function inheritedLocation(
   view: ClusterView,
   { task, revision, key }: { task: Readonly<Task>; revision: Readonly<Revision>; key: TaskVolume['key'] },
@@ -84,7 +87,7 @@ function inheritedLocation(
       if (location.service === key.service) return false;
       // A task that is older than the record has data of its own.
       if (isAssigned(task) && task.createdAtMs <= location.createdAtMs) return false;
-      // Services that are constrained to different nodes only share the name.
+      // If the constraints rule out that node, the two services have separate volumes of the same name.
       const node = resolveNode(view, location.node);
       return node !== undefined && satisfiesConstraints(node, revision.taskTemplate.Placement?.Constraints);
     });
@@ -172,7 +175,7 @@ export function mustFollowVolume(view: ClusterView, task: Readonly<Task>): boole
     if (guard === undefined || (fault.movedTo === undefined && !guard.mustExist)) return true;
   }
   if (volumeHomes.rows(view).size === 0) return false;
-  // A global service has no records of its own, so its running tasks may be older than the pin.
+  // A global service's prepared tasks stay. They may be older than the pin, and there is no record to tell.
   return localVolumesOf(view, task).some(
     (volume) => (volume.key.slot > 0 || !wasPrepared(task)) && isAwayFromHome(view, task, volume),
   );

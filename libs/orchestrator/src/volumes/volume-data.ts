@@ -105,7 +105,7 @@ export function restoreCommand(volume: string, backup: KnownBackup, namesBackup:
 const timeOfBackup = ({ atMs }: Pick<KnownBackup, 'atMs'>): string =>
   new Date(atMs).toISOString().replace(/\.\d+/, '');
 
-/** Has a time and not an age, because tasks and alerts keep the text. */
+/** Gives the backup's time and not its age, because tasks and alerts store the text and an age would go stale. */
 export function describeBackup(backup: Pick<KnownBackup, 'kind' | 'atMs' | 'sizeBytes'>): string {
   return `the ${backup.kind === 'command' ? 'dump' : 'backup'} of ${timeOfBackup(backup)} (${formatBytes(backup.sizeBytes)})`;
 }

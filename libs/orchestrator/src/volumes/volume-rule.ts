@@ -52,7 +52,10 @@ export function* volumeRule({ view, spec, before }: RuleInput): Objections {
   }
 }
 
-/** For a service that begins to mount the volume. The records of removed services count too: their copy may be the one with the data. */
+/**
+ * Warns a service that begins to mount the volume if there is another copy away from the home. The records of removed
+ * services count too, because their copy may be the one with the data.
+ */
 function* splitWarning({ view, spec }: RuleInput, volume: string): Objections {
   const home = homeOf(view, volume)?.node;
   const locations = locationsOfVolume(view, volume);
@@ -64,7 +67,10 @@ function* splitWarning({ view, spec }: RuleInput, volume: string): Objections {
     yield `volume ${volume} is split: ${spec.Name} gets the copy on ${home.hostname}, without the files of ${other.service} on ${other.node.hostname}. To choose one copy for all services: enxame volume use ${volume} --on NODE`;
 }
 
-/** Many images declare a `VOLUME` for temporary files, so a trial is not refused as it is with a named volume. */
+/**
+ * A canary or blue-green rollout is refused with a writable named volume. With an image's `VOLUME` it only gets a
+ * warning, because many images declare one for temporary files.
+ */
 function* trialWarning({ view, spec, before }: RuleInput): Objections {
   const { strategy } = settingsOf(spec).rollout;
   if (strategy === undefined || before === undefined) return;
