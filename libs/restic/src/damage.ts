@@ -11,7 +11,7 @@ export interface Damage {
   description: string;
   /** Data files whose contents are wrong. Files that are missing are not listed. */
   brokenPacks: string[];
-  /** The index lists data files that the target lacks. `prepareReupload` ends that. */
+  /** The index lists data files that the target lacks. `prepareReupload` removes them from the index. */
   hasMissingPacks: boolean;
   /** A snapshot's own file is corrupt. restic then neither lists nor removes it. */
   hasCorruptSnapshot?: true;
@@ -58,7 +58,7 @@ async function check(repository: Repository, readBytesMax: number): Promise<Dama
     return undefined;
   } catch (error) {
     const { num_errors: errors = 0, broken_packs: broken } = summary;
-    // restic also counts downloads that failed because the target went away.
+    // restic's error count includes downloads that failed because the target went away, which are not damage.
     if (errors === 0 || !(error instanceof ResticError && error.kind === 'failed')) throw error;
     const brokenPacks = broken ?? [];
     if (corrupt !== undefined) {

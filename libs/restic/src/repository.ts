@@ -189,7 +189,8 @@ export class Repository {
         (text) => (JSON.parse(text) as { exclusive: boolean }).exclusive,
         async (error: unknown) => {
           if (!(error instanceof ResticError && error.kind === 'failed')) throw error;
-          // A lock that has gone was renewed by a living process of any kind. One that stays is only a broken file.
+          // The lock could not be read. If it is gone, a running process has renewed it, and it may be exclusive. If it
+          // is still listed, it is only a corrupt file.
           return !(await list()).includes(id);
         },
       );

@@ -81,7 +81,7 @@ function keptBy<T extends Dated>(retention: Retention, newestFirst: readonly T[]
     const lastOfEach = newestFirst.filter(
       ({ atMs }, index) => index === 0 || period(atMs) !== period(newestFirst[index - 1]!.atMs),
     );
-    // The oldest backup stays while there is room for it.
+    // The oldest backup is also kept if fewer periods have a backup than the policy allows.
     kept.push(...[...lastOfEach, ...newestFirst.slice(-1)].slice(0, retention[name as keyof Retention] ?? 0));
   }
   return kept;

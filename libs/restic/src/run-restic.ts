@@ -177,7 +177,10 @@ async function run(
   }
 }
 
-/** Each of these programs executes the next, so there is only one process. restic must not inherit the agent's protection from the OOM killer. */
+/**
+ * Each wrapper execs the next program, so there is only one process. `choom` keeps restic from inheriting the agent's
+ * protection from the OOM killer.
+ */
 function commandOf(isBackground: boolean): string[] {
   const program = findRestic();
   if (program === undefined)

@@ -39,7 +39,10 @@ export function stateCandidates(
   return latest.filter((old) => !latest.some((copy) => hasOutlived(copy, old, matching)));
 }
 
-/** Counts the days with a backup, and does not subtract times, so that one jump of a clock proves nothing. */
+/**
+ * Whether a restored copy has kept making backups long after its original's last one. It counts the days that have a
+ * backup instead of subtracting times, so that one jump of a clock cannot make it true.
+ */
 function hasOutlived(
   copy: StateSnapshot,
   original: StateSnapshot,

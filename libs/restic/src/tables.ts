@@ -11,7 +11,10 @@ import type { Target } from './target.js';
 export interface StoredTarget extends ObjectMeta, Target {
   id: string;
   recoveryKey: string;
-  /** Set once `--key-file` has replaced a key: the earlier targets and their keys. The first is the cluster's own. */
+  /**
+   * The earlier targets and their keys, set once `--key-file` has replaced a key. The first entry has the cluster's own
+   * key.
+   */
   formerKeys?: { address: string; recoveryKey: string }[] | undefined;
 }
 
