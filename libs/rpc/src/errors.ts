@@ -16,7 +16,7 @@ export function toServiceError(error: unknown): Pick<ServiceError, 'code' | 'det
     : new EnxameError('internal', 'internal error', { cause: error });
   const metadata = new Metadata();
   metadata.set(codeTrailer, known.code);
-  // Messages quote users' text, and grpc-js throws on half of a surrogate pair. Encoding as UTF-8 replaces it.
+  // grpc-js throws on a lone surrogate, which users' text in a message may contain. Encoding as UTF-8 replaces it.
   const details = Buffer.from(known.message.slice(0, messageLengthMax)).toString();
   return { code: known.grpcStatus, details, metadata };
 }
