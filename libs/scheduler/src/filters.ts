@@ -165,7 +165,7 @@ export function explainRefusals(demand: Demand, loads: Iterable<NodeLoad>): stri
 /** `refusals`: how many nodes each filter has refused. */
 export function explainCounts(refusals: ReadonlyMap<Filter, number>): string {
   if (refusals.size === 0) return 'no suitable node';
-  // The sort is stable and the map keeps first-seen order, so ties are put in the order the filters are asked.
+  // Sort by the filters' order first. The second sort is stable, so ties in the count keep that order.
   const reasons = [...refusals]
     .sort(([a], [b]) => filters.indexOf(a) - filters.indexOf(b))
     .sort(([, a], [, b]) => b - a)

@@ -104,11 +104,11 @@ export function schedule(view: ClusterView, { nowMs, loads, ...data }: ScheduleO
       });
     }
     for (const group of ordered) {
-      // One by one, because the first task decides for all others with the same data.
+      // Place tasks whose data has no home one by one, because the first one's node becomes the home for the others.
       group.tasks = group.tasks.filter((task) => !homeless.has(task) || !placeAtNewHome(run, group, task));
       if (group.tasks.length > 0) placeGroup(run, group);
     }
-    // These tasks cannot choose their node, so they come last, after the others have chosen a home for the data.
+    // Preassigned tasks cannot choose their node, so they come after the other tasks have chosen a home for the data.
     for (const task of preassigned) if (homeless.has(task)) placePreassigned(run, task);
   } finally {
     for (const takeBack of run.undo) takeBack();
