@@ -3,7 +3,7 @@ import { composeAdvice } from './compose-advice.js';
 import type { ClusterFacts } from './facts.js';
 import { keyOf, type Identified } from './findings/finding.js';
 
-/** These fail too when a service's tasks do not run. */
+/** The checks that also fail when a service's tasks do not run. */
 const symptoms = ['requests', 'autoscaling'];
 /**
  * A problem that begins more than this long after a node was lost gets its own alert, and is not attributed to the
@@ -21,7 +21,7 @@ export function withCauses({ services, nodes }: ClusterFacts, found: readonly Id
       lostNodesOfStack.set(stack, new Set(lostNodesOfStack.get(stack)).add(causeNode));
   }
   const lostAtMs = new Map(nodes.map(({ name, updatedAtMs }) => [name, updatedAtMs]));
-  // A web service answers with errors while the node of its stack's database is down.
+  // Attributes a symptom to a lost node of the same stack: a web service fails while its database's node is down.
   const lostNodeOf = (stack: string | undefined, beganAtMs = 0): string | undefined =>
     [...(lostNodesOfStack.get(stack) ?? [])].find(
       (name) => beganAtMs <= (lostAtMs.get(name) ?? Infinity) + aftermathMs,

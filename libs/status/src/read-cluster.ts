@@ -64,7 +64,8 @@ export const clusterPaths = ['/info', `${clusterHealth}?check=1`, '/nodes', '/se
  */
 export async function clusterIn(ask: Ask): Promise<ClusterFacts | undefined> {
   const [info, health] = [await ask<Info>(clusterPaths[0]), await ask<ClusterHealth>(clusterPaths[1])];
-  // An upgrade compares these facts with earlier ones, and nodes before 0.6.0 do not report their warnings.
+  // Drop the warnings. An upgrade compares these facts with earlier ones, and nodes before 0.6.0 report no warnings, so
+  // all of them would look new.
   for (const node of health?.nodes ?? []) delete node.health?.warnings;
   if (!info || !health) return undefined;
   const askSome: Ask = async (path) => (clusterPaths.some((each) => each === path) ? ask(path) : null);

@@ -56,7 +56,7 @@ export function nodeStates({ nodes, leaderFault }: ClusterFacts): Identified[] {
 
 function stateOf(node: NodeFacts): Found[] {
   const { name, id = name, state, message, availability } = node;
-  // The clock check explains it.
+  // The clock check already reports this node.
   if (node.silence === 'clock') return [];
   if (state === 'down' || state === 'disconnected') {
     const demote = node.role === 'worker' ? '' : `docker node demote ${id} && `;

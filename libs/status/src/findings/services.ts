@@ -54,7 +54,7 @@ function isPaused({ updateState }: ServiceFacts): boolean {
   return updateState === 'paused' || updateState === 'rollback_paused';
 }
 
-/** Availability comes first, because a chat or a phone may show only the beginning. */
+/** Availability comes first, because a chat message or phone notification may show only the beginning of the text. */
 function serviceProblem(service: ServiceFacts): string | undefined {
   return [availabilityProblem(service), updateProblem(service)].filter(Boolean).join(' ') || undefined;
 }
