@@ -130,7 +130,7 @@ export interface RaftLimits {
   pendingReadsMax: number;
   /** A leader whose disk has completed no write for this long transfers leadership to another voter. */
   stalledDiskTicks: number;
-  /** For membership changes and leadership transfers, which are requested from the leader. */
+  /** Retry delay and timeout of the membership changes and leadership transfers that a member asks the leader for. */
   callRetryTicks: number;
   callTimeoutTicks: number;
   /** The most entries, and bytes of entries, that are applied before yielding to the event loop. */
@@ -236,7 +236,7 @@ export interface RaftNodeOptions {
   openStorage?: OpenStorage;
   /** For simulations, which inspect the core and inject their own inputs. */
   makeCore?: MakeCore;
-  /** In [0, 1). Must differ from one run of the process to the next. */
+  /** Returns a random number in [0, 1). The sequence must differ from one run of the process to the next. */
   random: () => number;
   limits?: Partial<RaftLimits>;
   /**
@@ -245,7 +245,7 @@ export interface RaftNodeOptions {
    */
   onFailure?: (error: EnxameError) => void;
   /**
-   * Called once when this member has been removed from the cluster. The node no longer responds, and can be stopped.
+   * Called once when this member has been removed from the cluster. The node then rejects requests, and can be stopped.
    */
   onRemoved?: () => void;
 }
@@ -329,7 +329,7 @@ export interface RaftNode {
   setElectionTicks(ticks: number): void;
   /** Ids of the keys that files on the disk are encrypted with. */
   keyIdsInUse(): Promise<readonly string[]>;
-  /** Calls `listener` after every change. Returns a function that unsubscribes. */
+  /** Calls `listener` whenever the leadership changes. Returns a function that unsubscribes. */
   watchLeadership(listener: (leadership: Leadership) => void): () => void;
   /**
    * Calls `listener` with the whole list whenever this member applies a change. Returns a function that unsubscribes.

@@ -12,7 +12,7 @@ const entryOverheadBytes = 100;
 export class CoreLog {
   /** The entry just before the first one here. */
   #base: { index: number; term: number };
-  /** May begin before `base`, but that part is never queried. */
+  /** The terms and membership changes of all entries. It may begin before `base`, but that part is never queried. */
   #outline: LogOutline;
   /** The entries in memory, which are the end of the log. */
   #held: Entry[] = [];

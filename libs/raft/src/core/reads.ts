@@ -67,7 +67,7 @@ export function broadcastHeartbeat(state: CoreState, leadership: Leadership): vo
     state.sendNow(peer, {
       kind: 'heartbeat',
       term: state.term,
-      // Never beyond what the member is known to have, because its log may differ after that.
+      // Cap the commit index at the member's `match`, because its log may differ from the leader's after that index.
       commit: Math.min(state.commit, progress.match),
       readSequence: leadership.round,
     });

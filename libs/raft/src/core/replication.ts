@@ -11,8 +11,8 @@ import type { Entry, MemberId, Message } from './types.js';
 type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
 /**
- * A probe is sent again after every heartbeat, and heartbeats overtake entries. With large entries, the copies would fill the
- * link faster than it drains, so such a probe goes without its entries.
+ * A probe whose entries exceed this size is sent without them. Probes are repeated after every heartbeat, even while an
+ * earlier one is in transit, so large ones would fill the link faster than it drains.
  */
 const probeBytesMax = 64 * 1024;
 

@@ -18,7 +18,7 @@ import type {
   SnapshotMeta,
 } from './types.js';
 
-/** Source of a read: this member's driver, or a follower, which gets `context` back. */
+/** Who requested a read: this member's driver, or a follower. The response to a follower repeats its `context`. */
 export type ReadOrigin =
   | { kind: 'local'; refs: readonly number[] }
   | { kind: 'remote'; from: MemberId; context: number };
@@ -39,7 +39,7 @@ export interface Transfer {
 /** Volatile state on leaders (Figure 2), reinitialized after election. */
 export class Leadership {
   readonly progress = new Map<MemberId, Progress>();
-  /** Own-term entries that are not committed, or not on the disk here. */
+  /** The size of this term's entries that are not committed yet, or not on the leader's disk yet. */
   readonly uncommitted = new WaitingBytes();
   transfer: Transfer | undefined;
   /** True once a `timeout-now` has been sent. For the rest of the term, another member may be elected at any moment. */
@@ -85,7 +85,7 @@ export class CoreState {
   membership: Membership;
 
   ticks = 0;
-  /** Counts towards the next election; on a leader towards the next quorum check. */
+  /** Ticks towards the election timeout. On a leader, ticks since the last quorum check. */
   ticksSinceContact = 0;
   ticksSinceHeartbeat = 0;
   /**
@@ -100,7 +100,7 @@ export class CoreState {
   /** Set while the role is leader, and only then. */
   leadership: Leadership | undefined;
 
-  /** At least the configured value. */
+  /** The current minimum election timeout. Never below `config.electionTicks`. */
   electionTicks: number;
 
   nextReadContext: number;

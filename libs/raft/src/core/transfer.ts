@@ -19,7 +19,10 @@ export function onTransfer(state: CoreState, ref: number, to: MemberId): void {
   offerTakeover(state, leadership, to);
 }
 
-/** Called after every response, because the target may now be up to date, or an earlier offer may have been lost. */
+/**
+ * Asks the transfer's target to take over once its log is up to date. Called again when the target responds, because it
+ * may have caught up, or an earlier request may have been lost.
+ */
 export function offerTakeover(state: CoreState, leadership: Leadership, peer: MemberId): void {
   if (leadership.transfer?.to !== peer) return;
   if (leadership.progress.get(peer)?.match !== state.log.lastIndex) return;

@@ -47,7 +47,7 @@ export interface Membership {
 }
 
 export type MembershipChange =
-  /** Also promotes a learner; a voter stays one. */
+  /** Adds a voter, or promotes a learner. Has no effect on a member that is already a voter. */
   | { kind: 'add-voter'; id: MemberId }
   /** Also demotes a voter. */
   | { kind: 'add-learner'; id: MemberId }
@@ -118,14 +118,17 @@ export type Message =
   | { kind: 'snapshot'; term: number; snapshot: SnapshotMeta }
   /** The receiver should start an election at once (thesis, 3.10). */
   | { kind: 'timeout-now'; term: number }
-  /** A follower asks for a read index. `context` comes back in the answer and is used once. */
+  /** A follower asks for a read index. Each request has a new `context`, which the response repeats. */
   | { kind: 'read-request'; term: number; context: number }
   | { kind: 'read-response'; term: number; context: number; index: number };
 
 export type AppendResult =
   /** The member has the leader's entries through `match` on disk. */
   | { accepted: true; match: number }
-  /** The entry before the sent ones differs. The two logs may agree at `hintIndex` if its term there is `hintTerm`. */
+  /**
+   * The member's log does not match at `rejectedPrev`. The last index at which it may match is `hintIndex`, where the
+   * member has an entry of term `hintTerm`.
+   */
   | { accepted: false; rejectedPrev: number; hintIndex: number; hintTerm: number };
 
 /** `ref` identifies a request in the commands that answer it. The driver gives each request a unique number. */
@@ -245,7 +248,9 @@ export type Command =
    * requested.
    */
   | { kind: 'read-ready'; refs: readonly number[]; index: number; afterPersist: 0 }
-  /** `stepped-down`: another term has begun; `aborted`: the target did not take over within an election timeout. */
+  /**
+   * `stepped-down`: this member no longer leads. `aborted`: the target did not take over within an election timeout.
+   */
   | { kind: 'transfer-ended'; ref: number; outcome: 'stepped-down' | 'aborted'; afterPersist: 0 }
   | { kind: 'role-changed'; role: Role; term: number; leader?: MemberId; afterPersist: 0 };
 
@@ -283,7 +288,7 @@ export interface CoreConfig {
    * `clockDriftMax` is the most by which the members' clock rates may differ, as a fraction in [0, 0.5).
    */
   readLease?: { clockDriftMax: number };
-  /** In [0, 1). Seeded in tests. */
+  /** Returns a random number in [0, 1). Tests pass a seeded generator. */
   random: () => number;
 }
 
@@ -341,7 +346,7 @@ export interface PeerProgress {
   match: number;
   next: number;
   pendingSnapshot: number;
-  /** Heard from within the last election timeout. */
+  /** True if the member has responded since the leader's last quorum check. */
   isActive: boolean;
   /** Nothing is sent to the member until it responds. */
   isPaused: boolean;

@@ -78,8 +78,8 @@ export class Calls {
     let firstLeader: MemberId | 'self' | undefined;
     let mayBeDone = false;
     for (let attempt = 0; ; attempt++) {
-      // Check this before the failure: a leader that removed itself accepts no more requests, but knows that the change
-      // was made.
+      // Check for success before checking `failure()`: a leader that removed itself reports a failure, although it
+      // knows that the change was made.
       if (attempt > 0 && call.kind === 'change-membership' && this.#isMade(call.changes)) return;
       const failure = this.#dependencies.failure();
       if (failure !== undefined) throw failure;

@@ -13,8 +13,8 @@ export interface FoundingState extends FileOwner {
   dir: string;
   id: MemberId;
   /**
-   * The index and term of the last entry that the state covers. No node that knew the earlier state may have seen a
-   * later term.
+   * The index and term of the last entry that the state covers. `term` must be at least as high as any term that the
+   * nodes of the original cluster have seen.
    */
   index: number;
   term: number;

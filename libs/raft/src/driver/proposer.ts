@@ -60,7 +60,10 @@ export class Proposer {
   #tickCount = 0;
   /** Proposals from other members that the core has not appended yet, by their negative ref. */
   readonly #foreign = new Map<number, { from: MemberId; header: SessionHeader }>();
-  /** Forwarded proposals that this leader has in its log and has not applied yet. Further copies would only delay them. */
+  /**
+   * Forwarded proposals that this leader has appended but not applied yet. Retries of them are dropped, because
+   * appending copies would only add delay.
+   */
   readonly #inLog = new Set<string>();
   #nextForeign = -1;
   readonly #dependencies: ProposerDependencies;

@@ -138,7 +138,7 @@ export class Snapshots implements SnapshotIntake {
     if (storage === undefined) throw new EnxameError('unavailable', 'raft: this member is not running');
     const { index } = message.snapshot;
     if (index <= this.#dependencies.commitIndex()) {
-      // The core's response tells the leader where to continue.
+      // Pass the message to the core anyway, so that its response tells the leader which entry to send next.
       this.#dependencies.step({ kind: 'message', from, message });
       throw new EnxameError(
         'conflict',

@@ -17,7 +17,7 @@ import { LogShape, type WalContent } from '../wal/wal-content.js';
 
 export interface InspectedSegment {
   file: string;
-  /** Index of the first and last entry as they were written; undefined when there is none. */
+  /** The indexes of the first and last entries written to this segment. Undefined if it has no entries. */
   first: number | undefined;
   last: number | undefined;
   /** Number of entries as written; later segments may replace some. */
@@ -138,7 +138,7 @@ function membershipAt(
   for (const [at, change] of [...changes].sort(([a], [b]) => a - b)) {
     if (at <= (base?.index ?? 0) || at > index) continue;
     const next = nextMembership(membership, change);
-    // A change that was refused when it was applied changed nothing.
+    // Skip an invalid change instead of throwing, so that the log can still be inspected.
     if (next.ok) membership = next.membership;
   }
   return membership;

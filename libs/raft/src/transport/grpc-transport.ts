@@ -65,8 +65,9 @@ export interface GrpcTransportOptions {
    */
   holderOf: (member: MemberId) => string | undefined;
   /**
-   * Returns whether a manager certificate still counts. Called for peers that are not known members, at their hello and
-   * for each message. `validFrom` is from the certificate. If absent, all are accepted.
+   * Returns whether the node that presents a manager certificate is still accepted as a manager. Called for peers that
+   * are not known members, at their hello and for each message. `validFrom` is the start of the certificate's validity.
+   * Without this function, all such peers are accepted.
    */
   admits?: (peer: { member: MemberId; nodeId: string; validFrom: string }) => boolean;
   /** A sole member needs no credentials. Without them, the transport dials no peer and refuses all connections. */
@@ -317,7 +318,7 @@ class Transport implements GrpcTransport {
   }
 
   async #takeSnapshot(call: ServerDuplexStream<raft.SnapshotPart, raft.SnapshotProgress>): Promise<void> {
-    // The reader notices a broken stream; an `error` event without a listener would end the process.
+    // `readSnapshotStream` detects a broken stream. This listener only keeps an `error` event from ending the process.
     call.on('error', () => undefined);
     try {
       this.#checkCaller(call);

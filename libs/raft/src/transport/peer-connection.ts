@@ -111,7 +111,8 @@ export class PeerConnection {
     if (fresh.stream.opener === standing.stream.opener) return true;
     // The peer has restarted, so the old stream is dead, even if this end has not noticed.
     if (fresh.incarnation !== standing.incarnation) return true;
-    // A peer dials only without a stream. So either both dialed at once, or this end missed the end of the old one.
+    // If the streams were opened far apart, the newer one wins: this end missed the end of the old one, or the dialer
+    // has renewed its credentials. Otherwise both ends dialed at once, and the stream opened by the lower id wins.
     if (fresh.sinceMs - standing.sinceMs > simultaneousMs) return true;
     const preferred = this.#dependencies.self < this.peer ? 'self' : 'peer';
     return fresh.stream.opener === preferred;

@@ -102,7 +102,7 @@ export class PeerStream {
       return;
     }
     this.#isFlushScheduled = true;
-    // `setImmediate` would poll all sockets once more before the entries are sent.
+    // Use `nextTick`, because `setImmediate` would poll all sockets once more before the entries are sent.
     process.nextTick(() => {
       this.#isFlushScheduled = false;
       this.#flush();

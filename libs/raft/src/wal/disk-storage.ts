@@ -37,7 +37,8 @@ export class DiskStorage {
   }
 
   /**
-   * `payloads` come from the frames that hold a snapshot marker or entries after the newest snapshot. See `contentOf`.
+   * Opens the storage. The returned `payloads` are those of the frames that hold a snapshot marker, or entries after
+   * the newest snapshot. `contentOf` decodes them.
    */
   static open(
     disk: Disk,

@@ -12,10 +12,13 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:wor
 import type { HardState } from '../core/types.js';
 import type { StorageReply, StorageRequest } from './storage.js';
 
-/** Room for the payload and hard state of one write; larger ones go through the port. */
+/** The size of the slot: the shared memory that holds one write. A larger write goes through the message port. */
 const slotBytes = 512 * 1024;
 
-/** Indexes into the counters. Counters wrap around after 2^32 requests, so they are only compared for equality. */
+/**
+ * The position of each counter in shared memory. Request numbers wrap around after 2^32 requests, so they must be
+ * compared for equality or by their 32-bit difference.
+ */
 const place = {
   requested: 0,
   answered: 1,

@@ -200,7 +200,9 @@ export class QueuedStorage implements RaftStorage {
     return reply as Extract<StorageReply, { kind: K }>;
   }
 
-  /** A failure here must not hide the first one. Unfinished files are removed at the next start. */
+  /**
+   * Ignores its own failure, which would hide the error that caused the abort. The next start removes unfinished files.
+   */
   async #abortSnapshot(handle: number): Promise<void> {
     if (this.#failure !== undefined) return;
     await this.#request({ kind: 'snapshot-abort', handle }).catch(() => undefined);

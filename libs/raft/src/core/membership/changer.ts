@@ -83,7 +83,7 @@ class Draft {
     this.#learners.delete(id);
     this.#learnersNext.delete(id);
     if (kind === 'add-voter') this.#voters.add(id);
-    // A voter of the old configuration cannot be a learner yet: its acknowledgements count there.
+    // An outgoing voter becomes a learner only after the joint phase, because the old majority still counts it.
     if (kind === 'add-learner') (this.#outgoing.includes(id) ? this.#learnersNext : this.#learners).add(id);
   }
 

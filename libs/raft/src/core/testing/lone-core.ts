@@ -97,7 +97,7 @@ export class LoneCore {
       },
       {
         hardState: { term, commit, ...(votedFor === undefined ? {} : { votedFor }) },
-        // As if the log began after an empty snapshot.
+        // An empty snapshot at index 0 gives the core its initial membership.
         snapshot: { index: 0, term: 0, membership: this.#membership },
         ...(outline === undefined ? {} : { outline }),
         entries: log,

@@ -109,7 +109,9 @@ export class Progress {
     }
   }
 
-  /** Called when the snapshot's stream has ended. Only the member's own responses show what it really has. */
+  /**
+   * Called when the snapshot's stream has ended. `match` stays unchanged until the member acknowledges the snapshot.
+   */
   snapshotEnded(outcome: 'delivered' | 'failed'): void {
     if (this.state !== 'snapshot') return;
     if (outcome === 'failed') this.pendingSnapshot = 0;
