@@ -61,8 +61,8 @@ const strikes: Record<keyof FaultWeights, Strike> = {
 };
 
 /**
- * Flips a bit on the member's disk. Corrupting more than a minority of the disks could legitimately lose data, so this
- * waits until the last corrupted member has been replaced.
+ * Cuts the member's power and flips a bit on its disk. Does nothing until the last corrupted member has been replaced,
+ * because corrupting more than a minority of the disks could legitimately lose data.
  */
 function decay(world: World, member: Member): void {
   const { membership } = world.membership;

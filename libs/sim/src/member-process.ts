@@ -211,7 +211,7 @@ export class MemberProcess implements Observed {
     transition: MembershipTransition,
     done: (outcome: ChangeOutcome) => void,
   ): void {
-    // The driver has no call for the other transitions.
+    // The driver supports only the `auto` transition, so the other transitions go directly to the core.
     if (transition === 'auto') this.#settle(this.#node?.changeMembership(changes), done);
     else this.core?.changeMembership(changes, transition, this.#whileRunning(done));
   }

@@ -9,7 +9,7 @@ export interface NetworkOptions {
   latencyMs: readonly [least: number, most: number];
   dropChance: number;
   duplicateChance: number;
-  /** Some messages take a detour and are overtaken. */
+  /** The chance that a message gets an extra delay, so that later messages overtake it. */
   detourChance: number;
   detourMs: number;
 }

@@ -44,7 +44,7 @@ export class Operator {
     leader.transfer(this.#world.random.pick(others), (outcome) => {
       if (outcome === 'stepped-down') this.#world.counts.transfers++;
     });
-    // The old leader may be the last to learn that another leads.
+    // Sometimes cut the old leader's incoming links, so that it is the last to learn of the new leader.
     if (this.#world.random.chance(0.5)) this.#world.deafen(leader.id);
   }
 
@@ -140,8 +140,8 @@ export class Operator {
     }
     this.#wait((done) =>
       leader.changeMembership(changes, transition, (outcome) => {
-        // The members that a refused change would have added were never in the group. A replaced entry, however, may
-        // have reached other members.
+        // If the change was refused, drop the members that it would have added, because they were never in the group.
+        // Keep them after `replaced`, because the entry may have reached other members and may still be committed.
         if (outcome !== 'done' && outcome !== 'replaced') this.#drop(added);
         done();
       }),

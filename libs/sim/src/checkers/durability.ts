@@ -73,7 +73,8 @@ export class Durability implements Observer {
       );
     }
     const snapshotIndex = snapshot?.index ?? 0;
-    // A leader's snapshot reached the disk before the core was told. It rightly discards the conflicting log.
+    // Skip the check if a leader's snapshot conflicts with the old log. The snapshot then reached the disk before the
+    // core was told, and recovery was right to discard that log.
     const termAtSnapshot = before.terms.get(snapshotIndex);
     if (termAtSnapshot !== undefined && termAtSnapshot !== snapshot?.term) return;
     for (const [index, term] of before.terms) {

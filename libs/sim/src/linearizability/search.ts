@@ -16,7 +16,7 @@ interface Frame<State> {
   /** The operation that led here; -1 at the root. */
   by: number;
   /**
-   * In call order and in response order, all operations before these positions are already placed, in this frame and
+   * Positions in `#byCall` and `#byAnswer`. All operations before them are already placed, both in this frame and in
    * all deeper ones.
    */
   firstCall: number;

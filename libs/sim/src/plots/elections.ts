@@ -37,7 +37,7 @@ export const figureEight: Plot = {
     stage.mend();
     stage.separate([s5], stage.others(s5));
 
-    // Keeps entries of the new term from members that have the entry before them, and would accept them.
+    // Intercept the new term's entries when they go to a member that would accept them, because its log matches.
     const carriesNew = (to: MemberId, message: Message): boolean =>
       message.kind === 'append-request' &&
       message.entries.some(({ term }) => term > s5Term) &&

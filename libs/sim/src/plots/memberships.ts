@@ -2,7 +2,7 @@
 import type { MemberId, MembershipChange, Message } from '#libs/raft';
 import type { Plot } from './plot.js';
 
-/** The new voters have a majority of their own, and so have the old ones. */
+/** A partition during a joint phase leaves a majority of the new voters on one side, and of the old on the other. */
 export const twoHalves: Plot = {
   story: 'in a joint phase the new voters are on one side of a cut, the old ones on the other',
   shows: ['new-majority-alone-while-joint'],
@@ -20,7 +20,7 @@ export const twoHalves: Plot = {
       world.start(member);
       return member.id;
     });
-    // Only the leader may act on the change so far.
+    // Keep the other old voters from learning that the change is committed, so that they do not apply it yet.
     stage.separate([leader, knows], [lacks]);
     const index = stage.lastIndex(leader) + 1;
     stage.take((_, to, message) => to === knows && tellsOf(message, index));

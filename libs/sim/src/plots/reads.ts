@@ -103,7 +103,10 @@ export const leaseAndCut: Plot = {
   play: electAnotherThenRead,
 };
 
-/** Several rounds, since a leader may notice in time that it is cut off. */
+/**
+ * Cuts the leader off, elects another, writes through the new leader and reads from the old one. Runs three times,
+ * because the old leader may step down before the read.
+ */
 function* electAnotherThenRead(stage: Stage): Script {
   for (let round = 0; round < 3; round++) {
     const first = yield* stage.settled();
