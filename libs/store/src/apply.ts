@@ -203,8 +203,8 @@ function effectiveFields(
 }
 
 /**
- * An update to the same state is allowed, because its message may be new (such as why there is no suitable node).
- * Removing the field counts as moving backwards.
+ * Whether the update would move a task's status or desired state backwards, or remove it. An update to the same state
+ * is allowed, because its message may be new (such as why there is no suitable node).
  */
 function movesBack(task: Readonly<Task>, field: string, value: unknown): boolean {
   if (field === 'status') {

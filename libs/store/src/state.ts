@@ -45,8 +45,8 @@ import type { Owner } from './page.js';
 type CoreMaps = { [T in CoreTableName]: OrderedMap<Readonly<Tables[T]>> };
 
 /**
- * Other tables are created with their first row. The prefix keeps the name of a later version's table from colliding
- * with one of our indexes.
+ * The prefix of the map names of all tables other than the core tables. Each such map is created with its first row.
+ * The prefix keeps a table that a later version adds from colliding with the name of an index.
  */
 const otherPrefix = 'table:';
 type OtherMaps = { [name: `${typeof otherPrefix}${string}`]: OrderedMap<Readonly<FeatureRow>> };
