@@ -86,13 +86,13 @@ export interface ContainerNamespaces {
   uts?: 'private' | 'host';
   cgroup?: 'private' | 'host';
   /**
-   * `host` turns off remapping, even if the node remaps by default. Otherwise the container gets IDs that no other
-   * container has.
+   * `host` turns off remapping, even if the node remaps by default. With `OwnUsers`, the container gets IDs that no
+   * other container has.
    */
   user?: 'host' | OwnUsers;
   /**
-   * Uses another container's network, and overrides `network.mode`. If that container was created later, this holds its
-   * name until the first start.
+   * Uses another container's network, and overrides `network.mode`. If that container did not exist when this one was
+   * created, `container` holds its name instead of its ID until the first start.
    */
   network?: { container: ContainerId };
 }
@@ -474,7 +474,8 @@ export interface ContainerRuntime {
   /** Writes the container to disk; nothing runs yet. `conflict` when the name is taken. */
   create(config: ContainerConfig): Promise<ContainerState>;
   /**
-   * Starts the container. Rejects with the kernel step that failed; the container is then `exited` with code 127 or 126.
+   * Starts the container. Rejects with the step that failed. The container is then `exited`, with code 127 if the
+   * program was not found, 126 if it cannot be run, and 128 if an earlier step failed.
    */
   run(id: ContainerId, options?: RunOptions): Promise<ContainerState>;
   /** Records a start that failed for a reason outside of the runtime, such as a missing network. */

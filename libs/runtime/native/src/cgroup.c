@@ -75,7 +75,7 @@ int open_nested_cgroup(const struct plan *plan, int pidfd) {
     const struct operation *operation = &plan->operations[i];
     if (operation->kind != OP_CGROUP_JOIN || operation->cgroup_join.version != V2) continue;
     size_t length = strlen(operation->cgroup_join.path);
-    /* Outside the container's own cgroup the new process would escape its limits. */
+    /* Accept only a cgroup below the container's own. In any other, the new process would escape the limits. */
     if (!strncmp(cgroup, operation->cgroup_join.path, length) && cgroup[length] == '/')
       return open(cgroup, O_PATH | O_DIRECTORY | O_CLOEXEC);
   }

@@ -62,7 +62,7 @@ static int fail_with_log(const struct external_runtime *external, const char *co
   words[count] = 0;
   bool refused = strcasestr(words, "permission denied") != NULL;
   bool missing = strcasestr(words, "executable file") || strcasestr(words, "no such file or directory");
-  /* The docker CLI derives its exit code from these words, as runc writes them. */
+  /* Make sure that the message contains runc's wording, from which the docker CLI derives its exit code. */
   const char *usual = refused ? "permission denied" : missing ? "no such file or directory" : "";
   fail(err, 0, "%s %s: %s%s%s", external->program, command, count ? words : "it failed without an error message",
        strstr(words, usual) ? "" : ": ", strstr(words, usual) ? "" : usual);
@@ -71,7 +71,7 @@ static int fail_with_log(const struct external_runtime *external, const char *co
   return -1;
 }
 
-/* runc changes the owner of stdin to the container's user: the node's own /dev/null must not be stdin. */
+/* Returns an empty pipe for stdin. The node's /dev/null will not do, because runc changes the owner of stdin. */
 static int open_empty_input(void) {
   int ends[2];
   if (pipe2(ends, O_CLOEXEC) < 0) return -1;
@@ -191,7 +191,7 @@ static int mount_place(int slash, const struct operation *operation, int ids, st
   return mount_bind(slash, operation, source, err);
 }
 
-/* This temporarily covers the directory that contains the file. */
+/* Mounts an in-memory file. While it does so, the file's tmpfs briefly covers the parent directory. */
 static int mount_secret(int slash, const struct operation *operation, struct error *err) {
   char name[256];
   struct operation inner = *operation;

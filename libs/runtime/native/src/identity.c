@@ -148,7 +148,7 @@ int drop_last_rights(const struct plan *plan, struct error *err) {
 static const char *search_path(const struct plan *plan) {
   const struct operation *environment = find_operation(plan, OP_ENVIRONMENT);
   const struct strings *variables = environment ? &environment->environment.variables : NULL;
-  /* The last one counts, as in a shell. */
+  /* If PATH is set more than once, the last value wins, as in a shell. */
   for (uint32_t i = variables ? variables->count : 0; i > 0; i--) {
     if (!strncmp(variables->items[i - 1], "PATH=", 5)) return variables->items[i - 1] + 5;
   }

@@ -171,9 +171,9 @@ static int pivot(struct setup *setup, const struct operation *operation, struct 
 }
 
 /*
- * Clones these binds' sources before anything else is mounted. A clone is a peer of the node's mount only if the new
- * namespace's propagation has not been changed yet, and returning from another mount namespace resets this process's
- * root.
+ * Clones the sources of binds that are not private or that come from another container, before anything else is
+ * mounted. A clone is a peer of the node's mount only until the new namespace's propagation is changed. Cloning from
+ * another container's mount namespace resets this process's root.
  */
 static int take_shared_binds(struct setup *setup, struct error *err) {
   const struct plan *plan = setup->plan;
@@ -318,8 +318,8 @@ static int execute(struct setup *setup, const struct operation *operation, struc
 }
 
 /*
- * Asks the parent to execute the next operations for this process, after receiving the messages that every new process
- * gets.
+ * Asks the parent to execute the next privileged operations. First receives INTERFACES and JOINED if they are still
+ * due, because the parent sends them before its reply.
  */
 static int be_assisted(struct setup *setup, struct error *err) {
   int root = -1;
@@ -446,8 +446,8 @@ static int check_program(const struct plan *plan, struct error *err) {
 }
 
 /*
- * Waits for the start while the parent exits. The first client that connects starts the program, and receives the error
- * if it cannot run.
+ * Waits on `listener` for START, so that the parent can exit. The first client that connects starts the program, and
+ * receives the error if it cannot run.
  */
 static int wait_at_socket(struct setup *setup, int listener, struct error *err) {
   int fd = -1;

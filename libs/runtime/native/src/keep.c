@@ -108,8 +108,8 @@ static bool pump(struct shim *shim, struct job *job, int *fd, bool is_error) {
 }
 
 /*
- * Reads the output that is left in the pipes of an exited process. For an exec, this waits for a slow client. A
- * container's exit is reported at once, so its little remaining output is buffered here.
+ * Reads the output that is left in the pipes of an exited process. For an exec, reading pauses while its client is
+ * behind. For the container's own process, everything is read and buffered, so that the exit is reported at once.
  */
 static void drain(struct shim *shim, struct job *job) {
   bool waits = job != &shim->main;

@@ -61,7 +61,7 @@ static void refuse(struct client *client, uint32_t request, int code, const char
 
 typedef void child_program(struct reader *payload, uint32_t request, int result);
 
-/* `run` never returns. */
+/* Forks a child that handles the request by calling `run`, which must not return. */
 static void fork_child(struct launcher *launcher, struct client *client, uint32_t request, struct reader *payload,
                        child_program *run) {
   int pair[2];
@@ -88,7 +88,7 @@ static void forget_waiting_shim(struct waiting_shim *waiting_shim) {
 }
 
 /*
- * Called between launches, so that the next one finds half of its work done. Concurrent launches find no preforked
+ * Called between launches, so that the next one finds part of its work done. Concurrent launches find no preforked
  * shim, and are no slower than without preforking.
  */
 static void prefork_shim(struct waiting_shim *waiting_shim) {
@@ -136,7 +136,10 @@ static bool use_waiting_shim(struct launcher *launcher, struct client *client, u
   return false;
 }
 
-/* Agents of the first releases send no build. This launcher then exits, so that they start their own. */
+/*
+ * Answers HELLO. Agents of the first releases send no build identifier. For them this launcher exits, so that they
+ * start their own.
+ */
 static bool greet(struct launcher *launcher, struct client *client, uint32_t request, struct reader *payload) {
   read_string(payload);
   if (payload->bad) {

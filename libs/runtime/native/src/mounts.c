@@ -85,7 +85,7 @@ static int clone_mount(int source, bool recursive) {
 
 static int change_mount(int mount, uint64_t attributes, uint64_t propagation, bool recursive) {
   struct mount_attr change = {.attr_set = attributes, .propagation = propagation};
-  /* The access-time settings are one field of three values, which must be cleared to be set. */
+  /* The access-time mode is a field with three values, and the kernel requires clearing it to set a new value. */
   if (attributes & MOUNT_ATTR__ATIME) change.attr_clr = MOUNT_ATTR__ATIME;
   return mount_setattr(mount, "", AT_EMPTY_PATH | (recursive ? AT_RECURSIVE : 0), &change, sizeof change);
 }
@@ -223,7 +223,7 @@ int make_symlink(int root, const struct operation *operation, struct error *err)
   return fail(err, errno, "make link %s", operation->symlink.path);
 }
 
-/* `fd` was created as `path`. */
+/* Writes the content of the operation's file to `fd`, and sets its owner and mode. */
 static int fill_file(int fd, const struct operation *operation, struct error *err) {
   const char *path = operation->file.path;
   for (uint32_t done = 0; done < operation->file.data.length;) {

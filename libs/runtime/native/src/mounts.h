@@ -17,7 +17,9 @@ int open_null_device(int flags, struct error *err);
 int mount_filesystem(int root, const struct operation *operation, struct error *err);
 /* Clones the source of a bind as a detached mount. Returns its descriptor, or -1. */
 int clone_bind_source(const struct operation *operation, struct error *err);
-/* Makes an id-mapped mount: owners are shown as `user_namespace` maps the ids on disk. -1 with errno. */
+/*
+ * Makes the mount ID-mapped, so that owners on disk are mapped through `user_namespace`. Returns 0, or -1 with errno.
+ */
 int show_with_ids(int mount, int user_namespace, bool recursive);
 /* `taken` is the bind's source if it has already been cloned, and otherwise -1. */
 int mount_bind(int root, const struct operation *operation, int taken, struct error *err);

@@ -302,8 +302,9 @@ static int set_port_option(unsigned index, uint16_t option) {
 }
 
 /*
- * Isolated ports reach each other only through the node, whose rules decide. A switched port needs hairpin mode: with
- * br_netfilter, the bridge itself sends a container's connection to its own published port back to it.
+ * Adds the host end to its bridge, as an isolated or a switched port. Traffic between isolated ports passes through the
+ * node's firewall rules. A switched port needs hairpin mode: with br_netfilter, a container's connection to its own
+ * published port leaves the bridge through the port that it came in on.
  */
 static int join_bridge(unsigned index, const struct operation *operation, struct error *err) {
   const char *bridge = operation->interface.bridge;
@@ -318,7 +319,7 @@ static int join_bridge(unsigned index, const struct operation *operation, struct
   return fail(err, errno, "add a port to bridge %s", bridge);
 }
 
-/* Configures the host end: addresses if any, and the routes to the container, unless a bridge has them. */
+/* Adds the host end to its bridge. If it has no bridge, sets its addresses and the routes to the container. */
 static int configure_host_end(const struct operation *operation, struct error *err) {
   const char *name = operation->interface.host_name;
   const struct strings *addresses = &operation->interface.addresses;
@@ -355,7 +356,10 @@ int configure_container_end(const struct operation *operation, struct error *err
   const char *name = operation->interface.name;
   unsigned index = link_index(name, err);
   if (index == 0 || set_link_up(index, name, err) < 0) return -1;
-  /* A routed pair shows its subnet's prefix, but only the node is on its link. */
+  /*
+   * On a routed veth pair, the address has the subnet's prefix length, but only the node is directly reachable. So the
+   * kernel must not add a route for the subnet.
+   */
   bool is_routed = !*operation->interface.parent && !operation->interface.is_switched;
   uint32_t flags = is_routed ? IFA_F_NOPREFIXROUTE : 0;
   if (add_addresses(&operation->interface.addresses, index, flags, name, err) < 0) return -1;

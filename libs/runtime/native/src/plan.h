@@ -122,7 +122,7 @@ struct operation {
       int64_t mtu;
       struct strings addresses, host_addresses; /* with or without /length */
       struct strings routes;                    /* pairs of destination and gateway (or "") */
-      const char *parent, *parent_driver;       /* "" for a veth pair; else macvlan or ipvlan */
+      const char *parent, *parent_driver;       /* "" for a veth pair; else macvlan, ipvlan or moved */
       int64_t parent_mode, parent_flags;        /* the driver's own constants */
       const char *bridge;                       /* the host end's bridge; "" when absent */
       const char *host_mac_address;             /* "" when absent */

@@ -79,7 +79,7 @@ static int clone_prefork(struct prefork *prefork, const struct shared_plan *shar
 void make_prefork(struct prefork *prefork, const struct shared_plan *shared_plan) {
   *prefork = (struct prefork){{.pidfd = -1, .in = -1, .out = -1, .err = -1, .channel = -1, .devpts = -1},
                               {{-1, -1, -1}, {-1, -1, -1}}};
-  /* With cgroup v2 a process is created directly in its cgroup, which does not exist yet. */
+  /* Do not prefork with cgroup v2: a process must be created directly in its cgroup, which does not exist yet. */
   if (access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0) return;
   if (clone_prefork(prefork, shared_plan) < 0) discard_prefork(prefork);
 }

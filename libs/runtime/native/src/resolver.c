@@ -50,7 +50,7 @@ struct resolver {
   /* The connection to the node's resolver for datagrams. -1 until the first query. */
   int node;
   struct buffer in, out;
-  /* Queries are left in their sockets, because the node's resolver is down or cannot keep up. */
+  /* True while queries are left unread in their sockets, because the node's resolver is down or cannot keep up. */
   bool waits;
   /* The number of datagrams forwarded on this connection. */
   uint32_t passed;
@@ -140,7 +140,8 @@ static void pass_datagrams(struct resolver *resolver, int from, enum frame_type 
 }
 
 /*
- * With steering, builds a whole IP packet, because no socket of ours is bound to port 53. Loopback needs no checksum.
+ * Sends a reply to a client. With port steering, no socket of ours is bound to port 53, so this builds a whole IP
+ * packet with that source port. Loopback needs no checksum.
  */
 static void answer(const struct resolver *resolver, const struct sockaddr_in *client, const uint8_t *message,
                    size_t length) {

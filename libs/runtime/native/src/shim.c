@@ -49,7 +49,7 @@ static void leave_launcher(void) {
   setsid();
   if (chdir("/") < 0) _exit(EXIT_BEFORE_EXEC);
   umask(022);
-  /* Only SIGKILL ends a shim before its container has ended. */
+  /* Ignore the usual termination signals, so that the shim does not exit before its container. */
   static const int ignored[] = {SIGPIPE, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
   for (size_t i = 0; i < sizeof ignored / sizeof *ignored; i++) signal(ignored[i], SIG_IGN);
   signal(SIGCHLD, SIG_DFL);

@@ -24,8 +24,8 @@
 enum { MAP_BYTES_MAX = 4095, MAP_LINE_BYTES = 48 };
 
 /*
- * The on-disk ID of files that the node's root creates in a container's root. No other user has it, and root changes
- * the owner at once.
+ * The ID map line for the node's root user. Files that it creates in a container's root file system get this ID on
+ * disk, which no other user has. Their creator changes the owner at once.
  */
 static const char disk_id_of_node[] = "4294967294 0 1\n";
 
@@ -209,8 +209,8 @@ static int take_source(const struct assistance *with, const struct operation *op
   if (is_mapped_bind(operation)) return take_mapped_bind(operation, err);
   int source = operation->kind == OP_BIND ? clone_bind_source(operation, err) : -1;
   /*
-   * Failure is ignored. On a file system without ID-mapped mounts, the user sees files that no user of the container
-   * owns.
+   * Ignore a failure to map the IDs. On a file system without ID-mapped mounts, the bind still works, but its files
+   * belong to no user of the container.
    */
   if (source >= 0 && operation->bind.disk_ids) show_with_ids(source, with->disk_ids, false);
   return source;

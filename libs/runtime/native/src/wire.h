@@ -13,7 +13,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Never change the version, because the first agents reject any other. Builds identify themselves in HELLO instead. */
+/*
+ * Never change PROTOCOL_VERSION, because agents of the first releases reject any other value. Builds identify
+ * themselves in HELLO instead.
+ */
 enum { FRAME_HEADER_BYTES = 8, FRAME_BYTES_MAX = 4 << 20, PROTOCOL_VERSION = 1 };
 
 enum frame_type {

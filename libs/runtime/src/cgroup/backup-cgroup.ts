@@ -3,7 +3,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { errorCode, isMissing } from '../files/errno.js';
 import { detectCgroups, type CgroupLayout } from './detect.js';
 
-/** For each hierarchy, a tenth of a container's weights. */
+/** Returns the CPU and I/O weights to set in each hierarchy. They are a tenth of a container's default weights. */
 function weightsOf(layout: CgroupLayout): [mount: string | undefined, files: Record<string, number>][] {
   if (layout.version === 2)
     return [[layout.root, { 'cpu.weight': 10, 'io.weight': 10, 'io.bfq.weight': 10 }]];

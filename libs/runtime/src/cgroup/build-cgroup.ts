@@ -14,7 +14,7 @@ export function buildMemoryOf(meminfo: string): number {
   return Math.max(memoryBytesMin, Math.floor(availableKiB * 0.8) * 1024);
 }
 
-/** Files and their values. The CPU weight is a tenth of one container's. */
+/** Returns the cgroup files to write, with their values. The CPU weight is a tenth of a container's default. */
 export function buildLimitsOf(layout: CgroupLayout, path: string, memoryBytes: number): [string, number][] {
   const limit = (mount: string | undefined, file: string, value: number): [string, number][] =>
     mount === undefined ? [] : [[`${mount}${path}/${file}`, value]];

@@ -40,8 +40,8 @@ export interface CgroupRequest {
   /** v1: also join the controllers for which no limit is requested, so that the parent's limits apply. */
   everywhere?: boolean;
   /**
-   * v1: a container without its own cpuset is in the parent's, and gets that one mounted. Without a cpuset mount, some
-   * programs (Java up to 17) do not detect the container, and size themselves by the machine's memory.
+   * v1: mounts the cpuset hierarchy even if the container has no cpuset of its own and stays in its parent's. Without
+   * that mount, some programs (Java up to 17) do not detect the container, and size themselves by the machine's memory.
    */
   sharesOthers?: boolean;
   /** v1: the parent's values, which a new cpuset does not inherit. */

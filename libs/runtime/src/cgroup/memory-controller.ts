@@ -1,4 +1,7 @@
-/** Kernels without the memory controller, such as Raspberry Pi OS's. As with Docker, containers run there without memory limits. */
+/**
+ * Support for kernels without the memory controller, such as that of Raspberry Pi OS. As with Docker, containers run
+ * there without memory limits.
+ */
 import { readFileSync } from 'node:fs';
 import type { ContainerResources } from '../contract.js';
 import { detectCgroups } from './detect.js';
@@ -20,7 +23,10 @@ export function hasMemoryController(): boolean {
   return isPresent;
 }
 
-/** The container keeps these settings, so they apply once the controller is there. */
+/**
+ * Returns a copy without the memory settings. The stored config keeps them, so they apply once the kernel has the
+ * controller.
+ */
 export function withoutMemoryLimits(resources: ContainerResources): ContainerResources {
   const rest = { ...resources };
   delete rest.memoryBytes;

@@ -1,4 +1,7 @@
-/** Keeps cgroups frozen during some work. A separate process (`native/src/freeze.h`) has the deadline, and outlives the agent. */
+/**
+ * Keeps cgroups frozen during some work. A separate process (`native/src/freeze.h`) enforces the deadline, even if the
+ * agent dies.
+ */
 import { EnxameError, formatDuration } from '#libs/model';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -6,7 +9,7 @@ import type { FreezerFiles } from './freezer.js';
 
 const exitTimedOut = 3;
 
-/** Resolves only if the cgroups were frozen during all of `work`. Its signal is aborted when they no longer are. */
+/** Resolves only if the cgroups stayed frozen throughout `work`. The signal passed to `work` aborts when they thaw. */
 export async function timedFreeze<T>(
   options: { launcherPath: string; cgroups: readonly FreezerFiles[]; maxPauseMs: number },
   work: (thawed: AbortSignal) => Promise<T>,

@@ -33,17 +33,17 @@ export interface ContainerRecord {
 
 const recordFile = 'container.json';
 /**
- * While this file exists, the record is read as `launching`. It avoids replacing the record, for which ext4 would first
- * write out the new file.
+ * While this file exists, the record is read as `launching`. Creating it is faster than replacing the record, because
+ * ext4 writes a file's data out before renaming it over another.
  */
 const launchFile = 'launching';
 /** A unix socket's path is limited to 107 bytes. 128 random bits of the ID are unique enough. */
 const socketNameLength = 32;
 
 /**
- * Records are synced late: a sync takes a third as long as a container's start, and most containers are gone before it
- * matters. A power cut loses the last second, so a container created or changed in it, just like the files that its
- * program wrote.
+ * Records are synced after this delay, because a sync takes a third as long as a container's start, and most containers
+ * are gone before it matters. A power cut can therefore lose a container that was created or changed in the last
+ * second, just as it can lose the files that the container wrote.
  */
 const recordSyncDelayMs = 1_000;
 

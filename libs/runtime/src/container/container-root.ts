@@ -4,8 +4,8 @@ import type { Container } from './container.js';
 import { withHeldRoot, type HeldRootOptions, type RootView, type UseRoot } from './held-root.js';
 
 /**
- * Calls `use` with the container's root. The `whole` view of a running container is its live root. For that view, a
- * stopped container cannot be started meanwhile.
+ * Calls `use` with the container's root. The `whole` view of a running container is its live root. While the `whole`
+ * view of a stopped container is in use, the container cannot be started.
  */
 export async function withRoot<T>(container: Container, view: RootView, use: UseRoot<T>): Promise<T> {
   container.requirePresent();

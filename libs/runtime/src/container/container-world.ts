@@ -26,7 +26,9 @@ export interface ContainerWorld {
   /** See `ContainerRuntimeOptions`. */
   routeTable?: number;
   resolverSocket: string | undefined;
-  /** Whether restart policies may run containers: only while the node serves them. */
+  /**
+   * Whether restart policies may start containers. True from the runtime's `resume` until the node begins to shut down.
+   */
   mayRestart(): boolean;
   /** Finds a container whose namespaces are joined. */
   peer(id: ContainerId): ContainerState | undefined;

@@ -169,8 +169,8 @@ export class Container {
   }
 
   /**
-   * After a fault in the container's domain the record may be wrong, and its watchers may be gone. Adoption repairs both, as after a
-   * restart of the agent; the container's processes do not notice.
+   * Adopts the container again after an uncaught error in its fault domain, as a restarted agent would. The error may
+   * have left the record wrong or stopped the watchers. The container's processes are not affected.
    */
   async #adoptAgain(): Promise<void> {
     if (this.#removed || this.world.disk.isClosed) return;
@@ -287,7 +287,8 @@ export class Container {
     this.#startHealth(startedAtMs);
     const { oomFile } = this.config.resources.oomKillDisable === true ? this.cgroupPlan() : {};
     if (oomFile !== undefined) this.#memoryWatch.start(oomFile);
-    // Clients that attached during the launch were too late to hold the container, but have missed little output.
+    // Connect the clients that attached during the launch. The program did not wait for them, so they may miss its
+    // first output.
     await this.#attaches.open(this.shim);
   }
 

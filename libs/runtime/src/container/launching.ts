@@ -66,7 +66,7 @@ export async function launchContainer(options: {
     await prepareMounts(config);
     await world.volumeMounts.take(config.id, config.mounts);
   } catch (error) {
-    // If the mark could not be written, report that: the disk is then also the cause of this error.
+    // If the launch could not be marked on disk, throw that error instead, because the disk then caused this one too.
     await recorded;
     if (!isEnxameError(error)) throw error;
     return planFailure(error);

@@ -15,7 +15,7 @@ import type { ContainerConfig } from '../contract.js';
 
 const nameFileMode = 0o644;
 
-/** Writes the name files for a start. Returns the resolver that the container needs, if any. */
+/** Writes hostname, hosts and resolv.conf before a start. Returns the resolver that the container needs, if any. */
 export function prepareNames(
   config: ContainerConfig,
   { nameFiles }: ContainerPaths,

@@ -13,10 +13,11 @@ import type { RuntimeClock } from '../options.js';
 const lingerMs = 3_000;
 
 /**
- * Not all namespaces are held. No balancer uses interfaces on a parent device, and the next container with their
- * address could not start until the namespace is gone. Network plugins remove their devices themselves, and expect them
- * to still exist. On a switched network, an exited container would keep answering ARP for addresses that another
- * container may be about to take.
+ * Whether to keep the network namespace after the container exits. It is not kept if an interface is on a parent
+ * device: no balancer uses those, and the next container with that address could not start until the namespace is gone.
+ * A network plugin's devices are the exception, because the plugin expects them to exist until it removes them. It is
+ * not kept either if all interfaces are switched, because it would answer ARP for addresses that another container may
+ * take.
  */
 export function mayHoldNetwork({ mode, interfaces }: ContainerNetwork): boolean {
   if (interfaces.length > 0 && interfaces.every(({ isSwitched }) => isSwitched)) return false;

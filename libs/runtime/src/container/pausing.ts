@@ -46,7 +46,7 @@ export class Pausing {
     return files;
   }
 
-  /** The container is still frozen here only if the process that froze it was killed. */
+  /** Ends the pause for a snapshot. The freeze helper has normally thawed the container, but not if it was killed. */
   async endSnapshot(): Promise<void> {
     this.#isInSnapshot = false;
     if (!existsSync(this.#snapshotMark)) return;

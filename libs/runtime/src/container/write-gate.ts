@@ -26,7 +26,9 @@ export function canWrite({ mounts }: Mounter, directories: readonly string[]): b
 export class WriteGate {
   readonly #passing = new Set<{ config: Mounter; done: Promise<unknown> }>();
   readonly #probes = new Set<{ config: Mounter; wasPaused: boolean }>();
-  /** One pause at a time: two may share a container, and the end of one would thaw it for both. */
+  /**
+   * The pause in progress. Only one runs at a time: if two froze the same container, the first to end would thaw it.
+   */
   #closed: { directories: readonly string[]; done: Promise<unknown> } | undefined;
 
   /** Runs `work` outside of any pause of this container. Calls may be nested. */
@@ -38,7 +40,9 @@ export class WriteGate {
     return working;
   }
 
-  /** Runs a health check, and repeats one that failed during a pause. A pause does not wait for it. */
+  /**
+   * Runs a health check, and repeats it if it failed while the container was paused. A pause does not wait for checks.
+   */
   async probe<T extends { exitCode: number } | undefined>(
     config: Mounter,
     run: () => Promise<T>,

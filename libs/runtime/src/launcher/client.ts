@@ -12,8 +12,8 @@ import { frameTypes, PayloadReader, text, u32, type Frame } from './wire.js';
 import type { LauncherClientOptions } from './start-launcher.js';
 
 /**
- * The agent's client for the launcher's socket. It connects on first use, and starts a launcher if none of its own
- * build answers, also after the launcher has died. Running shims are not affected.
+ * The agent's client for the launcher's socket. It connects on first use, and again after the launcher has died. If no
+ * launcher of this build answers, it starts one. Running shims are not affected.
  */
 export interface LauncherClient {
   /** Makes sure that a launcher is running, and returns its pid. */

@@ -167,7 +167,7 @@ export interface OomFile {
   path: string;
 }
 
-/** A host link of the same name is left over from an earlier run, and is replaced. */
+/** Creates a network interface for the container. Replaces a host link of the same name, left by an earlier run. */
 export interface Interface extends KernelLink {
   kind: 'interface';
   /** Number of the routing table for the node's IPv4 routes to the container. Absent: main. */
@@ -539,8 +539,9 @@ export interface Resolver {
 }
 
 /**
- * Starts an additional process in a running container. Operations allowed: cgroup-join, namespaces, stdio, rlimit,
- * oom-score, no-new-privileges, capabilities, user, seccomp, app-armor, workdir, environment, exec.
+ * Starts an additional process in a running container. Its operations enter the container (cgroup-join, namespaces,
+ * id-maps, time-namespace) and set up the process (stdio, limits, privileges, workdir, environment, exec). With an
+ * external runtime, it has only stdio and external-process.
  */
 export interface ExecPlan {
   /**

@@ -87,6 +87,9 @@ export interface LauncherClientOptions {
   commandPrefix?: readonly string[];
   /** v1 cgroups for the launcher. Its children inherit them unless they join others. */
   homes?(): readonly string[];
-  /** The connection is opened outside of the domain of the container that needs it first. */
+  /**
+   * Used to open the shared connection outside any fault domain, so that it does not belong to the first container that
+   * needs it.
+   */
   faults?: Pick<FaultDomains, 'outside'>;
 }

@@ -87,7 +87,8 @@ export class FrameReader {
   }
 }
 
-// A launch plan has hundreds of fields. They come from Node's buffer pool, and each encoder writes every byte.
+// A launch plan has hundreds of fields, so the encoders use `allocUnsafe`, which takes memory from Node's buffer pool.
+// That is safe because each encoder writes every byte.
 
 export function u16(value: number): Buffer {
   const buffer = Buffer.allocUnsafe(2);

@@ -151,7 +151,7 @@ async function tailStarts(
 }
 
 interface FolderWatch {
-  /** Resolves after a change since the last call, or after a while. */
+  /** Resolves once the directory has changed or the log has ended since the last call, or after `lookAgainMs`. */
   next(signal: AbortSignal | undefined): Promise<void>;
   stop(): void;
 }

@@ -60,7 +60,7 @@ export function planBundleCgroup(options: {
   };
 }
 
-/** Limits that Linux is dropping: cgroup v2 never had them, and newer kernels accept the first without effect. */
+/** Deprecated kernel memory limits. cgroup v2 never had them, and newer kernels accept `kernel` but ignore it. */
 const kernelMemoryFiles = { kernel: 'memory.kmem', kernelTCP: 'memory.kmem.tcp' } as const;
 
 function kernelMemoryWrites(memory: Field, layout: CgroupLayout, path: string): CgroupWriteStep[] {

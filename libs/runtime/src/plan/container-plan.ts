@@ -46,7 +46,7 @@ export interface PlanInput {
   routeTable?: number;
   /** For namespaces of other containers. */
   pidOf: PidOf;
-  /** Parts of another container, or of the node, instead of new ones. */
+  /** The /dev/shm and devices that the container shares with the node or with another container. */
   shared?: SharedPlaces;
   files?: readonly ContainerFile[];
   /** The DNS resolver in the container's own network namespace. */

@@ -97,7 +97,7 @@ export function planHeldRoot(input: {
   isNew: boolean;
 }): LaunchOperation[] {
   const { config, view, mountPoint, own, scratch, nameFiles, isNew } = input;
-  // Read-only view: the upper folder becomes one more lower layer.
+  // For the `own` view, the container's upper directory becomes the topmost lower layer, so it is only read.
   const layers = view === 'own' ? [own.upperDir, ...config.rootLayers] : config.rootLayers;
   const mounts =
     view === 'whole'

@@ -60,7 +60,10 @@ export function planMounts(
   ];
 }
 
-/** Binds resolv.conf, hostname and hosts, read-only with the root, unless the user mounts something else there. */
+/**
+ * Binds resolv.conf, hostname and hosts, except where the user mounts something else. They are read-only if the root
+ * file system is.
+ */
 export function nameMounts(
   { mounts, readOnlyRootfs }: Pick<ContainerConfig, 'mounts' | 'readOnlyRootfs'>,
   nameFiles: NameFilePaths,
@@ -157,7 +160,9 @@ function cgroupMounts(cgroup: CgroupPlan, isWritable: boolean): LaunchOperation[
   ];
 }
 
-/** `own` has the container's own directories. */
+/**
+ * Plans one of the user's mounts. An image mount keeps its changes beside `own.upperDir`, the container's upper layer.
+ */
 export function mountOperationOf(
   mount: ContainerMount,
   own: Pick<OverlayFolders, 'upperDir'>,

@@ -11,7 +11,7 @@ export interface NodeLimits {
   /** Mask of the effective capabilities: containers have no others, except in a user namespace. */
   capabilities: bigint;
   hard: ReadonlyMap<RlimitName, bigint>;
-  /** A process without CAP_SYS_RESOURCE can only go up from here. */
+  /** This process's OOM score adjustment. Without CAP_SYS_RESOURCE, it cannot give a container a lower one. */
   oomScoreAdj: number;
 }
 

@@ -25,7 +25,10 @@ export interface PluginList {
   namesFor(capability: string): string[];
 }
 
-/** Created before its list, to break a cycle: plugins run in containers, and the container runtime calls plugins. */
+/**
+ * Finds managed plugins. The list is set later with `lookIn`, to break a cycle: plugins run in containers, and the
+ * container runtime calls plugins.
+ */
 export class ManagedPlugins {
   #list: PluginList = { find: () => undefined, namesFor: () => [] };
 

@@ -98,8 +98,9 @@ export interface ProfileOwners {
 }
 
 /**
- * Whether to replace a default profile that is already loaded. It may be that of an earlier Enxame, which an upgrade must
- * correct. dockerd's is replaced only where it would keep our containers from sending signals.
+ * Whether to replace a default profile that is already loaded. An earlier Enxame may have loaded it, and an upgrade
+ * must correct its rules. An administrator's profile is never replaced, and dockerd's only where it would keep our
+ * containers from sending signals.
  */
 export function mayReplaceProfile({ hasOwnFile, hasDockerd, stacksLabels }: ProfileOwners): boolean {
   return !hasOwnFile && (!hasDockerd || stacksLabels);

@@ -101,6 +101,9 @@ export interface VolumeNotes {
   leftBy?: string;
   /** The host name of that move's target. Absent once the user has chosen this copy again. */
   movedTo?: string | undefined;
-  /** No container may mount the old copy. Moves before version 0.6.0 blocked only the tasks of pinned volumes. */
+  /**
+   * True if no container may mount this copy, which a move left behind. Moves before version 0.6.0 did not set it, and
+   * blocked only the tasks of pinned volumes.
+   */
   isClosed?: boolean;
 }

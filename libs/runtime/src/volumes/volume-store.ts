@@ -54,7 +54,7 @@ export interface VolumeStore {
     volume: Required<Pick<LocalVolume, 'name' | 'labels' | 'moveId'>>,
     staged?: string,
   ): Promise<string | undefined>;
-  /** Durably renames the volume. Returns false if there is none that was created by that time. */
+  /** Durably renames the volume to `keptAs`. Returns false if it does not exist, or was created after `createdByMs`. */
   setAside(name: string, keptAs: string, createdByMs: number): Promise<boolean>;
   /** Removes the volume, but moves its files to `directory`. Call it while no container runs on the volume. */
   takeOut(name: string, directory: string): Promise<void>;
@@ -127,7 +127,7 @@ class FolderVolumeStore implements VolumeStore {
       ...(record.driver === undefined ? {} : { driver: record.driver }),
       ...(record.scope === undefined ? {} : { scope: record.scope }),
       ...(record.moveId === undefined ? {} : { moveId: record.moveId }),
-      // A volume that was renamed to make room for a move leaves its notes behind.
+      // Drop the notes if the record has another name, which means that the volume was renamed to make room for a move.
       ...(record.notes === undefined || record.name !== name ? {} : { notes: record.notes }),
     });
   }
@@ -176,8 +176,8 @@ class FolderVolumeStore implements VolumeStore {
 
   /**
    * Writes the record durably: without it a volume has neither labels nor options, and an NFS share would become a
-   * local directory. A plain anonymous volume, which many images create with each container, has none of these and
-   * skips the sync.
+   * local directory. An anonymous volume without options or a driver skips the sync, because many images create one
+   * with each container.
    */
   async #keep(volume: LocalVolume): Promise<void> {
     const file = join(this.#folder, volume.name, recordFile);

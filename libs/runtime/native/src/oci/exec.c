@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Terminals come from the container's own devpts, wherever it has it. */
+/* Opens the container's own devpts, from which its terminals are allocated. Returns -1 if it has none. */
 static int open_devpts(pid_t pid) {
   char path[64];
   snprintf(path, sizeof path, "/proc/%d/root", pid);

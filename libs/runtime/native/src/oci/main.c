@@ -18,7 +18,7 @@
 static const struct command {
   const char *name;
   int (*run)(struct options *options, struct error *err);
-  /* Commands whose processes enter containers run from a sealed copy. */
+  /* True if the command enters a container. It then runs from a sealed copy of this program (see sealed.h). */
   bool enters;
 } commands[] = {
     {"create", create_command, true}, {"run", run_command, true},        {"exec", exec_command, true},

@@ -8,7 +8,7 @@
 
 static const char default_root[] = "/run/enxame-runtime";
 
-/* Option codes: a member of `options` each, or TRANSLATED for the translator's. */
+/* The codes that getopt_long returns. TRANSLATED stands for every option that only the translator reads. */
 enum {
   ROOT = 256,
   LOG,

@@ -18,7 +18,7 @@ struct record {
   int folder;
   struct buffer bytes;
   struct plan plan;
-  /* 0 while it is being created. */
+  /* The pid of the container's first process. 0 while the container is being created. */
   pid_t pid;
   unsigned long long born;
 };
