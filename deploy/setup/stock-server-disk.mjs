@@ -122,10 +122,13 @@ net.ipv4.conf.all.rp_filter = 2
     files: {
       ...debian[13].files,
       '/etc/selinux/config': 'SELINUX=enforcing\nSELINUXTYPE=default\n',
+      // Debian's policy lets nobody talk to firewalld, not even its own service unit.
+      '/root/firewalld-bus.cil':
+        '(allow firewalld_t domain (dbus (send_msg)))\n(allow domain firewalld_t (dbus (send_msg)))\n',
       '/etc/sysctl.d/50-rhel.conf': 'net.ipv4.conf.*.rp_filter = 1\n',
       '/etc/fstab': '/dev/vda / ext4 defaults 0 1\n/dev/vdb /var/lib/enxame xfs defaults 0 0\n',
     },
-    script: `useradd -m -s /bin/bash alma; mkdir /var/lib/enxame
+    script: `useradd -m -s /bin/bash alma; mkdir /var/lib/enxame; semodule -n -i /root/firewalld-bus.cil
       rm -f /.autorelabel; setfiles -F /etc/selinux/default/contexts/files/file_contexts /`,
   },
 };
