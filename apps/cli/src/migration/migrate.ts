@@ -60,7 +60,7 @@ export async function migrate(options: MigrateOptions): Promise<void> {
   const preparation = { from, to, old, plan, secrets, folder: file.folder, tell };
   let late: string[];
   try {
-    late = await runPlanStep(preparation, { file, journal, target });
+    late = await execute(preparation, { file, journal, target });
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     const isStopped = hasStopped(file.read());
@@ -127,7 +127,7 @@ function tellPlan(
 }
 
 /** Returns messages about the services and containers that are not running at the end. */
-async function runPlanStep(
+async function execute(
   preparation: Preparation,
   { file, journal, target }: { file: JournalFile; journal: Journal; target: NewEngine },
 ): Promise<string[]> {

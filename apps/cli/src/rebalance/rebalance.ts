@@ -34,14 +34,14 @@ export async function rebalance({
     return;
   }
   say('Rebalancing continues if you interrupt this command.');
-  const moves = await runPlanStep(client, say);
+  const moves = await execute(client, say);
   const done = moves.filter(({ state }) => state === 'done').length;
   say(`Moved ${done} ${done === 1 ? 'task' : 'tasks'}.`);
   if (json) printJson({ moves, skipped: plan.skipped });
   if (done < moves.length) process.exitCode = 1;
 }
 
-async function runPlanStep(client: ApiClient, say: (line: string) => void): Promise<Move[]> {
+async function execute(client: ApiClient, say: (line: string) => void): Promise<Move[]> {
   const { requestedAfter: after = 0 } = await client.call('startRebalance');
   const seen = new Map<number, Move>();
   for (;;) {

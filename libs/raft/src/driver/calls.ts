@@ -87,7 +87,7 @@ export class Calls {
       firstLeader ??= leader;
       let outcome: Outcome = 'again';
       if (call.kind === 'transfer-leadership' && isHandedOver(call.to, firstLeader, leader)) outcome = 'done';
-      else if (leader === 'self') outcome = await this.#runPlanStep(call);
+      else if (leader === 'self') outcome = await this.#execute(call);
       else if (leader !== undefined) outcome = await this.#ask(leader, call);
       if (outcome === 'done') return;
       if (outcome === 'unknown') mayBeDone = true;
@@ -102,7 +102,7 @@ export class Calls {
     }
   }
 
-  #runPlanStep(call: PeerCall): Promise<Outcome> {
+  #execute(call: PeerCall): Promise<Outcome> {
     return call.kind === 'change-membership' ? this.#change(call.changes) : this.#transfer(call.to);
   }
 
@@ -233,7 +233,7 @@ export class Calls {
 
   /** Handles another member's call. A member that is not the leader responds with "again". */
   async called(from: MemberId, ref: number, call: PeerCall): Promise<void> {
-    const outcome = this.#dependencies.leader() === 'self' ? await this.#runPlanStep(call) : 'again';
+    const outcome = this.#dependencies.leader() === 'self' ? await this.#execute(call) : 'again';
     this.#dependencies.send(from, {
       kind: 'answer',
       ref,

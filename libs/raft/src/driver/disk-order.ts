@@ -6,7 +6,7 @@ export type Persist = Extract<Command, { kind: 'persist' }>;
 export type DiskBound = Exclude<Command, Persist>;
 
 export class DiskOrder {
-  readonly #runPlanStep: (command: DiskBound) => void;
+  readonly #execute: (command: DiskBound) => void;
   /** Commands that are waiting for a write. */
   #waiting: DiskBound[] = [];
   #durableSequence = 0;
@@ -14,8 +14,8 @@ export class DiskOrder {
   /** Ticks since the disk last completed a write. Counted only while a write is pending. */
   #stalledTicks = 0;
 
-  constructor(runPlanStep: (command: DiskBound) => void) {
-    this.#runPlanStep = runPlanStep;
+  constructor(execute: (command: DiskBound) => void) {
+    this.#execute = execute;
   }
 
   write(command: Persist, storage: RaftStorage | undefined): void {
@@ -25,7 +25,7 @@ export class DiskOrder {
 
   take(command: DiskBound): void {
     if (command.afterPersist > this.#durableSequence) this.#waiting.push(command);
-    else this.#runPlanStep(command);
+    else this.#execute(command);
   }
 
   written(sequence: number): void {
@@ -34,7 +34,7 @@ export class DiskOrder {
     // The list is sorted by `afterPersist`, because each command waits for all writes issued before it.
     let ready = 0;
     while ((this.#waiting[ready]?.afterPersist ?? Number.POSITIVE_INFINITY) <= sequence) ready++;
-    for (const command of this.#waiting.splice(0, ready)) this.#runPlanStep(command);
+    for (const command of this.#waiting.splice(0, ready)) this.#execute(command);
   }
 
   /** Must be called on every tick. Returns true once every `stalledTicks` ticks while no pending write completes. */

@@ -63,7 +63,7 @@ class Driver implements RaftNode {
   /** If the log is too long for memory, the commit index up to which it must be applied at startup. */
   #catchUpThrough = 0;
 
-  readonly #disk = new DiskOrder((command) => this.#runPlanStep(command));
+  readonly #disk = new DiskOrder((command) => this.#execute(command));
   /** Called when the write of `forceNewCluster` has ended. */
   #onFirstWrite: (() => void) | undefined;
   /** Called when entries have been applied, or when the node has failed. */
@@ -413,7 +413,7 @@ class Driver implements RaftNode {
     this.#step({ kind: 'persisted', sequence });
   }
 
-  #runPlanStep(command: DiskBound): void {
+  #execute(command: DiskBound): void {
     switch (command.kind) {
       case 'send':
         if (command.message.kind === 'snapshot') this.#snapshots.send(command.to, command.message);

@@ -79,7 +79,7 @@ export class DiskStorage {
 
   handle(request: StorageRequest): StorageReply {
     try {
-      return this.#runPlanStep(request);
+      return this.#execute(request);
     } catch (error) {
       // After a failed sync, the kernel may have dropped the unwritten pages, so the log cannot be used any more.
       const isFatal = ['append', 'read-entries', 'release'].includes(request.kind);
@@ -87,7 +87,7 @@ export class DiskStorage {
     }
   }
 
-  #runPlanStep(request: StorageRequest): StorageReply {
+  #execute(request: StorageRequest): StorageReply {
     switch (request.kind) {
       case 'append':
         this.#wal.append(request.batch);

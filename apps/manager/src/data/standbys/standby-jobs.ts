@@ -68,13 +68,13 @@ export class StandbyJobs {
   /** Stores the job's outcome, also if it is a failure. An aborted job stores nothing more. */
   async run(job: Job, signal: AbortSignal): Promise<void> {
     try {
-      await this.#runPlanStep(job, signal);
+      await this.#execute(job, signal);
     } catch (error) {
       if (!signal.aborted) await this.#write(job, signal, (row) => this.#planFailure(job, row, error));
     }
   }
 
-  #runPlanStep(job: Job, signal: AbortSignal): Promise<void> {
+  #execute(job: Job, signal: AbortSignal): Promise<void> {
     switch (job.kind) {
       case 'place':
         return this.#place(job, signal);

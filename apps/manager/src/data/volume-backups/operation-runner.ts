@@ -110,7 +110,7 @@ export class OperationRunner extends LeaderLoop {
     for (const operation of startable(view, [...this.#running.keys()])) {
       const controller = new AbortController();
       this.#running.set(operation, controller);
-      void this.#runPlanStep(operation, controller.signal).finally(() => {
+      void this.#execute(operation, controller.signal).finally(() => {
         this.#running.delete(operation);
         this.reconciler.kick('an operation ended');
       });
@@ -122,7 +122,7 @@ export class OperationRunner extends LeaderLoop {
     if (expired.length > 0) await this.store.propose(expired.map(({ id }) => backupOperations.delete(id)));
   }
 
-  async #runPlanStep(operation: Operation, signal: AbortSignal): Promise<void> {
+  async #execute(operation: Operation, signal: AbortSignal): Promise<void> {
     const { kind, volumes, restore } = operation;
     const startedAtMs = this.clock.nowMs();
     const run = this.#runOf(operation, startedAtMs, signal);

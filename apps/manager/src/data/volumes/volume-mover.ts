@@ -78,11 +78,11 @@ export class VolumeMover extends LeaderLoop {
       if (!isActiveMove(move) || this.#running.has(move.id)) continue;
       const controller = new AbortController();
       this.#running.set(move.id, controller);
-      void this.#runPlanStep(move, controller.signal);
+      void this.#execute(move, controller.signal);
     }
   }
 
-  async #runPlanStep(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<void> {
+  async #execute(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<void> {
     const fields = { volume: move.id, from: move.from.hostname, to: move.to.hostname };
     try {
       await this.#move(move, signal);

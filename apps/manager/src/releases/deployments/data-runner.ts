@@ -69,14 +69,14 @@ export class DataRunner extends LeaderLoop {
       if (!isDue(row) || this.#running.has(row.id)) continue;
       const controller = new AbortController();
       this.#running.set(row.id, controller);
-      void this.#runPlanStep(row, controller.signal).finally(() => {
+      void this.#execute(row, controller.signal).finally(() => {
         this.#running.delete(row.id);
         this.reconciler.kick('a data step ended');
       });
     }
   }
 
-  async #runPlanStep(deployment: Readonly<Deployment>, signal: AbortSignal): Promise<void> {
+  async #execute(deployment: Readonly<Deployment>, signal: AbortSignal): Promise<void> {
     const run = this.#runOf(deployment, signal);
     const { action, volumes: parts } = deployment.data!;
     const operation = action === 'snapshot' ? action : 'undo';

@@ -91,7 +91,7 @@ export class SimMember {
     for (const command of this.core?.step(input) ?? []) {
       if (command.kind === 'persist') this.#writing.push(command);
       else if (command.afterPersist > this.#durableSequence) this.#waiting.push(command);
-      else this.#runPlanStep(command);
+      else this.#execute(command);
     }
   }
 
@@ -103,7 +103,7 @@ export class SimMember {
     for (const write of done) this.#writeToDisk(write);
     this.#durableSequence = last.sequence;
     while (this.#waiting[0] !== undefined && this.#waiting[0].afterPersist <= last.sequence) {
-      this.#runPlanStep(this.#waiting.shift() as DiskBound);
+      this.#execute(this.#waiting.shift() as DiskBound);
     }
     this.step({ kind: 'persisted', sequence: last.sequence });
   }
@@ -140,7 +140,7 @@ export class SimMember {
     this.step({ kind: 'loaded', reader, entries });
   }
 
-  #runPlanStep(command: DiskBound): void {
+  #execute(command: DiskBound): void {
     if (command.kind === 'send') this.#hooks.send(this.id, command.to, command.message);
     if (command.kind === 'install-snapshot') {
       this.applied = [...this.#hooks.snapshotAt(command.snapshot.index).applied];
