@@ -107,7 +107,7 @@ describe('an error thrown by a callback', () => {
   };
   for (const [name, work] of Object.entries(nobodys)) {
     it(`${name} is the whole process's`, async () => {
-      // An earlier error must not lend its domain to the next one.
+      // An earlier error's fault domain must not be applied to the next error.
       last.faults.contain({ kind: 'part', name: 'before' }, async () => fail()).catch(() => undefined);
       work(last);
       await sleep(20);

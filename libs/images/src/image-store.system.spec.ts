@@ -102,7 +102,7 @@ describe('image store', () => {
       expect(image?.tags).to.deep.equal(tags);
       const layers = await store.rootLayers(built.configDigest as string as ImageId);
       expect(layers.length).to.equal(built.layers.length);
-      // Topmost first.
+      // The layers are listed topmost first.
       expect(readFileSync(join(layers.at(-1) ?? '', 'a'), 'utf8')).to.equal('one');
       if (layers.length > 1) expect(readFileSync(join(layers[0] ?? '', 'b'), 'utf8')).to.equal('two!');
       const last = lines.at(-1)?.stream;

@@ -296,7 +296,7 @@ describe('container runtime on the real kernel', function () {
   });
 
   it('runs health checks and reports status changes', async () => {
-    // A file of the image: the first probe may come before the program has done anything.
+    // Probe a file from the image, because the first probe may run before the program has done anything.
     const id = await fixture.start(
       fixture.shell('sleep 60', {
         health: {

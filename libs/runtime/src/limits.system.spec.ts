@@ -51,7 +51,7 @@ describe('limits of the real kernel', function () {
         shmBytes: 64 * mebibyte,
       }),
     );
-    // dd is killed, its shell or both; in no case does the file get its 40 MiB.
+    // The kernel kills dd, its shell or both, so the file never reaches 40 MiB.
     const [container] = fixture.runtime.list();
     expect(container?.exit?.oomKilled === true || exitCode !== 0).to.equal(true);
   });

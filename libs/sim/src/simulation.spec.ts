@@ -6,7 +6,7 @@ import { drawLife } from './options.js';
 import { huntFault, runWorld } from './run.js';
 import { World } from './world.js';
 
-/** A minute in `npm test`, and a few seconds in interactive runs. */
+/** The test runner (e2e/runner/parts.ts) sets 10 s by default. A direct run takes 3 s. */
 const freshSeconds = Number(process.env['ENXAME_SIM_SECONDS'] ?? 3);
 /** A deliberate bug usually shows up within the first ten worlds that can expose it. */
 const wrongWorldsMax = 100;

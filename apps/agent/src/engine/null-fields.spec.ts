@@ -331,7 +331,7 @@ function post(path: string): (body: object) => Promise<unknown> {
   };
 }
 
-/** Queries hold JSON in each of their fields. */
+/** Parses a build request whose query parameters are the fields, each encoded as JSON. */
 const build = (fields: object): unknown =>
   buildRequestOf(
     new URLSearchParams(

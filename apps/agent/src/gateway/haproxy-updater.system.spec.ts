@@ -190,7 +190,7 @@ describe('updating HAProxy', function () {
   it('stops waiting for the answer of a worker that has exited', async () => {
     const { current } = await haproxy.workers();
     const master = Number(folder.read('master.pid'));
-    // Stop the master, because otherwise it fails to answer only in about one reload in a hundred.
+    // Stop the master to force a missing answer, which otherwise happens in only about one reload in a hundred.
     process.kill(master, 'SIGSTOP');
     try {
       const answer = new Haproxy(folder, findHaproxy(), 120_000).askWorker(current!, 'show info');

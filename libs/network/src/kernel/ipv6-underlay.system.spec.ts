@@ -121,7 +121,7 @@ describe('nodes that reach each other by IPv6', function () {
     for (const [place, { namespace }] of nodes.entries())
       await mustRun('ip', ['-n', namespace, 'addr', 'add', `192.0.2.${place + 1}/24`, 'dev', 'eth0']);
     expect(await world.ask(client, '192.0.2.1', 8080)).to.equal('web1 ::ffff:192.0.2.9 hello');
-    // The node that has the task, through the other one.
+    // The node that runs the task connects through the other node's published port.
     expect(await world.ask(nodes[1]!.namespace, '192.0.2.1', 8080)).to.equal(`web1 ::ffff:${inner[0]} hello`);
   });
 

@@ -70,7 +70,8 @@ describe("links between nodes' own programs", function () {
   const inside = (place: number): string[] => ['netns', 'exec', nodes[place]!.namespace];
 
   /**
-   * Replies with its name and the caller's address. Anything larger would start too slowly on an emulated processor.
+   * Starts a server that replies with its name and the caller's address. It uses busybox, because a larger program
+   * would start too slowly on an emulated processor.
    */
   async function serve(place: number, port: number, name: string): Promise<void> {
     const folder = `${world.stateDir}/${name}`;

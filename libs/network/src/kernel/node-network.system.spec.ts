@@ -118,7 +118,7 @@ function programFor(self: NodeId, generation: number, live: readonly string[]): 
     self,
     settings: { kind: 'settings', id: 'settings', dataPathPort: 4789, addressPools: ['10.0.0.0/8'] },
     networks,
-    // As in a large cluster, where jumps lead to the rules of most nodes.
+    // High indexes, as in a large cluster, where most nodes' routing rules are reached through jump rules.
     peers: [
       { kind: 'peer', id: nodeA, hostname: 'a', index: 1, address: addresses.a },
       { kind: 'peer', id: nodeB, hostname: 'b', index: 70, address: addresses.b },
@@ -376,7 +376,7 @@ describe('node network on the kernel', function () {
     expect(await ask(container('web1'), 'api'))
       .to.include('NXDOMAIN')
       .and.not.include(vip.api);
-    // Its internal network is searched last.
+    // The container's internal network is searched last.
     expect(await ask(container('api1'), 'api'))
       .to.include('10.79.0.5')
       .and.not.include(vip.api);

@@ -18,7 +18,7 @@ describe("raft: the mailbox of the storage's thread", () => {
     const requests: StorageRequest[] = [
       append(300, 1),
       { kind: 'release', index: 7 },
-      // These two use the port: the slot is still in use, and the second is too large for it.
+      // These two go through the message port: the first finds the slot in use, and the second is too large for it.
       append(301, 2),
       append(3_000_000, 3),
       { kind: 'snapshot-read', handle: 1, number: 5 },

@@ -371,7 +371,7 @@ describe('raft: write-ahead log and its keys', () => {
     copyFileSync(join(dir, '000000000002.wal'), join(elsewhere, '000000000002.wal'));
     rmSync(dir, { recursive: true });
     dir = elsewhere;
-    // Without the check the segment would be read whenever its chain happened to fit.
+    // Without this check, the unencrypted segment would be accepted whenever its checksum chain happened to match.
     expect(refusalOf(() => run({ keys: [key('a')] })).message).to.contain('000000000002.wal at offset 0');
   });
 

@@ -30,7 +30,7 @@ for (const runtime of runtimes) {
       gidMappings: map(0, 200_000, 65_536),
     };
 
-    /** Owner of the file on a mount with these fields, in a container with this `linux`. */
+    /** Returns the owner of the mounted file as the container sees it. `mount` and `linux` go into config.json. */
     async function ownerOf(mount: Json, linux: Json): Promise<string> {
       const config = JSON.parse(await readFile(join(await bench.bundle(), 'config.json'), 'utf8')) as {
         mounts: Json[];

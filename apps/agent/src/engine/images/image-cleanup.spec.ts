@@ -4,7 +4,10 @@ import type { ImageId } from '#libs/model';
 import { ImageCleanup } from './image-cleanup.js';
 
 describe('cleaning up images', () => {
-  /** Every image takes 10 % of the disk. The leader allows all but `kept`. */
+  /**
+   * Returns the images left after a clean-up. Each takes 10% of the disk, and the leader lets all but `kept` be
+   * removed.
+   */
   async function left(names: string[], threshold: number, whileAsking = (_held: Map<string, Image>) => {}) {
     const held = new Map<string, Image>();
     for (const [age, id] of names.entries()) {

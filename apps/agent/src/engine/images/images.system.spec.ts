@@ -79,7 +79,7 @@ describe('images between nodes', () => {
     return { key: keyPem, cert };
   }
 
-  /** As a leader would answer, with `near` as a manager. */
+  /** A fake leader that answers as if `near` were a manager. */
   const clusterOf = (peers: PeerSource[]): ClusterImages => ({
     locateImage: async (reference) => {
       const tag = near.heldTags().get(reference.replace('docker.io/', ''));

@@ -265,7 +265,7 @@ describe('a standby', function () {
         beforePause = paused;
         const { roundId, sent } = await receive();
         const offsets = [...recordOffsets(sent), sent.length];
-        // Half of the journals are applied in full, which leaves the most for the repetition to stumble over.
+        // Half of the journals are applied in full first, which is the hardest case for applying them again.
         const input = cut % 2 === 0 ? sent : sent.subarray(0, offsets[cut % offsets.length]);
         spawnSync(defaultUnpackProgram(), ['apply', folder()], { input });
         await store.commit('one', roundId);

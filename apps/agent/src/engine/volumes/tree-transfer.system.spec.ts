@@ -137,7 +137,7 @@ describe('the transfer of a volume', function () {
 
   it('lets the caller read the rest of the stream after the last pass', async () => {
     const stream = Buffer.concat(await transfer('echo one > file'));
-    // The order of the program's exit and the closing of its pipes varies.
+    // Repeat, because the program's exit and the closing of its pipes can come in either order.
     for (let round = 0; round < 5; round++) {
       emptyCopy();
       const wire = new PassThrough();

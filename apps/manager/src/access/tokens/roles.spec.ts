@@ -72,7 +72,7 @@ describe('roles', function () {
       it(`let ${role}s${stacks ? ' of one stack' : ''} call their routes and no others`, async () => {
         const token = await api.token(role, { stacks });
         for (const { method, path, permission } of routes) {
-          // An admin's request for a private route goes to the agent, which has its own.
+          // An admin's request for a private route is passed to the agent, so the manager does not refuse it.
           const needed = roles.indexOf(permission.role === 'local' ? 'admin' : permission.role);
           const isAllowed = roles.indexOf(role) >= needed && (stacks === undefined || permission.scoped);
           const line = `${method} ${path.replace(':name+', 'shop_web').replace('/stacks/:stack/', '/stacks/shop/').replace('/volumes/:name/', '/volumes/shop_data/')}`;

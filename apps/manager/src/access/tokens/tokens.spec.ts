@@ -44,7 +44,7 @@ describe('API tokens', function () {
       [{ name: 'x', role: 'root' }, 400, 'invalid role'],
       [{ name: 'x', role: 'viewer', stacks: [] }, 400, 'list at least one stack'],
       [{ name: 'x', role: 'viewer', stacks: 'shop' }, 400, 'invalid stacks'],
-      // A misspelled limit must not give a token without it.
+      // A misspelled `stacks` must not create a token for the whole cluster.
       [{ name: 'x', role: 'viewer', stack: ['shop'] }, 400, 'unknown field stack'],
       [{ name: 'x', role: 'admin', stacks: ['shop'] }, 400, 'cannot be limited'],
       [{ name: 'x', role: 'viewer', expiresInSeconds: 0 }, 400, 'invalid expiresInSeconds'],

@@ -226,7 +226,7 @@ describe('a replacement in a large cluster whose services all write to one direc
       id: 'new',
       fields: { desiredState: 'running' },
     });
-    // The tasks are read once each for the volumes, the plan and the rollout, of which these services have no record.
+    // Each task is read three times: for the volumes, for the plan, and for the rollout, which has no record here.
     expect(store.read).to.be.at.most(3 * size.tasksPerService);
   });
 });

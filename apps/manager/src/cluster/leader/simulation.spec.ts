@@ -165,7 +165,7 @@ function drawWriter(random: SeededRandom, name: string): ServiceSpec {
   };
 }
 
-/** Applies one of the actions by which a task follows another and that `disturb` lacks. */
+/** Applies a random action that makes one task succeed another. These are the actions that `disturb` lacks. */
 function disturbWriters(world: World, random: SeededRandom, version: number): void {
   const node = random.pick([...world.view.nodes.all()]);
   const service = random.pick([...world.view.services.all()]);

@@ -39,7 +39,7 @@ describe('the queue of operations on volumes', () => {
       backupOperations.put({ id, kind: 'backup', volumes: ['data'], isManual: true, state: 'waiting' }),
     ]);
 
-  /** Returns when the operation has its lock or its turn. */
+  /** Resolves once the operation holds the lock or has reached its turn in the queue. */
   async function request(operation: VolumeOperation, names = ['data'], signal = test.signal) {
     let release!: () => void;
     let held: HeldLock | undefined;

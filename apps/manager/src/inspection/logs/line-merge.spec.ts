@@ -45,7 +45,7 @@ describe('LineMerge', () => {
 
   it('does not wait for an idle source when following', async () => {
     const written: string[] = [];
-    // Time stands still until both lines are in, so that a stall cannot use up the patience.
+    // Freeze the clock until both lines have arrived, so that a stall cannot use up the merge's 20 ms wait.
     let frozenMs: number | undefined = performance.now();
     const merge = mergeInto(written, 20, () => frozenMs ?? performance.now());
     const [a, silent, b] = [merge.open(), merge.open(), merge.open()];

@@ -8,7 +8,7 @@ describe('the deployments API', () => {
   let api: TokenApi;
   let shop: string;
   const path = '/enxame/v1/stacks/shop/deployments';
-  /** No task is wanted, so the leader's other loops are not needed. */
+  /** The service has no replicas, so the test does not need the leader's other loops. */
   const web = (container: object = {}, Name = 'shop_web') => ({
     spec: {
       Name,

@@ -261,7 +261,7 @@ describe('raft: paper, figure 2, rules for all servers', () => {
 
 describe('raft: paper, figure 2, rules for followers', () => {
   rule('respond to RPCs from candidates and leaders, whoever they are', (rules) => {
-    // The member may be the last to hear that the sender has joined.
+    // The sender may have joined without this member knowing it yet.
     const member = new LoneCore({ term: 1 }, rules);
     expect(member.receive('m9', voteRequest(2, 0, 0)).at(-1)).to.deep.equal(send('m9', vote(2, true), 2));
     expect(member.receive('m9', append(2, [0, 0])).at(-1)).to.deep.equal(send('m9', took(2, 0), 2));
@@ -370,7 +370,7 @@ describe('raft: paper, figure 2, rules for leaders', () => {
       persist(3, { term: 2, votedFor: 'm1', commit: 1 }, [command]),
       send('m2', append(2, [1, 2], [command], 1)),
     ]);
-    // On m2's disk and the leader's, two of three.
+    // The entry commits once it is on two of three disks: m2's and the leader's.
     expect(member.ack('m2')).to.deep.equal([]);
     expect(member.sync()).to.deep.equal([send('m2', append(2, [2, 2], [], 2)), apply(command)]);
   });

@@ -133,7 +133,7 @@ describe('raft: thesis 4.1, safety of changes', () => {
   rule(
     'whoever knows of a committed change does not campaign before it has applied it',
     (rules) => {
-      // The disk is late: the committed change is not durable here.
+      // The disk is slow, so the committed change is not yet durable on this member.
       const member = new LoneCore({ term: 1, log: logOf(1) }, rules);
       member.receive('m2', {
         kind: 'append-request',

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { soundRules } from '../rules.js';
 import { faultNames, faults, faultyRules } from './faults.js';
 
-/** That each fault is detected is tested with whole groups, in `libs/sim`. */
+/** `libs/sim` tests with whole groups that each fault is detected. */
 describe('raft: faults', () => {
   it('each describe what they break, and override an existing rule', () => {
     expect(faultNames.length).to.be.at.least(12);

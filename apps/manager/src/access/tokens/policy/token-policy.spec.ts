@@ -22,7 +22,7 @@ function spec(container: object = {}, task: object = {}, top: object = {}): obje
 }
 const volume = (Source: string, more: object = {}): object =>
   spec({ Mounts: [{ Type: 'volume', Source, Target: '/d', ...more }] });
-/** As an admin must send it, for the stack's tokens to reach the service. */
+/** Adds the label that an admin must set to give the stack's tokens access to the service. */
 const owned = (body: object): object => ({ ...body, Labels: { [tokenStackLabel]: 'shop' } });
 const bindMounts = { Mounts: [{ Type: 'bind', Source: '/srv', Target: '/srv' }] };
 
@@ -134,7 +134,7 @@ describe('what a token may write', function () {
 
   describe('a service that was created before 0.7.0, without a label', () => {
     const read = async (): Promise<number> => (await api.call(ofShop, 'GET /services/shop_web')).status;
-    /** Without an author, the history no longer has the first spec. */
+    /** Sets who created the service. Without `author`, simulates a history that has lost the first spec. */
     async function setCreator(author?: string): Promise<void> {
       const { id, createdAtMs: atMs } = api.local.store.view().serviceByName('shop_web')!;
       const release = { number: author ? 1 : 12, atMs, author: author ?? 'root' };
@@ -252,7 +252,7 @@ describe('what a token may write', function () {
   });
 
   it('lets only an admin set, change or remove a label that is declared for admins', async () => {
-    // No label needs an admin yet.
+    // No real label requires the admin role yet, so this test changes the role of one.
     const label = serviceLabels.compose.aliases;
     const { name, role } = label;
     const labelled = (text: string, container = {}) => spec(container, {}, { Labels: { [name]: text } });
