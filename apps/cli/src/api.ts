@@ -15,7 +15,7 @@ export function apiClient(endpoint: Endpoint = currentEndpoint(), timeoutMs = 60
   );
 }
 
-/** For a socket on this machine. A failed connection throws Node's own error, for callers that wait or check its code. */
+/** Returns a client for a local socket. A failed connection throws Node's own error, so callers can check its code. */
 export function socketClient(socketPath: string, timeoutMs = 10_000): ApiClient {
   return new ApiClient(transportTo({ host: `unix://${socketPath}` }, timeoutMs));
 }

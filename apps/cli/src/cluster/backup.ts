@@ -76,7 +76,8 @@ export async function keepBackup(command: KeptBackupCommand): Promise<string> {
     ...(daily === undefined ? {} : { daily }),
     ...(isRemote && { isRemote }),
   });
-  // The schedule is stored only once the destination has worked. A cluster that is restored from this backup must have it too.
+  // The schedule is stored only after the destination has worked, so the first backup lacks it. Back up again, so that
+  // a cluster restored from this file has the schedule too.
   if (daily !== undefined && (cluster?.backup?.daily !== daily || cluster.backup.to !== place.address)) {
     bytes = await fetchBackup(managerSocket);
     await place.put({ name, bytes, keep, series });

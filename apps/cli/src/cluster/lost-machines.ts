@@ -99,7 +99,10 @@ function planServices(
   }
 }
 
-/** The service's volumes are restored on this machine, so adding a matching node is not enough. */
+/**
+ * Explains how to make the service fit this node. Adding another node that matches would not help, because the
+ * service's volumes are restored on this one.
+ */
 function howToPlace({ spec }: Readonly<Service>, node: Readonly<Node>): string {
   const unmet = (spec.TaskTemplate.Placement?.Constraints ?? []).filter(
     (each) => !satisfiesConstraints(node, [each]),

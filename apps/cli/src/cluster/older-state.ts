@@ -19,7 +19,10 @@ type Deployment = FeatureRow & { stack: string; number: number; state: string; s
 
 const tokenTable = 'api-tokens/token';
 const deploymentTable = 'deployments/deployment';
-/** Work that was under way. Repeating the restore of a volume, for example, would replace newer data. */
+/**
+ * Tables of unfinished operations, which must not resume. Repeating a volume's restore, for example, would replace
+ * newer data.
+ */
 const tablesOfWork = [
   volumeLocks.name,
   volumeTurns.name,
@@ -63,7 +66,8 @@ export function planOlderState(
   for (const promotion of promotions.rows(view).all())
     if (promotion.state === 'running')
       changes.push(promotions.patch(promotion, { state: 'failed', error: unknownOutcome }));
-  // The leader would go on with it: run its migration, prune, or undo it because its tasks wait for their volumes.
+  // Fail unfinished deployments. Otherwise the leader would resume one: run its migration, prune services, or undo it
+  // because its tasks are waiting for their volumes.
   for (const row of [...view.table(deploymentTable).all()] as Deployment[]) {
     if (row.state !== 'running' && row.state !== 'waiting') continue;
     changes.push(failedDeployment(row));

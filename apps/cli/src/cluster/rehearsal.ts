@@ -1,4 +1,4 @@
-/** Makes a restored state harmless to the cluster that it is a copy of, for `enxame restore --rehearse`. Pure. */
+/** Keeps a rehearsal (`enxame restore --rehearse`) from affecting the original cluster. Pure. */
 import type { Change, ClusterView, Service } from '#libs/model';
 import { dataMountsOf, isScheduled, pauseSchedule } from '#libs/orchestrator';
 import type { Adjustment } from './older-state.js';

@@ -126,7 +126,7 @@ async function restoreCluster(address: string, options: RestoreFromOptions): Pro
   }
   const failures = await restoreData(api, source, backup, recovery, save);
   await api.call('finishClusterRestore', { params: { node: backup.head.nodeId } });
-  // Obstacles and losses are shown once, because the user may have dealt with them by the next run.
+  // Each obstacle is reported only once, because the user may have dealt with it by the next run.
   const problems = [...failures, ...recovery.obstacles.splice(0)];
   if (failures.length === 0) rmSync(file);
   else save();

@@ -50,7 +50,10 @@ export function chooseForCluster(
   };
 }
 
-/** The restored cluster starts without the original's doubts, so nothing else would tell the user that the volume had been emptied. */
+/**
+ * Warns if the backup is much smaller than an earlier good one. The restored cluster drops the original's backup
+ * records, so nothing else would tell the user that the volume had been emptied.
+ */
 function describeLoss(
   volume: string,
   backup: VolumeBackup,

@@ -75,7 +75,7 @@ export class BuildContext {
 
   async *archive(): AsyncGenerator<Buffer> {
     yield tarFile(sentDockerfile, Buffer.from(this.#dockerfile));
-    // The files are filtered already. This makes the builder leave out the two that we add.
+    // The files are already filtered. This .dockerignore only hides itself and the sent Dockerfile from the build.
     yield tarFile(ignoreFile, Buffer.from(`${sentDockerfile}\n${ignoreFile}\n`));
     for (const entry of this.#entries) {
       yield tarHeader(entry);

@@ -20,7 +20,8 @@ export function builtImagesIn({ services }: Plan): Set<string> {
 }
 
 export async function countCopies(api: ApiClient, image: string): Promise<ImageCopies> {
-  // Enxame 0.4.0 ignores the parameter. It describes an image that a node has, and otherwise passes on the error of a registry.
+  // Enxame 0.4.0 ignores this parameter. It succeeds if a node has the image, which counts as one copy, and otherwise
+  // returns the registry's error.
   const query = { [imageCopiesParameter]: 1 };
   try {
     const { copies = 1, wanted = 0 } = await api.json<Partial<ImageCopies>>(

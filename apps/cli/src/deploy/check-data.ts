@@ -1,6 +1,5 @@
 /**
- * The plan describes volumes from the cluster's records. This corrects it with the volumes and backups that actually
- * exist.
+ * Corrects the plan's volumes, which come from the cluster's records, with the volumes and backups that actually exist.
  */
 import type { ApiClient } from '#libs/api-client';
 import type { ClusterState, DataPlan } from '#libs/compose';
@@ -45,7 +44,7 @@ function withLoss(data: DataPlan, { volumes, hostnames }: Places): DataPlan {
   if (data.kind !== 'volume' || data.state !== 'kept' || data.isPerNode) return data;
   const missingOn = volumes?.find(({ name }) => name === data.name)?.missingOn;
   if (missingOn !== undefined) return { ...data, state: 'missing', nodes: [missingOn] };
-  // Empty for a token that may not list nodes.
+  // `members` is empty if the token may not list nodes.
   const members = new Set(hostnames?.values());
   const isRemoved =
     members.size > 0 && data.nodes.length > 0 && !data.nodes.some((node) => members.has(node));

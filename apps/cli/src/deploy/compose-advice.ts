@@ -1,4 +1,7 @@
-/** The cluster's advice names flags of `docker service`. The next deployment would undo those, so this names the Compose keys instead. */
+/**
+ * Maps the `docker service` flags in the cluster's advice to Compose keys, because the next deployment would undo a
+ * change that was made with a flag.
+ */
 
 const keysByFlag = new Map(
   Object.entries({

@@ -12,7 +12,7 @@ export interface Report {
   plan: Plan;
   buildCount: number;
   prunes: boolean;
-  /** As the command line says. If undefined, the labels decide. */
+  /** Whether the command line asks for a snapshot. If undefined, the services' labels decide. */
   snapshot?: boolean;
   warnings: Warning[];
   /** Images that are already running, and whose tag could not be resolved to its current digest. */

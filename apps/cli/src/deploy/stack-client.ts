@@ -64,7 +64,7 @@ export class StackClient {
     return payloads;
   }
 
-  /** Only the cluster knows whether it reads the labels of swarm-cronjob. */
+  /** A service with swarm-cronjob's labels is scheduled only if the cluster reads those labels, so ask the cluster. */
   async #isScheduled({ ID, Spec }: LiveService): Promise<boolean> {
     if (Spec.Labels?.['swarm.cronjob.enable'] !== 'true') return serviceLabels.cron.schedule.isSetOn(Spec);
     const { items } = await this.api.call('listServices', { query: { name: Spec.Name } });

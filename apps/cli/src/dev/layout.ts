@@ -47,8 +47,8 @@ export interface DevLayout {
 
 export const clusterNamePattern = /^[a-z][a-z0-9-]{0,19}$/;
 /**
- * Names that the machine's own node uses in the directories that also hold local clusters. e2e/growth.spec.ts checks
- * this list against the code.
+ * Names that a local cluster cannot have, because the machine's own node uses them in the same parent directories.
+ * e2e/growth.spec.ts checks this list against the code.
  */
 export const takenFolders: readonly string[] = [
   'backup-cache',
@@ -134,7 +134,8 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
           tag: `d${index}n${number}`,
           linkLocalGateway: `169.254.1.${index + 1}`,
           markBase: (0x0e0 + index) << 20,
-          // The default route of the other nodes leads to the host, not to a private network of their own.
+          // Except on node 1, the default route leads to the host, so the node's local network is only the underlay
+          // subnet.
           ...(first ? {} : { siteNetworks: [`${underlay}.0/24`] }),
         },
         insecureRegistries: [`${underlay}.0/24`],

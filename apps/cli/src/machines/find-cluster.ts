@@ -33,8 +33,8 @@ export function loginOf({ host }: Endpoint): string | undefined {
 }
 
 /**
- * Checked before using sudo locally, so that users are never asked for their laptop's password. Earlier versions
- * listened only on Docker's usual socket.
+ * Whether this machine runs a node. Checked before using sudo locally, so that users are never asked for their laptop's
+ * password. Earlier versions listened only on Docker's usual socket.
  */
 export const hasLocalNode = (): boolean =>
   existsSync(nodeSocket) || (existsSync(usualSocket) && existsSync('/run/enxame/node'));

@@ -62,7 +62,8 @@ export function planGrowth(request: GrowthRequest): GrowthPlan {
   const workers = others.slice(roles.joiningManagers);
   const blocked = (others.length === 0 ? [] : joining).flatMap((machine) => {
     if (machine.manualFirewall === undefined) return [];
-    // `enxame up` opens these two ports in advance where it can, but the cluster works without them.
+    // The `spare` ports may stay closed: `enxame up` opens them in advance where it can, but the cluster works without
+    // them.
     const needed = neededPorts(machine, wanted);
     const spare = [
       ...(needed === clusterPorts ? ['2378/udp'] : []),

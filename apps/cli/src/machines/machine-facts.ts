@@ -147,7 +147,7 @@ export function factsIn(host: string, answer: string): MachineFacts {
       .filter(Boolean);
   const firewall = value('firewall');
   const manualFirewall = manualFirewallIn(value, clusterPorts);
-  // A package installed by hand since then has another checksum.
+  // The recorded checksum is used only if its version is still installed. Another may have been installed by hand.
   const [packageOf, packageSum] = value('package').split(' ');
   const kept = words('kept');
   const info = value('info') === '' ? undefined : (JSON.parse(value('info')) as Info);

@@ -135,7 +135,10 @@ export async function runPlanStep(step: Step, reach: Reach): Promise<void> {
   }
 }
 
-/** The API request returns after 20 seconds while the node keeps trying, and a busy machine needs longer. */
+/**
+ * Creates or joins a cluster. The API request fails after 20 seconds while the node keeps trying, so after an error
+ * this waits for the outcome: a busy machine needs longer.
+ */
 async function enterSwarm(machine: Machine, how: 'init' | 'join', body: object): Promise<void> {
   const state = async (): Promise<string> =>
     (await callNode<{ Swarm: { LocalNodeState: string } }>(machine, 'GET', '/info')).Swarm.LocalNodeState;
@@ -164,7 +167,7 @@ async function join(machine: Machine, manager: Machine, role: 'manager' | 'worke
     '/info',
   );
   const isOther = (address: string): number => Number(!address.startsWith(`${Swarm.NodeAddr}:`));
-  // Where traffic is encrypted, the other managers' ports may be closed to non-members.
+  // Try this manager first. Where traffic is encrypted, the other managers' ports may be closed to non-members.
   const RemoteAddrs = Swarm.RemoteManagers.map(({ Addr }) => Addr).sort((a, b) => isOther(a) - isOther(b));
   const JoinToken = role === 'manager' ? JoinTokens.Manager : JoinTokens.Worker;
   try {
@@ -201,7 +204,10 @@ async function untilNode(
   );
 }
 
-/** The last changes of a volume go to its standby after the tasks have stopped, and would be lost if the node left now. */
+/**
+ * Waits until the standbys have taken over the node's volumes. A volume's last changes are sent after its tasks have
+ * stopped, and would be lost if the node left earlier.
+ */
 async function untilHandedOver(manager: Machine, nodeId: string): Promise<void> {
   type List = Operations['listVolumeStandbys']['response'];
   const list = (): Promise<List> => callNode(manager, 'GET', '/enxame/v1/volume-standbys');

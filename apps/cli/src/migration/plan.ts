@@ -35,7 +35,7 @@ type NetworkBody = Pick<Network, 'Name'> & Partial<Network>;
 
 export interface MigrationPlan {
   problems: string[];
-  /** Undefined if Enxame is already in a cluster or needs none. */
+  /** The ports of the cluster to create. Undefined if Enxame is already in a cluster or needs none. */
   cluster?: { port: number; dataPathPort: number };
   images: Image[];
   /** Names for images that had none, by their ids in dockerd. */

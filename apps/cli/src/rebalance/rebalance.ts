@@ -1,4 +1,4 @@
-/** `enxame rebalance`. The leader makes the moves; this command starts it and shows its progress. */
+/** `enxame rebalance`. The leader moves the tasks; this command starts the rebalance and shows its progress. */
 import type { ApiClient, Operations } from '#libs/api-client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { apiClient } from '../api.js';
@@ -48,7 +48,7 @@ async function execute(client: ApiClient, say: (line: string) => void): Promise<
     await sleep(pollMs);
     const { moves, requestedAfter } = await retryDuringOutage(() => client.call('getRebalance'));
     const isOver = requestedAfter !== after;
-    // Once this request is done, a move in progress was not started by it.
+    // Once our request has finished, any move in progress was started by something else, so skip it.
     for (const move of moves.filter(
       ({ number, state }) => number > after && !(isOver && state === 'moving'),
     )) {

@@ -70,7 +70,7 @@ async function command(
 ): Promise<void> {
   const client = apiClient();
   const params = { service };
-  // An older manager would ignore the ID.
+  // Check the ID first, because an older manager would ignore it.
   if (id !== undefined) await namedRecord(client, await client.call('getRollout', { params }), id);
   report(action, await client.call(operation, { params, query: { id } }), json);
 }

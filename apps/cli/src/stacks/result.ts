@@ -22,7 +22,7 @@ export async function printSuccess(
   const urls = new Set(
     routes.flatMap(({ urls, state }) => (state === 'closed' || state === 'refused' ? [] : urls)),
   );
-  // The plan of an undo has shown its other notes.
+  // For an undo, print only the note about replaced data. The plan has already shown the other notes.
   terminal.print(...notes.filter((note) => kind !== 'undo' || note.startsWith('The replaced data')));
   const waiting = steps.filter((step) => step.state === 'waiting').map((step) => nameOf(step.name));
   const result =
@@ -50,7 +50,7 @@ export async function printFailure(
   for (const { name, state, text } of steps) {
     if (state === 'refused') terminal.print('', inComposeTerms(text));
     if (!['failing', 'failed', 'rolled-back', 'running'].includes(state)) continue;
-    // Advice about a service would race with the automatic undo.
+    // Suggest no commands if an automatic undo has started, because they would race with it.
     const shown = (cause: Cause): Cause =>
       deployment.undoneBy === undefined ? withComposeAdvice(cause) : { ...cause, suggestions: [] };
     const lines = await api.call('explainService', { params: { id: name } }).then(

@@ -34,7 +34,7 @@ export async function importVolume(
     await askWhetherToGoOn(options);
   }
   if (waitsFor !== undefined) console.log(waitingLine(waitsFor));
-  // A volume with files may move before the import starts, so the manager chooses its node then.
+  // A volume with files may move before the import starts, so the manager chooses the node unless the user did.
   const query = { node: options.node ?? (hasFiles ? undefined : node), replace: hasFiles };
   const { node: filled = node, replacedVolume: replaced } = await upload(
     client,
@@ -131,7 +131,7 @@ export async function download(
 
 /** An existing file is replaced only once the new one is complete. */
 async function save(archive: AsyncIterable<Uint8Array>, file: string): Promise<void> {
-  // A rename would replace a pipe or /dev/null.
+  // Write directly to anything but a regular file, because a rename would replace a pipe or /dev/null.
   if (statSync(file, { throwIfNoEntry: false })?.isFile() === false)
     return pipeline(archive, createWriteStream(file));
   const partial = `${file}.${process.pid}.partial`;

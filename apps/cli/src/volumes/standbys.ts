@@ -38,7 +38,7 @@ export function standbyCell({ node, ageSeconds, condition }: Standby): string {
   return [node, age, conditions[condition]].filter(Boolean).join(', ');
 }
 
-/** Stays exact for long enough to be compared with an interval such as `1m`. */
+/** Shows exact seconds below five minutes, so that the age can be compared with an interval such as `1m`. */
 const shortAge = (seconds: number): string =>
   seconds < 300 ? `${seconds} s` : formatShortSpan(seconds * 1_000);
 

@@ -59,7 +59,10 @@ async function doubtedOf(client: ApiClient, names: readonly string[]): Promise<B
   return volumes.filter(({ volume, doubt }) => names.includes(volume) && doubt !== undefined);
 }
 
-/** The volume's backup is good by itself, but a restore of the whole cluster also needs the state. */
+/**
+ * Warns if the cluster state's last backup failed, because restoring the whole cluster needs the state as well as the
+ * volume.
+ */
 async function warnOfFailedStateBackup(client: ApiClient): Promise<void> {
   try {
     const { target } = await retryDuringOutage(() => client.call('getBackupTarget'));
@@ -155,7 +158,7 @@ export async function restoreVolumes(
       `${undo ? 'Then' : 'Once the files are verified,'} ${services.join(', ')} will restart on ${undo ? 'it' : 'them'}. The present data is kept.`,
     );
   for (const warning of warnings) warn(warning);
-  // A new volume replaces nothing.
+  // Restoring into a new volume (`--as`) replaces nothing, so it needs no confirmation.
   await askWhetherToGoOn({ yes: yes || as !== undefined });
   const body = undo
     ? { volumes, undo }
@@ -168,7 +171,7 @@ export async function restoreVolumes(
   console.log(`Restored ${as ?? volumes.join(', ')} on ${operation.node ?? node}.`);
   if (backups[0]?.kind === 'command')
     console.log(`The command's output is the file "${dumpFileName}" in that volume.`);
-  // Nothing suggests removing the previous data until the service is known to work without it.
+  // Suggest removing the previous data only after the services are known to run without it.
   await untilServicesRun(client, operation, undo);
   for (const name of operation.replacedVolumes)
     console.log(
