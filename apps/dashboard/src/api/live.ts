@@ -59,7 +59,7 @@ export function useLiveList<Name extends 'listServices' | 'listNodes' | 'getStat
   } while (after !== undefined);
   const pages = useLivePaths<Page>(paths, pace);
   const [first] = pages;
-  // Hooks need a fixed number of dependencies: the pages' identities are compared one by one.
+  // Compare the pages by hand, because their number varies and `useMemo` needs a fixed number of dependencies.
   const memo = useMemo(() => ({ pages: [] as Live<Page>[], list: {} }), []);
   if (pages.length !== memo.pages.length || pages.some((page, index) => page !== memo.pages[index])) {
     memo.pages = pages;

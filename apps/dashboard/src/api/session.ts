@@ -4,7 +4,10 @@ import { signal } from '@preact/signals';
 
 export type Role = Identity['role'];
 
-/** The page's half of the session; the other half is the cookie. See the manager's session-cookie.ts. */
+/**
+ * The localStorage entry for the session key. A request needs both this key and the cookie (see the manager's
+ * session-cookie.ts).
+ */
 const keyItem = 'enxame-session-key';
 export const sessionKey = (): string | null => localStorage.getItem(keyItem);
 
@@ -68,7 +71,7 @@ export async function startSession(): Promise<void> {
       (error: Error) => error.message,
     );
   }
-  // Opening an already used link does not end the session that the link started.
+  // A login link works only once. If it is opened again, keep the session that already exists.
   session.value = sessionKey() === null ? { state: 'out', reason } : { state: 'in' };
 }
 

@@ -49,7 +49,7 @@ async function reviewBackup(name: string): Promise<Question> {
   };
 }
 
-/** The backup target may take a while to answer. */
+/** Loads the volume's backups while the dialog is already open, because the backup target may be slow. */
 function BackupChoice({ volume }: { volume: string }) {
   const [list, setList] = useState<Operations['listVolumeBackups']['response'] | Error>();
   useEffect(
@@ -104,8 +104,8 @@ async function reviewRestore(volume: string, id: string, as: string | undefined)
   const { node, backups, services, warnings } = await api.call('planVolumeRestore', {
     body: { volumes: [volume], as, ...(id && { backupIds: [id] }) },
   });
-  // Restore exactly the backups that the dialog shows, even if a newer backup is made meanwhile. The node
-  // is left open, because the volume may move before the restore starts.
+  // Restore exactly the backups that the dialog shows, even if a newer one is made meanwhile. No node is specified,
+  // because the volume may move before the restore starts.
   const body = {
     volumes: backups.map((each) => each.volume),
     as,

@@ -26,7 +26,10 @@ export function copiesOf(volume: string): Question {
   };
 }
 
-/** Asks once, because the nodes measure the copies and the target is read for each request. */
+/**
+ * Fetches once instead of watching, because each request makes the nodes measure the copies and reads the backup
+ * target.
+ */
 function Copies({ volume }: { volume: string }) {
   const [data, setData] = useState<VolumeData | Error>();
   useEffect(

@@ -92,7 +92,7 @@ export function addDestination(): void {
 
 async function add(body: Operations['addAlertDestination']['request']['body']): Promise<Question> {
   const { name, secret } = await api.call('addAlertDestination', { body });
-  // The secret must appear even if the test's plan cannot be read.
+  // The new destination's secret must be shown even if preparing the test dialog fails.
   const test = await testQuestion(name).catch(() => ({
     text: 'You can test it from the list.',
     field: undefined,

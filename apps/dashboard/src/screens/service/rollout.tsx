@@ -47,7 +47,8 @@ export function RolloutCard({
   // The first deployment has no old version to compare with.
   if (rollout === undefined || rollout.state === 'completed' || rollout.number === 1) return null;
   const { state, message, strategy, steps, startedAt, stepEndsAt } = rollout;
-  // The last step's result is listed below. Up here, its counts would seem to contradict the live ones.
+  // Strip the last step's result, which is listed below. In the headline, its counts would seem to contradict the live
+  // ones.
   const headline = message.replace(/ \(the step at .*\)$/s, '');
   const isOver = state === 'rolled-back';
   if (isOver && nowMs() - Date.parse(startedAt ?? '') > rollbackShownMs) return null;
