@@ -1,5 +1,5 @@
 /**
- * Finds the software of others that a package contains.
+ * Finds the third-party software that a package contains.
  * @typedef {{ name: string, version: string, purl: string, license?: string, notice: string, modules?: Module[] }} Component
  * @typedef {{ name: string, version: string, purl: string }} Module
  */

@@ -25,7 +25,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 
 function build() {
   const cwd = root;
-  // npm passes --global on to the installation in the clone, which then puts the compiler elsewhere.
+  // Run `npm ci` without npm's variables. They may carry --global, which would install the compiler outside the clone.
   if (!existsSync(join(root, 'node_modules/@typescript/native'))) {
     const env = Object.entries(process.env).filter(([name]) => !name.toLowerCase().startsWith('npm_'));
     run('npm', ['ci', '--include=dev', '--ignore-scripts', '--no-audit'], {
@@ -55,7 +55,7 @@ function build() {
       mode: 0o755,
     },
   );
-  // Only dpkg can describe the C libraries. Elsewhere the package is built for the machine's own use.
+  // The C libraries' versions and licences come from dpkg. Without dpkg, the package is only for this machine's use.
   const components = [...bundledPackages(root), ...(existsSync('/var/lib/dpkg') ? nativeLibraries() : [])];
   try {
     const haproxy = buildHaproxy();

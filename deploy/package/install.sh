@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs Enxame from its tarball: ./install.sh. Uninstall with --remove, or with --purge to delete its data too.
-# --repair gives back to root the system directories that the script of version 0.6 or older took from it.
+# --repair restores root's ownership of the system directories that the script of version 0.6 or older changed.
 set -eu
 umask 022
 cd "$(dirname "$0")"
@@ -71,7 +71,7 @@ case "${1:-}" in
       command -v "$command" >/dev/null || { echo "$command is not installed. Enxame needs nftables, iproute2, conntrack-tools and util-linux." >&2; exit 1; }
     done
     getent group docker >/dev/null || groupadd --system docker
-    # It fits only the Node.js that it came with, and not every archive has one.
+    # A startup snapshot works only with the Node.js that it came with, and the new archive may have none.
     rm -f /usr/lib/enxame/lib/node.snapshot
     install_files
     /usr/lib/enxame/bin/docker-setup install

@@ -31,7 +31,7 @@ function compile() {
   const threads = availableParallelism() <= 2 ? ['--singleThreaded'] : [];
   const result = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.json', ...threads], {
     cwd: root,
-    // The compiler is a Go program, whose default of collecting garbage at each doubling takes much of its time.
+    // The compiler is a Go program. By default it collects garbage whenever its heap doubles, which is slow.
     env: { GOGC: '800', GOMEMLIMIT: '2GiB', ...process.env },
     stdio: 'inherit',
   });

@@ -1,4 +1,7 @@
-/** Checks the C programs' format, or mends it with `--write`. Needs Debian 12's clang-format: others format otherwise. */
+/**
+ * Checks the C programs' formatting, or fixes it with `--write`. Needs Debian 12's clang-format, because other versions
+ * format differently.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 
 const tool = 'clang-format-14';

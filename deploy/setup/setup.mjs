@@ -417,7 +417,7 @@ async function main() {
     const [first, ...others] = steps;
     await finish(first);
     const alongside = Promise.all(longSteps.map(finish));
-    // Its failure is reported below, not as an unhandled rejection.
+    // The `await` below reports a failure. Until then, it must not count as an unhandled rejection.
     alongside.catch(() => {});
     for (const step of others) await finish(step);
     await alongside;
