@@ -27,8 +27,8 @@ const exitWaitMs = 15_000;
 
 async function main(): Promise<void> {
   // Users' filters and log options are regular expressions, and one such as `(a+)+$` would block this process for
-  // hours. With this flag, V8 falls back to its linear-time engine, which supports everything that Go's expressions can
-  // express.
+  // hours. With this flag, V8 falls back to its linear-time engine. That engine does not support every pattern: one
+  // with a large repeat count, such as `{20}`, still backtracks.
   setFlagsFromString('--enable-experimental-regexp-engine-on-excessive-backtracks');
   const { values } = parseArgs({ options: { config: { type: 'string' } } });
   const warnings: string[] = [];

@@ -32,7 +32,7 @@ export class ProcessFamily {
   /** Sends SIGHUP, as a closed terminal does, then SIGKILL to the processes that remain after `graceMs`. */
   async end(graceMs: number): Promise<void> {
     const [leader, now] = [await this.#leader, await readProcess(this.#leaderPid)];
-    // The kernel reuses the ID only after the whole session has ended.
+    // If another process has the leader's PID, nothing is left: the kernel reuses it only after the session has ended.
     if (now !== undefined && now.startedAt !== leader?.startedAt) return;
     if (leader) this.#members.set(leader.pid, leader.startedAt);
     let left = await this.#signal('SIGHUP');
@@ -55,7 +55,9 @@ export class ProcessFamily {
     return members.length;
   }
 
-  /** Parents come first, so that a script cannot go on to its next step. */
+  /**
+   * Lists the live members, oldest first. A script is thus signalled before its child, and cannot run its next step.
+   */
   async #list(): Promise<Process[]> {
     const others = new Set(await listProcesses());
     const found = new Map<number, Process>();

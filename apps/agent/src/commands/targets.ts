@@ -16,7 +16,9 @@ import { ProcessFamily } from './process-family.js';
 export interface TargetDependencies {
   runtime: ContainerRuntime;
   cluster: ClusterAccess;
-  /** Connections from this address go to containers, even if the node's own network has the same addresses. */
+  /**
+   * The source address for connections to tasks. It reaches containers even if the node's LAN has the same addresses.
+   */
   linkLocalGateway: string;
 }
 

@@ -5,7 +5,10 @@ import { certificateFile, certificateLine, certificateList, type Configuration }
 
 export interface Plan {
   commands: string[];
-  /** Set if requests are to be held: the number of commands that begin the hold. The others remove servers. */
+  /**
+   * Set if the plan starts holding a service's requests: how many commands to send before a short pause. The remaining
+   * commands remove servers and certificates.
+   */
   holdCommands?: number;
   /** `BACKEND/SERVER` of the servers that take no requests afterwards, but have not been deleted. */
   retired: Set<string>;

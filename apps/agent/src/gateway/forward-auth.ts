@@ -93,7 +93,8 @@ export class ForwardAuthClient {
     };
     // Plain HTTP never goes to a proxy, which would see the visitors' cookies.
     if (isTls && auth.serviceId === undefined && proxyFor(url) !== undefined) {
-      // The proxy may run on this node, so forbidden addresses stay forbidden. A name that only the proxy can resolve is fine.
+      // Reject loopback and link-local hosts here too, because the proxy may run on this node. Ignore a failed lookup,
+      // because the proxy may be able to resolve the name.
       await this.#destination(auth, name).catch((error: unknown) => {
         if (error instanceof EnxameError) throw error;
       });

@@ -140,7 +140,8 @@ export class GatewayReconciler {
         this.#waiting.push(...waiting.splice(0));
         this.kick('reload');
       }
-      // Without a saved assignment, only the cluster can say whether an adopted HAProxy is wanted.
+      // Keep an adopted HAProxy running until the cluster has said whether it is wanted, even without a saved
+      // assignment.
       if (assignment === undefined && !this.#isRestored) await this.#turnOff();
     } catch (error) {
       if (assignment !== undefined) this.#publish([describeError(error)]);

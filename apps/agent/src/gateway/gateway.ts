@@ -76,7 +76,7 @@ export class Gateway {
     this.#forwardAuth = new ForwardAuthClient({ source: config.network.linkLocalGateway, endpointsOf });
     this.#held = new HeldRequests({
       verdict: (serviceId) => this.#verdictOnHeld(serviceId),
-      // Requests that wait for a replacement are no reason to add replicas.
+      // Count held requests only for services that can sleep. Requests held for a replacement must not add replicas.
       counted: (serviceId, held) => traffic.setHeld(serviceId, this.#canSleep(serviceId) ? held : 0),
     });
     this.#replacements = new Replacements({

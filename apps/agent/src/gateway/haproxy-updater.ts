@@ -19,7 +19,7 @@ const reloadPauseMsMin = 200;
 const refusedRetryMs = 10_000;
 /** HAProxy is replaced after this many reloads in a row in which neither its master nor its worker answered. */
 const silencesMax = 3;
-/** A request that has just passed the rule that would hold it needs a moment to choose its server. */
+/** The pause between starting a hold and removing servers, so that requests that just missed the hold get a server. */
 const holdNoticeMs = 20;
 /** How long requests in flight may take to finish when the gateway is turned off. */
 const finishMsMax = 5_000;
@@ -156,7 +156,7 @@ export class HaproxyUpdater {
     this.#retired.clear();
     const nowMs = performance.now();
     this.#nextReloadAtMs = nowMs + Math.max(reloadPauseMsMin, nowMs - startedAtMs);
-    // The reload has worked even if the master is too slow for this. The next reload applies the limit again.
+    // Ignore a failure to limit the old workers: the reload has succeeded, and the next one applies the limit again.
     const ended = await limitOldWorkers(this.#haproxy).catch(() => []);
     const cut = ended.filter(({ hasRequests }) => hasRequests);
     if (cut.length > 0)

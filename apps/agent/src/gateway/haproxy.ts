@@ -77,8 +77,8 @@ export class Haproxy {
    * After a `RefusedConfiguration`, the previous worker keeps running.
    */
   async load(): Promise<void> {
-    // A master reloads by executing the path that it was started with, which may be that of another installation.
-    // In a clone that path is not the first argument, because HAProxy runs through a dynamic loader.
+    // Reload only a master that runs our binary: a reload executes the master's original path, which may belong to
+    // another installation. Search all arguments, because in a source checkout HAProxy runs through a dynamic loader.
     if (this.isRunning && this.#argumentsOf(this.#pid!)?.some((word) => word === this.#binary))
       return this.#reload();
     await this.kill();
@@ -191,7 +191,7 @@ export class Haproxy {
       return info === undefined || /^Stopping: 1$/m.test(info) || !isAlive(previous);
     };
     if (await until(this.#commandMsMax, isStopping)) return;
-    // The question passes through the master. If the master is the slow one, this call rejects and the worker is spared.
+    // `show info` goes through the master. If the master is what hangs, `workers` rejects and the worker is not killed.
     await this.workers();
     if (!(await isStopping())) signal(previous, 'SIGKILL');
   }

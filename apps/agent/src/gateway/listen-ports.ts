@@ -67,7 +67,7 @@ export class ListenPorts {
       // Any other error means that the machine has no such address, as without IPv6.
       isBound ||= failure === portInUse;
     }
-    // Finding a program's name is slow on a full node, so it is done once.
+    // Reuse the known holder's name, because looking it up is slow on a node with many processes.
     const holder = isBound && known ? known.holder : await this.#holderOf(port);
     if (isBound || holder !== undefined) {
       this.#taken.set(port, { holder: holder ?? 'another program', seenAtMs: nowMs, probedAtMs: nowMs });

@@ -37,7 +37,10 @@ export function parseSessions(output: string, worker: number, isInOldWorker: boo
 
 const noAnswer = (): EnxameError => new EnxameError('unavailable', 'HAProxy did not list its requests');
 
-/** Rejects if the master closes the connection without an answer, as it may in a reload. That does not mean that no request is open. */
+/**
+ * Lists the requests of all workers. Rejects if the master closes the connection without an answer, as it may in a
+ * reload, because an empty list would wrongly say that no request is open.
+ */
 export async function readRequests(
   haproxy: Pick<Haproxy, 'isRunning' | 'workersQuickly' | 'askWorker'>,
 ): Promise<RequestInFlight[]> {
@@ -66,7 +69,9 @@ export interface BusyTasksOptions {
   changed(): void;
 }
 
-/** The node's half of the removal gate: the leader lets a task stop only when no gateway lists it here. */
+/**
+ * Tracks the removed tasks that still have requests in flight. The leader stops a task only when no gateway lists it.
+ */
 export class BusyTasks {
   readonly #options: BusyTasksOptions;
   readonly #turns = new Turns();
@@ -96,13 +101,15 @@ export class BusyTasks {
     );
     this.#endpoints = now;
     const removed = [...(before ?? [])].filter(([taskId]) => !now.has(taskId));
-    // An adopted HAProxy may have requests to tasks that left before this agent started.
+    // The first call always checks, because an adopted HAProxy may have requests to tasks removed before this agent
+    // started.
     if (before !== undefined && removed.length === 0) return;
     for (const [taskId, serviceId] of removed) this.#busy.set(taskId, serviceId);
     this.#removedAtMs = performance.now();
     const removal = ++this.#removals;
     const checked = this.#turns.take(() => this.#check(removal));
-    // Only HAProxy knows the tasks that left before the first call. Later ones count as busy until it answers.
+    // The first call must wait, because only HAProxy knows which earlier tasks are busy. Later calls may return sooner,
+    // because their removed tasks count as busy until HAProxy answers.
     await (before === undefined ? checked : Promise.race([checked, sleep(followMsMax)]));
   }
 
@@ -126,7 +133,7 @@ export class BusyTasks {
     if (requests !== undefined) this.#update(requests, endpoints);
     clearTimeout(this.#timer);
     if (this.#busy.size === 0) return;
-    // Most requests end within milliseconds, but a WebSocket may stay for hours.
+    // Poll less often as time passes: most requests end within milliseconds, but a WebSocket may stay for hours.
     const nowMs = performance.now();
     const waitMs =
       Math.min(pollMs.min + (nowMs - this.#removedAtMs) / 10, pollMs.max) + 3 * (nowMs - startedAtMs);

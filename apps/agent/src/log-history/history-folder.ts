@@ -59,7 +59,7 @@ export function serviceIn(folder: string): LoggedService | undefined {
   try {
     return JSON.parse(text ?? '') as LoggedService;
   } catch {
-    // The file is written again when the service's next task ends.
+    // A missing or damaged file is written again when the service's next task ends.
     return undefined;
   }
 }

@@ -63,7 +63,7 @@ export class LogHistory {
       const state = runtime.get(id);
       if (state !== undefined) this.#keep(state, 'ended');
     });
-    // These may have ended while the agent or the machine was down.
+    // Keep the logs of containers that ended while the agent or the machine was down.
     for (const state of runtime.list()) if (state.phase !== 'running') this.#keep(state, 'ended');
     this.#timer = setInterval(() => void this.compressAndTrim(), upkeepIntervalMs).unref();
   }
@@ -138,7 +138,7 @@ export class LogHistory {
         const service = JSON.stringify(live.service);
         if (JSON.stringify(serviceIn(folder)) !== service) {
           mkdirSync(folder, { recursive: true, mode: 0o700 });
-          // Like the log itself, this file is synced when the log is compressed.
+          // Not synced here. This file and the log are both synced when the log is compressed.
           replaceWhole(join(folder, serviceFile), service);
         }
         linkSync(file, link);

@@ -34,7 +34,7 @@ export interface MetricsSources {
   log: Log;
 }
 
-/** Takes about a millisecond. Other requests are served between the batches. */
+/** A batch of this many containers takes about a millisecond. Other requests are served between the batches. */
 const containersPerTurn = 10;
 
 export async function renderMetrics(sources: MetricsSources): Promise<Buffer> {

@@ -84,9 +84,8 @@ export class CertificateRenewer {
   }
 
   /**
-   * Recovers the cluster's root for a node that missed the rest of a root rotation, so that no manager's certificate
-   * chains to the root that it trusts. It accepts only the root that issued its own certificate, which links the old
-   * and the new root.
+   * Fetches the cluster's new root if this node missed the end of a root rotation, and therefore trusts no manager. It
+   * accepts only the root that issued this node's own certificate, which links the old and the new root.
    */
   async findTrust(): Promise<void> {
     const { log, fraction, trustFound } = this.#options;
@@ -138,7 +137,9 @@ export class CertificateRenewer {
     void this.renewNow();
   }
 
-  /** Seals the private key on disk. A key that was stored unsealed is also replaced. */
+  /**
+   * Seals the private key on disk. If it was stored unsealed until now, also renews the certificate to get a new key.
+   */
   seal(unlockKey: string | undefined): void {
     if (unlockKey === this.#unlockKey) return;
     const layOpen = this.#unlockKey === undefined;
@@ -190,7 +191,7 @@ export class CertificateRenewer {
       const target = managerInTurn(this.#options, this.#attempts++);
       const { restoredAtMs, ...pems } = await this.#request(target);
       if (this.#stopped) return;
-      // A manager of a restored copy of the cluster may consider this node a worker.
+      // Reject a certificate from another copy of the cluster, which may consider this node a worker.
       if (this.#options.isFollowed?.(restoredAtMs) === false) {
         throw new EnxameError(
           'conflict',
@@ -226,8 +227,8 @@ export class CertificateRenewer {
   }
 
   /**
-   * Authenticates with the current certificate in TLS. If the manager rejects it as not yet valid, sends it in the
-   * request instead and keeps its key.
+   * Requests a certificate, using the current one as the TLS client certificate. If the manager rejects that as not yet
+   * valid, retries with the current certificate in the request body, and keeps the current private key.
    */
   async #request(target: string): Promise<IssuedPems & { keyPem: string }> {
     const present = this.#identity;

@@ -77,7 +77,7 @@ export class ClusterAccess
   /** Ids of the images that a service names in any of its revisions. Undefined when no leader answers. */
   async neededImages(images: readonly Image[]): Promise<Set<string> | undefined> {
     if (this.session === undefined || images.length === 0) return new Set();
-    // For an image that can be pulled again, the leader checks only whether a service names it.
+    // Mark every image as `isInRegistry`, so that the leader checks only whether a service names it.
     const asked = images.map(({ id, tags, repoDigests, manifestDigest }) => ({
       id,
       references: [...tags, ...repoDigests, manifestDigest],

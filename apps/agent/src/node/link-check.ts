@@ -79,8 +79,8 @@ export class LinkCheck {
    */
   async heard(): Promise<NodeId[]> {
     const { links, heard = heardByOverlay } = this.#options;
-    // The answer needs a subprocess and a pass over all connections. It matters only if the overlay is blocked, which
-    // both ends notice.
+    // Skip the lookup if the last check reached every node. It needs a subprocess and a pass over all connections, and
+    // matters only if the overlay is blocked, which both ends notice.
     if (this.#report?.faults.length === 0 && this.#report.tried >= links().length) return [];
     const ageMs = performance.now() - this.#heardSinceMs;
     return Number.isFinite(ageMs) ? heard(links(), ageMs) : [];
@@ -141,7 +141,7 @@ export class LinkCheck {
     if (typeof how === 'object')
       return { faults: others.flat(), untested: [{ to, hostname, reason: how.untested }] };
     const closed = how === 'open' ? [] : [{ to, hostname, port: `${overlayPort}/udp`, how, packetBytes }];
-    // An encrypted link carries the other ports, so its own port is the one to open.
+    // If an encrypted link is silent, report only its UDP port, because the traffic of the other ports goes through it.
     const isOnlyFault = link.isLinked === true && how === 'silent';
     return { faults: isOnlyFault ? closed : [...others.flat(), ...closed], untested: [] };
   }

@@ -35,7 +35,7 @@ export interface Measured {
   usage: Usage;
 }
 
-/** Takes about a millisecond. */
+/** How many containers are read before yielding to the event loop. That many take about a millisecond. */
 const samplesPerTurn = 10;
 /** /proc/stat counts in hundredths of a second. */
 const nanosecondsPerTick = 1e7;

@@ -61,7 +61,7 @@ export class SelfTest {
     }
   }
 
-  /** With `keep`, a container that passed stays until `finish`. */
+  /** Runs the self-test. With `keep`, the test container of a successful run stays until `finish`. */
   async run({ keep }: { keep: boolean }): Promise<NodeSelfTest> {
     const id = randomBytes(6).toString('hex');
     const run: Run = {

@@ -204,7 +204,8 @@ export class ClusterConnection {
       },
       kernelNetwork,
       gatewayConsumer(nodeId, async (assignment) => {
-        // A task must be reachable before it gets requests. Meanwhile the node may have left the cluster.
+        // Wait until the tasks are reachable before sending them requests. The node may leave the cluster during that
+        // wait.
         await networkSettled();
         if (options.cluster.session === this.#session) await gateway.apply(assignment);
       }),
@@ -264,8 +265,8 @@ export class ClusterConnection {
   }
 
   /**
-   * While disconnected, alternates between the node's WireGuard keys. A failover is quicker than the interval, so a
-   * longer outage may mean that the managers already know this node by its next key.
+   * While disconnected, alternates between the node's current and next WireGuard keys. An outage that lasts longer than
+   * a failover may mean that the managers already expect the next key.
    */
   #tryKeys(connected: boolean): void {
     clearInterval(this.#keysTimer);

@@ -19,7 +19,7 @@ export interface FollowedClusterOptions {
  * start.
  */
 const quietMs = 10_000;
-/** The same time just after the node has started, during which it tries the managers that it knows. */
+/** Replaces `quietMs` just after the node has started. The node tries the managers that it knows during this time. */
 const quietMsAtStart = 2_000;
 
 export class FollowedCluster {

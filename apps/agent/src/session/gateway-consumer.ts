@@ -49,8 +49,8 @@ function publishersOf({ tables }: AssignmentSet): GatewayAssignment['publishers'
   const wanted: number[] = Object.values(gatewayPorts);
   return [...tables.balance.values()].flatMap((item) =>
     publishedPortsOf(item)
-      // A port that is published only on IPv4 addresses needs no socket, so the gateway keeps serving the node's other
-      // addresses.
+      // Skip a port that is published only on specific IPv4 addresses. It needs no socket, so the gateway can keep
+      // listening on that port for the node's other addresses.
       .filter(({ addresses }) => addresses?.some((address) => address.includes(':')) ?? true)
       .filter(({ Protocol, PublishedPort }) => Protocol === 'tcp' && wanted.includes(PublishedPort))
       .filter(({ PublishMode }) => PublishMode !== 'host' || hasTaskHere(item.id))

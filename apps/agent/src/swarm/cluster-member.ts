@@ -322,7 +322,7 @@ function hasManagerState(stateDir: string): boolean {
 
 /** The manager process must have ended. */
 function removeManagerState(stateDir: string): void {
-  // The history is not in `managerState`: versions before 0.6.0 leave it behind, and that must not block a join.
+  // `managerState` omits the events directory: versions before 0.6.0 leave it behind, and that must not block a join.
   for (const name of [eventsDirectory, ...managerState])
     rmSync(join(stateDir, name), { recursive: true, force: true });
 }

@@ -183,7 +183,7 @@ export class Swarm {
     const now = this.#presentAddress();
     if (now === undefined || now === address) return;
     log('warn', "this node's address has changed", { before: address, now });
-    // Otherwise a cluster's only manager would be looked for at its old address.
+    // Update this node's own entry too, or a cluster's only manager would look for itself at its old address.
     const managers = this.#state.managers.map((manager) =>
       manager.address === joinHostPort(address, clusterPort)
         ? { ...manager, address: joinHostPort(now, clusterPort) }

@@ -123,7 +123,7 @@ function labelsOf({ task, revision, node }: TaskOnNode, taskName: string): Recor
   const stack = revision.serviceLabels[stackLabel];
   return {
     ...own,
-    // The stack decides which tokens may read the log after the service is removed.
+    // Record the service's stack, which decides which tokens may read the log after the service is removed.
     ...((own?.[serviceStackLabel] ?? own?.[stackLabel]) !== stack && { [serviceStackLabel]: stack ?? '' }),
     'com.docker.swarm.node.id': node.id,
     'com.docker.swarm.service.id': task.serviceId,

@@ -10,7 +10,10 @@ export interface DivergedDependencies {
   log: Log;
 }
 
-/** Kills the containers without a grace period, because whatever they acknowledge now is lost. */
+/**
+ * Kills the containers that use diverged volumes, and renames the volumes. There is no grace period, because any write
+ * that those containers acknowledge now is lost.
+ */
 export async function setDivergedAside(
   { nodeId, volumes, runtime, log }: DivergedDependencies,
   items: Iterable<DivergedItem>,

@@ -47,7 +47,7 @@ export function drainLimitsOf(revision: RevisionItem, leftGateway?: TaskItem['le
   const usesVirtualIp = has(/^traefik\.(swarm|docker)\.lbswarm$/i, /^(1|t|true)$/i);
   if (labels.length === 0 || usesVirtualIp || has(/^traefik\.enable$/i, /^(0|f|false)$/i))
     return { graceMs, proxyMs: 0 };
-  // Traefik's interval may exceed the default grace period, but not one that the user has set.
+  // The wait for Traefik may exceed the default grace period, but not a grace period that the user has set.
   const isChosen = revision.taskTemplate.ContainerSpec?.StopGracePeriod !== undefined;
   return { graceMs, proxyMs: isChosen ? Math.min(graceMs, traefikRefreshMs) : traefikRefreshMs };
 }
@@ -88,8 +88,8 @@ export class DrainProgress {
       this.#quietSinceMs !== undefined &&
       fromMs - this.#quietSinceMs >= (connections.known > 0 ? quietMs : idleQuietMs);
     const areConnectionsDone = isQuiet || this.#areAllDialogues || toMs >= this.#limits.graceMs;
-    // A stream never ends by itself, and waiting for it would keep the whole service down. Only an unanswered request
-    // is worth that.
+    // The service is down while its last task drains, so do not wait for streams, which never end by themselves. Only
+    // an unanswered request from before the drain extends the wait.
     if (isLast)
       return areConnectionsDone || (!this.#hasOldRequest && toMs - this.#oldRequestAtMs >= lastTaskMs);
     return areConnectionsDone && toMs >= Math.max(this.#limits.proxyMs, this.#directUntilMs);
@@ -108,7 +108,10 @@ export class DrainProgress {
     if (this.#hasOldRequest) this.#oldRequestAtMs = fromMs;
   }
 
-  /** Proxies and clients of `tasks.NAME` keep the task's address until they look it up again. */
+  /**
+   * Extends the wait when a new client connects directly to the task. Proxies and clients of `tasks.NAME` keep using
+   * the task's address until they look it up again.
+   */
   #noteDirectClients({ connections: { direct }, fromMs }: Look): void {
     const before = this.#direct;
     this.#direct = new Set(direct);

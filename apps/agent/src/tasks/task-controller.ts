@@ -88,7 +88,8 @@ export class TaskController {
       run: () => deps.faults.contain(domain, () => this.#reconcile()),
       retryMs,
       failed: (error) => {
-        // A fault has been logged, and `faulted` has replaced this controller.
+        // If this controller was closed by a fault, the fault is logged already and `faulted` has replaced the
+        // controller.
         if (!this.#closed)
           deps.log('error', 'cannot move a task to its next state; retrying', {
             task: options.task.id,
@@ -326,7 +327,10 @@ export class TaskController {
     return 'wait';
   }
 
-  /** A rollout succeeds only on this report, so it is sent just after the container was seen running. */
+  /**
+   * Reports the task's uptime whenever it passes one of `reportAfterMs`. A rollout succeeds only on this report, so
+   * call it only just after the container was seen running.
+   */
   #reportUptime(): void {
     clearTimeout(this.#uptimeTimer);
     const upMs = this.#deps.nowMs() - this.#status.atMs;
@@ -476,7 +480,9 @@ export class TaskController {
     return 'again';
   }
 
-  /** The task stays in `preparing`, so the wait uses up no restart attempt. */
+  /**
+   * Reports an unusable volume. The task stays in `preparing`, so waiting for the volume uses up no restart attempt.
+   */
   #reportFault(volumeFault: VolumeFault): void {
     const error = describeFault(volumeFault, this.#deps.node.hostname);
     if (this.#closed || error === this.#status.error) return;

@@ -226,8 +226,8 @@ export class TaskWorker {
   }
 
   /**
-   * The leader sequences only the tasks that it knows. It may have forgotten a task while this node was down, and that
-   * task may still be stopping here.
+   * Returns whether an unassigned task still writes to this container's data. The leader orders stops and starts only
+   * for tasks that it knows, and may have forgotten a task while this node was down.
    */
   #hasEarlierWriter(container: ContainerState): boolean {
     const paths = writablePathsOf(container);

@@ -3,9 +3,7 @@
  * its client expects.
  */
 export interface BuildRules {
-  /**
-   * An ARG overrides an earlier ENV, and is inherited by stages that are based on its stage. TARGETSTAGE is defined.
-   */
+  /** An ARG overrides an earlier ENV, a stage inherits the ARGs of its base stage, and TARGETSTAGE is defined. */
   argsFollowTheFile: boolean;
   /** With `--cache-from`, a locally cached step is used only if it is part of one of those images. */
   cacheFromAlone: boolean;

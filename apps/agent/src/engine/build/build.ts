@@ -264,7 +264,10 @@ export class Build {
     return source?.before === undefined ? { key } : { key, source };
   }
 
-  /** Continues from a cached step. The cache stores the step's real key as the predecessor of its planned key. */
+  /**
+   * Applies a cached `COPY --from` step that was found by its planned key (see `StepPlans`). The build continues from
+   * the step's ordinary key, which the cache stores in `source.before`.
+   */
   async #takePlanned(
     state: StageState,
     instruction: CopyStep['instruction'],

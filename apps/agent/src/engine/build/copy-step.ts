@@ -136,7 +136,7 @@ async function itemsOf(
   const checksum = expand(instruction.checksum ?? '');
   if (checksum !== '' && place === undefined && !isUrl(path))
     throw new EnxameError('invalid-argument', "checksum can't be specified for non-HTTP sources");
-  // The agent would fetch it from the node's own network, including loopback.
+  // A deployer's build may not ADD a URL: the agent would fetch it from the node's own network, including loopback.
   if (step.request.confinement !== undefined && kind === 'ADD' && (place !== undefined || isUrl(path)))
     throw new EnxameError(
       'forbidden',

@@ -71,7 +71,10 @@ function takeOldest(
   return oldest < 0 ? undefined : ready.splice(oldest, 1)[0];
 }
 
-/** Images that came from elsewhere have no parent here, and are no cache. A committed container is a user's data. */
+/**
+ * True for an unnamed image that a build made here. Pulled and loaded images have no parent, and a committed container
+ * is a user's data.
+ */
 function isStep({ parent, isCommitted, tags, repoDigests }: Image): boolean {
   return parent !== undefined && !isCommitted && tags.length + repoDigests.length === 0;
 }

@@ -17,7 +17,7 @@ export async function readBuildCache({
   cluster,
 }: PruneDependencies): Promise<BuildCache & { lacksLeader: boolean }> {
   const all = images.list();
-  // A rebuild takes the tag from the image that a service's rollback needs, which then looks like a step.
+  // An untagged image may be more than a cached step: after a rebuild moves the tag, a rollback still needs the image.
   const untagged = all.filter(({ tags }) => tags.length === 0);
   const isNeeded = await neededAmong({ cluster }, untagged);
   return {
@@ -30,8 +30,8 @@ export async function readBuildCache({
 }
 
 /**
- * Yields each removed record. Skips records that have come into use meanwhile. If only a leader could say whether
- * further steps may go, it fails after removing the rest.
+ * Yields each removed record. Skips records that have come into use meanwhile. While no leader answers, it removes only
+ * cache mounts, and then throws if it would otherwise have removed steps too.
  */
 export async function* pruneBuildCache(
   deps: PruneDependencies,

@@ -84,8 +84,9 @@ export async function prepareRun(deps: BuildDependencies, step: RunInstructionSt
 }
 
 /**
- * A token controls what its commands download, through proxy arguments and `--add-host`, so nobody else may reuse their
- * results. The owner includes the stacks, because a removed token's name can be given to another stack's token.
+ * Returns the owner of the steps that a build with an API token caches. Only that owner may reuse them, because proxy
+ * arguments and `--add-host` let it control what they download. The owner includes the token's stacks, because a
+ * removed token's name can be given to another stack's token.
  */
 function cacheOwnerOf({ token, scope }: BuildConfinement): string {
   return [token, ...(scope?.own ?? [])].join(' ');

@@ -44,7 +44,10 @@ export interface RunStep {
   signal: AbortSignal;
 }
 
-/** `--cgroup-parent` takes a build out of the node's limits. Either way, the kernel kills a build first when memory runs out. */
+/**
+ * Runs the step under the node's limits for builds, unless `--cgroup-parent` names another cgroup. In both cases, the
+ * kernel kills the step first when memory runs out.
+ */
 export function runStep(deps: BuildDependencies, step: RunStep): Promise<StoredLayer> {
   return deps.cgroup.use(({ path, memoryBytes }) => {
     const { Memory = Infinity, CgroupParent = path } = step.hostConfig;

@@ -28,7 +28,6 @@ export class BuildProgress {
     return new Date(this.#nowMs());
   }
 
-  /** Begins a step. */
   step(name: string): ProgressStep {
     const digest = `sha256:${createHash('sha256')
       .update(`${++this.#steps} ${name}`)

@@ -54,7 +54,8 @@ export function duplexOfAnswered(call: ServerDuplexStream<BytesMessage, BytesMes
   });
   call.on('end', () => {
     connection.push(null);
-    // A client that has closed its side waits for the call to end, even if it has received no request.
+    // End our side too: a client that has closed its side waits for the call to end, even if it has received no
+    // request.
     connection.end();
   });
   call.on('cancelled', () => connection.destroy());

@@ -64,13 +64,13 @@ export class AutoRemover {
       });
   }
 
-  /** Keeps a volume that another container uses. */
+  /** Removes the container's anonymous volumes, except those that another container uses. */
   async removeAnonymousVolumes(config: ContainerConfig): Promise<void> {
     const { volumes, log } = this.#options;
     const named = namedSourcesOf(config);
     for (const mount of config.mounts) {
       if (mount.type !== 'volume' || volumes.get(mount.name)?.anonymous !== true) continue;
-      // `docker run --rm -v ID:/data` is how people look into another container's anonymous volume.
+      // Keep an anonymous volume that was mounted by name (`docker run --rm -v ID:/data`): it is another container's.
       if (named.has(mount.name)) continue;
       // A replica's volume outlives the containers of its tasks.
       if (volumes.get(mount.name)?.notes?.replica !== undefined) continue;

@@ -39,7 +39,7 @@ export function changeRoutes(deps: ContainerRouteDependencies): Route[] {
         const raw = await request.json();
         const { config } = existingContainer(runtime, request.params['id']);
         const body = validateBody(ContainerUpdateDto, raw ?? {});
-        // Clients older than API 1.40 send this field although it has no meaning for them.
+        // Ignore `PidsLimit` from clients older than API 1.40: they send it although they cannot update it.
         if (request.version[1] < 40) body.PidsLimit = null;
         await runtime.update(config.id, changeOf(config, body));
         response.json(200, { Warnings: warningsOf(body) });

@@ -161,8 +161,8 @@ export class ClusterForward {
   }
 
   /**
-   * `docker swarm unlock`: resolves once the manager serves the cluster and the node is active, or after `waitMsMax` when the
-   * key was right and the manager needs longer.
+   * `docker swarm unlock`. If the key is accepted, waits up to `waitMsMax` until the manager serves the cluster and the
+   * node is active. Returns the manager's answer even if that wait times out.
    */
   async unlock(sent: unknown, waitMsMax: number): Promise<{ status: number; body: unknown }> {
     const answer = await this.call('POST', '/swarm/unlock', waitMsMax, sent ?? {});

@@ -17,8 +17,8 @@ export class DiskForecast {
   #isFilling = false;
 
   /**
-   * Records a sample. Returns the ms until the disk is full, from when that falls below one day until it reaches two
-   * days or the disk stops filling.
+   * Records a sample. Returns the ms until the disk is full while a warning is due, and otherwise undefined. The
+   * warning starts below one day, and ends at two days or when the disk stops filling.
    */
   add(now: Sample): number | undefined {
     const samples = this.#samples.filter(({ atMs }) => atMs <= now.atMs && now.atMs - atMs <= window.maxMs);

@@ -162,7 +162,7 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
       localApi.attach(server),
     );
 
-  /** Another engine may own the path. The node then runs without it. */
+  /** Opens a socket whose path another engine, such as dockerd, may own. A failure is only logged. */
   const openShared = (listener: ApiListener): Promise<void> =>
     open({ ...listener, isShared: true }).catch((error: unknown) =>
       options.log(

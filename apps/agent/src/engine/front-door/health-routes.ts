@@ -50,7 +50,7 @@ export function healthRoutes(options: {
         const startFault = queryFlag(request.query, 'start')
           ? await probeStart().then(() => undefined, describeError)
           : undefined;
-        // The rest of the report is still worth having.
+        // If the port check fails, still send the rest of the report.
         const portConflicts = await options.portConflicts().catch(() => []);
         const stored = await healthIn(config.stateDir);
         stored.disk.fullInMs = forecast.add({ atMs: nowMs(), freeBytes: stored.disk.freeBytes });

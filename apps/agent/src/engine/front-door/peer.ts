@@ -68,7 +68,10 @@ const forManagers = new Set([
   selfTestFinish,
 ]);
 
-/** Managers control the engine; workers may only fetch images, and volumes that move to them. Private routes are for the machine's own root. */
+/**
+ * Throws unless the peer may call the path. Workers may only fetch images, and volumes that move to them. Managers may
+ * call everything but the private routes (`/_enxame/`), apart from `forManagers` and the manager's Docker API.
+ */
 export function requirePeerAccess(peer: Peer, path: string, { isUpToDate }: KnownRoster): void {
   const isDistribution = path === '/v2' || path.startsWith('/v2/') || path.startsWith(`${volumeCopies}/`);
   const isPrivate = path.startsWith('/_enxame/') && !forManagers.has(path) && !isManagerApi(path);

@@ -364,7 +364,7 @@ export class ContainerNetworks {
     if (ports.length === 0 && isPlain && !isIsolated(config)) return;
     this.#requireNetworks(config);
     if (ports.length > 0) {
-      // The ports of its previous run may still be closing.
+      // Wait for the kernel update first, because the ports of the container's previous run may still be closing.
       await this.apply();
       config = await this.ports.claim(config);
     }

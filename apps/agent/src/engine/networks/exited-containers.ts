@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const newsMsMax = 2_000;
 
-/** Omits the containers whose process has exited, after waiting briefly for the runtime to notice. */
+/** Omits the containers whose process has exited, if the runtime notices the exit within `newsMsMax`. */
 export async function withoutEnded<User extends { config: ContainerConfig }>(
   runtime: Pick<ContainerRuntime, 'get' | 'wait'>,
   users: readonly User[],

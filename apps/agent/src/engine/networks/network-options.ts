@@ -29,7 +29,7 @@ const names = {
   device: `${prefix}bridge.name`,
 } as const;
 
-/** Options of Docker's bridge that are fixed here, with their one value. Undefined: no value is accepted. */
+/** Options of Docker's bridge driver that support only the value listed here. Undefined rejects every value. */
 const fixedOptions: Readonly<Record<string, string | undefined>> = {
   [`${prefix}bridge.inhibit_ipv4`]: 'false',
   [`${prefix}bridge.gateway_mode_ipv4`]: 'nat',

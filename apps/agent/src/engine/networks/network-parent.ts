@@ -40,13 +40,16 @@ export function parentOf({ device, kind }: ParentOptions, context: ParentContext
 
 interface BridgeContext extends Omit<ParentContext, 'networkId'> {
   hasIpv6: boolean;
-  /** The node's own name for the bridge. Undefined if the network must be routed. */
+  /**
+   * The name that the node would give the bridge device. Undefined if the network must be routed instead of bridged.
+   */
   ownDevice: string | undefined;
 }
 
 /**
- * The bridge of a new `bridge` network; undefined for a routed network that names none. A network with `enable_icc=false` is
- * routed, so that the node's rules see all of its traffic. Throws when another network has the device.
+ * Returns the bridge device for a new `bridge` network, or undefined if the network is routed and its options name no
+ * device. A network with `enable_icc=false` is routed, so that the node's firewall sees all of its traffic. Throws if
+ * another network has the device.
  */
 export function bridgeOf(
   { device, isClosed }: Pick<BridgeOptions, 'device' | 'isClosed'>,

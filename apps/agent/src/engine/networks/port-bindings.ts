@@ -134,7 +134,7 @@ export class PortIndex {
   }
 }
 
-/** Ports collide on the same address. A port on every address of a family collides with all in that family. */
+/** Two equal ports collide if their addresses overlap. A wildcard address overlaps every address of its family. */
 export function collide(a: HostPort, b: HostPort): boolean {
   return (
     a.protocol === b.protocol && a.hostPort === b.hostPort && addressesMeet(a.hostAddress, b.hostAddress)

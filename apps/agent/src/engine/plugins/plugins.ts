@@ -57,7 +57,7 @@ export class Plugins {
   readonly #turns = new Map<string, Turns>();
   readonly #namesBeingMade = new Set<string>();
   readonly #listeners = new Set<() => void>();
-  /** Each plugin's first start after the agent's own. Only callers that need that plugin wait for it. */
+  /** By plugin ID: its first start since the agent started. Only callers that need that plugin wait for it. */
   readonly #starts = new Map<string, Promise<void>>();
   #isClosed = false;
 

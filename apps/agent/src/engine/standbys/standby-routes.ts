@@ -1,6 +1,7 @@
 /**
- * Standby copies, on the engine port. For each round the leader gets a ticket from the source (`offer`), hands it to the
- * standby's node (`fetch`), which reads the changes directly from the source, and then tells that node to `commit` them.
+ * The engine port's routes for standby copies of volumes. Each round of changes has three steps. The leader gets a
+ * ticket from the source node (`offer`). It hands the ticket to the standby's node (`fetch`), which reads the changes
+ * directly from the source. It then tells the standby's node to `commit` them.
  */
 import { validateBody, type Route } from '#libs/docker-api';
 import {
@@ -124,7 +125,8 @@ function verdictOf({ trailers: { verdict } }: IncomingMessage): RoundResult {
     throw new EnxameError('unavailable', 'the connection to the source node was lost');
   const answer = JSON.parse(decodeURIComponent(verdict)) as SlowAnswer<RoundResult>;
   if ('result' in answer) return answer.result;
-  // The leader waits longer after a pause that reached its limit. Other codes would seem to be about this node.
+  // Keep `deadline-exceeded`, because the leader waits longer before it retries a round whose pause hit its limit. Any
+  // other code would read as a failure of this node rather than of the source.
   const code = answer.code === 'deadline-exceeded' ? answer.code : 'unavailable';
   throw new EnxameError(code, `cannot read from the source node: ${answer.error}`);
 }

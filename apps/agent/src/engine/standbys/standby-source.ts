@@ -1,4 +1,7 @@
-/** The part of a volume's own node: it sends rounds, each of which shows all volumes of a standby at one instant. */
+/**
+ * The source node's side of standby copies. It sends rounds of changes, each of which captures all volumes of a standby
+ * at one instant.
+ */
 import { makeFolderSync } from '#libs/files';
 import {
   EnxameError,
@@ -29,12 +32,12 @@ export interface RoundRequest {
   roundId: string;
   targetId: string;
   volumes: string[];
-  /** By volume: when the volume that the standby has a copy of was created. */
+  /** By volume name: the creation time of the volume from which the standby's copy was made. */
   copiedVolumes: Record<string, number>;
   maxPauseMs: number;
-  /** How long to wait for the next round before the hashes are given up. */
+  /** How long the sender, with its hashes of the files that it has sent, is kept for the next round. */
   keepMs: number;
-  /** The tasks have stopped, and nothing else may use the volumes. */
+  /** True for the final round: the tasks have stopped, and nothing else may use the volumes. */
   isLast: boolean;
 }
 

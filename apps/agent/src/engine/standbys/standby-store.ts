@@ -23,11 +23,11 @@ import { removeVolumeTree } from '../volumes/volume-tree.js';
 interface State {
   /** Absent until the first round is complete. */
   volumes?: CopiedVolume[];
-  /** The round that the copy shows, as long as its sender can go on from there. */
+  /** The last round applied to the copy. Cleared when the source cannot continue from that round. */
   roundId?: string | undefined;
-  /** The journal belongs to the copy, and may not have been applied in full. */
+  /** Set while a committed journal may not have been fully applied to the copy. */
   hasJournal?: true | undefined;
-  /** The copy is becoming the volumes, or has become them. */
+  /** Set once the promotion of the copy to real volumes has begun. */
   isPromoted?: true;
 }
 
@@ -76,7 +76,8 @@ export class StandbyStore {
         const { input, verdict } = await open(goesOn ? undefined : describe(folder, signal), signal);
         const counted = { bytes: 0 };
         const chunks = withinSpace(folder, input, counted);
-        // Without a complete copy there is nothing to protect, and a journal would need the volumes' space once more.
+        // The first round is applied directly: there is no copy to protect yet, and a journal would double the disk
+        // use.
         await (hasJournal
           ? pipeline(chunks, createWriteStream(join(folder, 'journal'), { flush: true }), { signal })
           : apply(folder, chunks, signal)
@@ -97,7 +98,7 @@ export class StandbyStore {
       }
     });
     this.#receiving.set(id, superseded);
-    // This also ends a description that the source did not read.
+    // Aborting also stops the `describe` process if the source did not read its output.
     return receiving.finally(() => superseded.abort());
   }
 
@@ -138,7 +139,7 @@ export class StandbyStore {
     });
   }
 
-  /** Makes volumes that were just handed over the first copy of their new standby. It can be repeated. */
+  /** After a switchover, turns this node's former volumes into the first copy of the new standby. Safe to repeat. */
   takeOver(id: string, originals: readonly Pick<CopiedVolume, 'name' | 'createdAtMs'>[]): Promise<void> {
     return this.#inTurn(id, async (folder) => {
       const { volumes } = this.#deps;
@@ -175,7 +176,7 @@ export class StandbyStore {
     this.#receiving.delete(id);
   }
 
-  /** Ends the round that is being received, because its source may never answer. */
+  /** Queues `work` for the standby. First aborts any round being received, because its source may never answer. */
   #inTurn<T>(id: string, work: (folder: string) => Promise<T>): Promise<T> {
     if (!/^[\w-]{1,64}$/.test(id)) throw new EnxameError('invalid-argument', 'invalid ID of a standby');
     this.#receiving.get(id)?.abort();
@@ -226,7 +227,7 @@ async function apply(folder: string, round: AsyncIterable<Buffer>, signal: Abort
   await fed;
 }
 
-/** The stream ends only if the description is complete. */
+/** Streams the copy's file names and hashes for the source. The stream ends only if that list is complete. */
 function describe(folder: string, signal: AbortSignal): Readable {
   const program = spawn(defaultUnpackProgram(), ['describe', folder], { env: {} });
   const description = program.stdout.pipe(new PassThrough(), { end: false });

@@ -10,12 +10,12 @@ import { finished } from '../volumes/tree-archive.js';
 
 export interface FollowerOptions {
   volumes: readonly { name: string; source: string }[];
-  /** A directory for the program's files, which have no names. */
+  /** A directory for the program's unnamed temporary files. */
   scratch: string;
   reserveBytes: number;
 }
 
-/** After any failure, the standby may lack what the program believes it has sent. Close it then. */
+/** Close the follower after any failure, because the standby may lack data that the program counts as sent. */
 export class TreeFollower {
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #closing = new AbortController();
@@ -52,12 +52,12 @@ export class TreeFollower {
     return this.#closing.signal.aborted;
   }
 
-  /** Call once, before the first pass. */
+  /** Passes the standby's file names and hashes to the program. Call it once, before the first pass. */
   async readDescription(description: Readable): Promise<void> {
     await Promise.race([pipeline(description, this.#child.stdin, { end: false }), this.#failure]);
   }
 
-  /** Sends the passes that `run` makes to `output`, which is not ended. The last must be frozen. */
+  /** Calls `run` and pipes the data of its passes to `output`, without ending it. The last pass must be `frozen`. */
   async round<T>(output: Writable, run: () => Promise<T>): Promise<{ result: T; sentBytes: number }> {
     const sentBefore = this.#sentBytes;
     this.#child.stdout.pipe(output, { end: false });
@@ -82,7 +82,9 @@ export class TreeFollower {
     this.#closing.abort();
   }
 
-  /** Does not race with `#failure`, because a promise that stays pending keeps every race in memory. */
+  /**
+   * Waits for an event. Avoids `Promise.race` with `#failure`, which stays pending and would keep each race in memory.
+   */
   async #next(event: string, signal?: AbortSignal): Promise<void> {
     const closed = this.#closing.signal;
     try {

@@ -64,8 +64,8 @@ export async function backUp(
         ? await uploadFiles(deps, sources, job, signal)
         : [await uploadOutput(deps, sources[0]!, container, job.command)];
   } catch (error) {
-    // The daily prune runs only after a successful backup, so without this a failed upload would leave the target full
-    // for every volume.
+    // Free space now. The daily prune runs only after a successful backup, so a failed upload would otherwise leave the
+    // target full for every volume.
     if (error instanceof ResticError && error.kind === 'full')
       for (const { repository, isShared } of sources)
         if (!isShared) await repository.makeRoom(job.writer?.id).catch(() => undefined);

@@ -26,8 +26,8 @@ export interface Succession {
   /** For the manifest. */
   place: Pick<VolumeBackup, 'writer' | 'line' | 'sequence' | 'parent' | 'isBranch'>;
   /**
-   * Set if only a manual backup is allowed, because this backup would become the default for restores or would hide a
-   * loss. Gives the reason.
+   * The reason why only a manual backup is allowed, if any: this backup would become the default for restores, or would
+   * hide a loss of data.
    */
   objection?: string | undefined;
   notice?: string | undefined;
@@ -79,7 +79,8 @@ function whyNotNext(
   { atMs, volumeCreatedAtMs, writer }: VolumeBackup,
   family: readonly string[],
 ): string | undefined {
-  // Moves, imports and restores bring their data with them. A service that lost its data starts on a new volume.
+  // No objection to the same copy of the volume, or to one from a move, import or restore (`moveId`), which brought its
+  // data along. Any other new volume may belong to a service that lost its data.
   if (volumeCreatedAtMs === createdAtMs || moveId !== undefined) return undefined;
   const choices = `Restore it with "enxame volume restore ${name}", or accept the present data with "enxame volume backup ${name} --accept"`;
   if (createdAtMs > atMs)

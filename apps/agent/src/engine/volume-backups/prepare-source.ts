@@ -31,9 +31,10 @@ export type Source = Wanted &
 export const unnamedWriter: Writer = { id: '', host: '', ancestors: [], sinceMs: 0 };
 
 /**
- * Returns whether it removed a lock that may be in use. That is usually a dead node's, but a first upload or a cluster with version 0.6.0
- * looks the same, and a prune would delete what they have uploaded so far.
- * An exclusive lock stays until it is stale: it may belong to a prune that is deleting data which this upload would refer to.
+ * Removes the locks that earlier jobs left. Returns true if it removed one that was not stale yet, in which case the
+ * caller must not prune. Such a lock is usually a dead node's, but may belong to another cluster's first upload or to a
+ * 0.6.0 cluster, whose partial upload a prune would delete. An exclusive lock stays until it is stale: it may belong to
+ * a prune that is deleting data which this upload would refer to.
  */
 export async function clearLocks(
   repository: Pick<Repository, 'removeStaleLocks' | 'locks' | 'unlock'>,
@@ -57,7 +58,7 @@ export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Pr
   if (objection !== undefined && !job.isManual) throw new EnxameError('failed-precondition', objection);
   if (snapshots.length === 0) await repository.ensure();
   const hasBrokenLock = await clearLocks(repository, isShared(situation), mayBeLocked);
-  // A backup refers to the data of earlier ones, so it is only as good as the repository.
+  // Check the repository for damage, because the new backup reuses the data of earlier ones.
   const damage = await findDamage(repository, isSuspect ? Infinity : 0);
   const unrepaired = damage && (await prepareReupload(repository, damage));
   const tags = job.writer === undefined ? [incompleteTag] : [incompleteTag, writerTag(writer.id)];

@@ -78,7 +78,8 @@ export async function drill(
   try {
     return await tryOut(deps, job, chosen, signal);
   } catch (error) {
-    // A lack of room says nothing about the backup, and a failed drill would stop retention.
+    // If the disk is full, only read the backups. A full disk says nothing about them, and a failed drill would stop
+    // the removal of old backups.
     const isFull = error instanceof ResticError && error.kind === 'full';
     if (!isFull && errorCodeOf(error) !== 'resource-exhausted') throw error;
     for (const { repository, backup } of chosen) await readAll(repository, backup.id);

@@ -56,8 +56,8 @@ export function archiveRoutes({
 }
 
 /**
- * Does not use the `tar` program, because the archive may come from a limited token. `directory` must be the only entry
- * in its parent.
+ * Unpacks without the `tar` program, because the archive is untrusted: a token without admin rights may have sent it.
+ * `directory` must be the only entry in its parent.
  */
 export async function unpackImport(
   directory: string,
@@ -75,7 +75,8 @@ export async function unpackImport(
   });
   await rename(join(folder, 'fs'), directory);
   await rmdir(join(folder, 'trash'));
-  // `tar c *` leaves out the top directory, and PostgreSQL refuses one that belongs to root.
+  // If the archive lacks the top directory (`tar c *`), keep the replaced volume's owner and mode. PostgreSQL refuses a
+  // data directory that belongs to root.
   const before = hasRoot ? undefined : await stat(replaced).catch(() => undefined);
   if (before === undefined) return;
   await chown(directory, before.uid, before.gid);

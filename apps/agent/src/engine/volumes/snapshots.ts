@@ -64,12 +64,15 @@ type Use<T> = (snapshot: Snapshot) => Promise<T>;
 
 const livePassesMax = 6;
 const shortPassMs = 20;
-/** A live pass competes with the service for the machine, so the frozen one may be this much faster. */
+/** How much faster than a live pass the frozen pass may be, because it does not compete with the running service. */
 const frozenSpeedupMax = 3;
 const viewAttemptsMax = 3;
 /** Without a previous view, files that changed within this time are expected to change again. */
 const recentMs = 86_400_000;
-/** A safety margin. Files that changed within a second before a view are read again from the next view. */
+/**
+ * Files that changed within this time before the previous view count as changed since. It covers, with a margin, the
+ * last second before a view, whose files the backup reads again from the next view.
+ */
 const settlingMs = 2_000;
 const dumpAdvice = 'back up a dump with enxame.backup.command instead';
 
@@ -122,7 +125,8 @@ export class Snapshots {
           );
         if (outcome !== 'outdated') return outcome.result;
       }
-      // Even a view with copies of all files is outdated if the clock is set meanwhile. Plain copies are not.
+      // Fall back to plain copies. Unlike a view, even one that has copied every file, they survive a change of the
+      // clock.
       await makeEmpty(directoriesOf(work));
       if ((await bytesToCopy(work)) <= (await spareBytes(work.scratch))) return this.#useCopies(work, use);
       throw new EnxameError(
@@ -222,7 +226,7 @@ export class Snapshots {
       const last = this.#lastViews.get(name);
       return last?.epoch === epoch ? last.beganMs - settlingMs : nowMs - recentMs;
     });
-    // The other half is left to the services, and to the files that must be copied.
+    // Optional copies get half of the spare space. The rest is for the services, and for files that must be copied.
     return { copySinceMs: Math.min(...times), budgetBytes: spare / 2 };
   }
 

@@ -79,7 +79,10 @@ export async function diskUsage(directory: string, signal: AbortSignal): Promise
   return Number.parseInt(stdout, 10) || 0;
 }
 
-/** Any message is a failure: tar only warns about an extended attribute that it cannot set, and continues on a full disk. */
+/**
+ * Waits for the program to exit. Any output on stderr counts as a failure, because tar only warns about an extended
+ * attribute that it cannot set, and continues on a full disk.
+ */
 export function finished(tar: ChildProcessWithoutNullStreams, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     let message = '';

@@ -49,7 +49,7 @@ async function hashFile(
       const { bytesRead } = await file.read(block, 0, block.length, offset);
       if (bytesRead === 0) return;
       const data = block.subarray(0, bytesRead);
-      // Comparing is much faster than hashing, and a sparse file may be mostly holes.
+      // Skip blocks of zeros: a sparse file may be mostly holes, and comparing is much faster than hashing.
       if (!data.equals(zeros)) hash.update(`@${offset} `).update(data);
       offset += bytesRead;
     }

@@ -35,6 +35,6 @@ export function receiveTree(
   receiver.stdin.on('error', () => undefined);
   receiver.stdout.on('data', (lines: Buffer) => lines.forEach(() => onPass()));
   input.once('close', () => receiver.stdin.end()).pipe(receiver.stdin);
-  // The program's stdin may close later. That would pause `input` while the caller is reading the rest of it.
+  // Unpipe now. Otherwise a later close of the program's stdin would pause `input` while the caller drains it.
   return finished(receiver, signal).finally(() => input.unpipe(receiver.stdin));
 }

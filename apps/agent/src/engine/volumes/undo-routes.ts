@@ -1,6 +1,6 @@
 /**
- * The node's part in `enxame volume restore --undo`. The data that a restore has set aside is staged as hard links, so that an undo needs
- * no space, and a failure at any step leaves that data where it is.
+ * The node's part in `enxame volume restore --undo`. It stages the data that the restore set aside as hard links. So an
+ * undo needs no space, and a failure at any step leaves that data intact.
  */
 import { validateBody, type Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';

@@ -45,7 +45,7 @@ export interface CreateInput {
   createdAtMs: number;
 }
 
-/** Name of the built-in runtime in `--runtime`; every other name is an external one. */
+/** The built-in runtime's name in `--runtime`. Other names select an external runtime, except for `usualRuntimes`. */
 const ownRuntime = 'enxame';
 /**
  * The names that Compose files use for Docker's default runtime. They select the built-in runtime unless the node has

@@ -73,7 +73,7 @@ export function shownLink(owner: string, { name, alias }: ContainerLink): string
   return `/${name}:/${owner}/${alias}`;
 }
 
-/** The line of /etc/hosts. */
+/** Returns the linked container's line for /etc/hosts. */
 export function linkedHost({ address, alias, hostname, name }: ContainerLink): string {
   return [address, ...new Set([alias, hostname, name])].join(' ');
 }

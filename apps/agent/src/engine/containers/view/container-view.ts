@@ -84,7 +84,7 @@ export function presentContainer(
       },
       Name: 'overlay2',
     },
-    // `docker inspect` shows a size of 0; lists leave it out.
+    // `docker inspect` shows `SizeRw` even if it is 0, whereas `sizesOf` omits it for lists.
     ...(context.sizes === undefined ? {} : { SizeRw: context.sizes.written, ...sizesOf(context.sizes) }),
     Mounts: presentMounts(config),
     Config: config.inspect?.config ?? olderConfig(config),
