@@ -1,4 +1,4 @@
-/** The manager's features: one directory and one module each. */
+/** The root module. It imports one NestJS module for each of the manager's features. */
 import { Module } from '@nestjs/common';
 import { AlertsModule } from './problems/alerts/alerts.module.js';
 import { AutoscalingModule } from './scheduling/autoscaling/autoscaling.module.js';

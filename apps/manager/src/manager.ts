@@ -238,13 +238,13 @@ export class Manager {
     this.#reconcilers = [...loops.map(({ reconciler }) => reconciler), ...this.#sessions.reconcilers];
     this.#duties = new LeaderDuties({
       duties: [
-        // Before the sessions, which begin with a traffic report.
+        // Start this before the sessions, because each session begins with a traffic report.
         this.#traffic,
         this.#sessions,
         this.#leaderCall(),
         ...loops,
         this.#stats,
-        // Not a module's loop: it would miss the events from before NestJS has loaded.
+        // Started here rather than by a NestJS module, which would miss the events from before NestJS has loaded.
         new EventPublisher(store, this.#telemetry),
       ],
       self: { raftId: this.#raftId, address, alone: config.forceNewCluster === true },

@@ -40,7 +40,7 @@ export class DashboardController {
     const { name, code, expiresAtMs } = await this.sessions.createLink(role);
     access.audit.object = `token ${name} (${role})`;
     const url = await this.listener.update();
-    // A caller with a token is probably on another machine.
+    // A caller with a token is probably on another machine, so only local callers get the loopback URL.
     const origin = (access.token === undefined ? this.listener.loopbackUrl : undefined) ?? url;
     return {
       // Browsers do not send the fragment, so neither proxies nor link previews see or use the code.

@@ -78,7 +78,7 @@ export class FeatureGate implements ReplicatedStore {
       this.#requireSupport(feature);
       if (this.view().cluster?.features?.[feature] !== undefined) continue;
       await this.#markUsed(feature);
-      // No older manager can join after the mark, but one may have joined just before it.
+      // Check again. No older manager can join once the feature is marked as used, but one may have joined just before.
       this.#requireSupport(feature);
     }
     return this.#store.propose(changes, options);

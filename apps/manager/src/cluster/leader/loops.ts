@@ -100,7 +100,10 @@ const mayTakePlaceOf: typeof fitsInPlaceOf = (view, tasks) => {
   return fitsInPlaceOf(view, tasks);
 };
 
-/** Places waiting tasks; each gets its addresses, and its pinned volumes their home, in the transaction that gives it its node. */
+/**
+ * Places waiting tasks. The transaction that assigns a task's node also allocates its addresses, and records the home
+ * node of its pinned volumes.
+ */
 export function planPlacements({ view, nowMs, scope: { loads } }: LoopInput): LoopPlan {
   const data = new DataPlanner(view);
   const { placements, unplaced } = schedule(view, {

@@ -49,7 +49,10 @@ function addressesOf({ address, dataPathAddress }: Place): string[] {
   return (dataPathAddress === undefined ? [address] : [address, dataPathAddress]).map(canonical);
 }
 
-/** Other nodes that are not down, except an earlier membership of the machine that the connection comes from. */
+/**
+ * Yields the other nodes that are not down. Skips those at `ownAddress`, which are earlier records of the connecting
+ * machine.
+ */
 function* othersOf(view: Pick<ClusterView, 'nodes'>, nodeId: NodeId, ownAddress: string | undefined) {
   for (const node of view.nodes.all()) {
     const { state, address } = node.status;

@@ -146,7 +146,10 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
   };
 }
 
-/** A service that `sleeps` lists all its networks: without tasks or a virtual IP, nothing else says where its name exists. */
+/**
+ * Returns the service's aliases by network. If the service can scale to zero (`sleeps`), networks without aliases are
+ * listed too: with no tasks or virtual IP, nothing else shows on which networks its name resolves.
+ */
 function aliasesOf(
   view: ClusterView,
   service: Readonly<Service>,

@@ -39,7 +39,8 @@ function* specsOfStacks(view: ClusterView, reach: Reach): Iterable<ServiceSpec> 
     [...view.services.all(), ...view.networks.all()].map(({ spec }) => spec.Labels?.[stackLabel]),
   );
   for (const latest of latestDeployments(view)) {
-    // The history outlives `docker stack rm` by a minute or two, and a prune that follows it is meant to start afresh.
+    // Skip a removed stack. Its history outlives `docker stack rm` by a minute or two, but a prune right after the
+    // removal should keep nothing for it.
     if (latest.state === 'succeeded' && !present.has(latest.stack)) continue;
     const succeeded = historyOf(view, latest.stack).filter(({ state }) => state === 'succeeded');
     const lastTwo = [...new Set(succeeded.toReversed().map(imagesKeyOf))].slice(0, 2);

@@ -16,8 +16,8 @@ export function removableImages(
     needed.add(comparableReference(Image));
     for (const { Type, Source = '' } of Mounts) if (Type === 'image') needed.add(comparableReference(Source));
   }
-  // A node may drop its copy only if a node before it in this order has one. So the first never does, and nodes that clean up at
-  // the same moment cannot remove the last copy between them. Managers come first, because that is where users build.
+  // A node may remove its copy only if a node earlier in this order has one. The first holder therefore keeps its copy,
+  // even if all nodes clean up at once. Managers come first, because users build images there.
   const placeOf = (id: NodeId): string => `${view.nodes.get(id)?.manager === undefined ? 1 : 0}${id}`;
   const hasOtherCopy = (id: string): boolean =>
     [...locations.allHolders(id)].some((holder) => placeOf(holder) < placeOf(asker));

@@ -71,7 +71,7 @@ export async function checkRepository(
     await updateRepository(store, view, name, {
       checkedAtMs: clock.nowMs(),
       checkError: undefined,
-      // A volume's vanished backups have their own finding.
+      // A volume's missing backups are reported separately, so they do not count as damage here.
       damage: (isReported ? known : found?.description) ?? (volume === undefined ? loss : undefined),
       ...(found === undefined && { lostBackups: undefined }),
     });
@@ -87,7 +87,10 @@ export async function checkRepository(
   }
 }
 
-/** A snapshot's time is that of its upload, which follows the time on record. Version 0.6.0 named no writer. */
+/**
+ * True if the last recorded state backup is missing from `snapshots`. A snapshot has the time of its upload, which is
+ * later than the recorded time. Snapshots from 0.6.0 name no writer, so they match by time alone.
+ */
 function lacksLastState(view: ClusterView, snapshots: readonly Snapshot[]): boolean {
   const { last } = stateBackupOf(view) ?? {};
   const { id } = writerOf(requireCluster(view));

@@ -57,15 +57,19 @@ export async function updateRepository(
   });
 }
 
-/** A backup repairs the damage that was known when it `began`. What a check has found since then waits for the next one. `unrepaired` is damage that the backup had to leave. */
+/**
+ * Returns the record's fields after a backup. The backup repairs only the damage that was known when it `began`; damage
+ * found since then waits for the next backup. `unrepaired` is damage that this backup could not repair.
+ */
 export function repairedFields(began: ClusterView, name: string, unrepaired?: string): Fields {
   if (unrepaired !== undefined) return { damage: unrepaired };
   return repositoryRecordOf(began, name)?.damage === undefined ? {} : { damage: undefined };
 }
 
 /**
- * Records a restore before its swap, whose answer may get lost. If the volume holds another restored backup, its data could be
- * that of either until the swap is confirmed. The empty ID matches no backup, so the next backup would begin a new line.
+ * Returns the fields that record a restore before its swap, because the node's reply to the swap may get lost. If the
+ * volume was already restored from another backup, it could hold either one until the swap is confirmed. The ID is then
+ * left empty, which matches no backup, so the next backup would begin a new line.
  */
 export function stagedFields(view: ClusterView, name: string, backupId: string): Fields {
   const { restoredFrom = backupId } = repositoryRecordOf(view, name) ?? {};

@@ -67,7 +67,7 @@ export class TargetController {
     const parsed = parseTarget(body.address, body.credentials);
     access.audit.object = `backup target ${parsed.address}`;
     const givenKey = typeof body.recoveryKey === 'string' ? parseRecoveryKey(body.recoveryKey) : undefined;
-    // Checked first, or the target would be left with a repository whose key nobody has.
+    // Check this before creating the repository. Otherwise storing its key could fail, and nobody could open it.
     const [old] = managersWithout(this.store.view(), 'backup-target');
     if (old !== undefined)
       throw new EnxameError(
@@ -79,7 +79,7 @@ export class TargetController {
     const target = await withHostKey(parsed);
     const repository = repositoryAt(target, recoveryKey);
     const granted = await sharingConnections(async () => {
-      // A rehearsal must not write even a lock.
+      // A cluster from `enxame restore --rehearse` must not write to the target, not even a lock.
       if (this.store.view().cluster?.rehearsal)
         return void (await repository.run(['cat', 'config', '--no-lock']));
       if (givenKey === undefined) await createIfMissing(repository, target);

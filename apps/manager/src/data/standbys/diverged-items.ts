@@ -10,7 +10,7 @@ export const divergedVolumes: ItemKind = {
     const { from, diverged, isSetAside } = promotions.rows(view).get(id) ?? {};
     if (from === undefined || diverged === undefined || isSetAside) return undefined;
     const nodeId = (resolveNode(view, from) ?? from).id;
-    // Whatever the clocks say, a volume that is at home on that node again is not the one that was left behind.
+    // Skip volumes whose data is on that node again. They are not the stale copies, whatever their timestamps say.
     const volumes = diverged.volumes.filter(({ name }) =>
       dataNodesOf(view, name).every((node) => node.id !== nodeId),
     );

@@ -37,7 +37,7 @@ export type Job = { standbyId: string; dueAtMs: number } & (
 
 export interface StandbyPlan {
   changes: Change[];
-  /** They count only if there are no changes. A running job that `mayGoOn` does not allow must be stopped. */
+  /** Act on these only if `changes` is empty. Stop any running job for which `mayGoOn` returns false. */
   jobs: Job[];
 }
 
@@ -48,9 +48,9 @@ interface Input {
 }
 
 const retryMs = 10_000;
-/** The time between two pauses is at least this many times the pause. */
+/** Each round pauses the volumes' containers. Rounds are spaced at least this many times that pause apart. */
 const pauseFactor = 100;
-/** How long the outcome of a promotion that left nothing behind is kept. */
+/** How long to keep the record of a promotion that left no diverged volumes on the old node. */
 const outcomeLifeMs = 3_600_000;
 export const promotionsKeptMax = 100;
 
@@ -66,7 +66,7 @@ export function nextRoundAtMs(
   const restMs = pauseFactor * (copy?.pauseMs ?? 0);
   // A time in the future comes from a leader with another clock, and must not delay the round.
   const after = (atMs: number, waitMs: number): number => (atMs > nowMs + retryMs ? 0 : atMs + waitMs);
-  // A changed service may allow a longer pause.
+  // If the round exceeded the pause limit, wait longer, unless the service has since changed and may allow more.
   if (failure?.code === 'deadline-exceeded' && group.owner.updatedAtMs < failure.atMs)
     return after(failure.atMs, pauseFactor * group.maxPauseMs);
   if (failure !== undefined) return after(failure.atMs, Math.max(retryMs, restMs));
@@ -76,7 +76,10 @@ export function nextRoundAtMs(
   return after(copy.atMs, Math.max(waitMs, restMs + copy.pauseMs));
 }
 
-/** A handover lets the running round finish, because after a cut round both nodes must read everything. */
+/**
+ * True if the running job may continue now that `wanted` is planned. A handover lets a running round finish, because
+ * after an interrupted round both nodes must reread all the data.
+ */
 export function mayGoOn(running: Job, wanted: Job | undefined): boolean {
   const isSameKind =
     wanted?.kind === running.kind || (running.kind === 'round' && wanted?.kind === 'handover');
@@ -107,7 +110,7 @@ export function planStandbys(input: Input): StandbyPlan {
   }
   for (const { id, from, diverged, isSetAside } of promotions.rows(view).all()) {
     const node = diverged && !isSetAside ? resolveNode(view, from) : undefined;
-    // A standby has one job at a time, and its discarding comes first.
+    // A standby runs one job at a time, so this check waits until any job that discards the standby is done.
     if (isUp(node) && !plan.jobs.some(({ standbyId }) => standbyId === id))
       plan.jobs.push({ kind: 'check-diverged', standbyId: id, to: referenceTo(node), dueAtMs: 0 });
   }
@@ -149,7 +152,7 @@ function planRunning(
   if (cause === 'failover' && (source.state !== 'usable' || promotion.isDataMissing))
     return void plan.jobs.push({ ...job, kind: 'failover' });
   if (source.state !== 'usable') return fail(source.reason);
-  // If the old node is back in time, even a failover loses nothing.
+  // The old node is usable, so do a handover, which loses no data, even if a failover was requested.
   const group = groups.find((each) => overlap(each, promotion));
   if (group === undefined) return fail('no service asks for a standby any longer');
   if (cause === 'drain' && source.node.spec.Availability !== 'drain')
@@ -158,7 +161,7 @@ function planRunning(
   plan.jobs.push({ ...job, kind: 'handover', group });
 }
 
-/** The standby that is kept up to date: a fit one if there is any, or else the one that waits for a node. */
+/** Returns the standby to keep up to date: the newest one on a suitable node, or else one that has no node yet. */
 export function chooseActive(
   view: ClusterView,
   rows: readonly Readonly<Standby>[],
@@ -186,10 +189,11 @@ function planGroup(
     const node = row.node && resolveNode(view, row.node);
     return isUp(node) ? referenceTo(node) : undefined;
   };
-  // This does not need the home, and makes a copy that can be promoted.
+  // After a handover, turn the old node's volumes into a standby copy that can be promoted. This works even while the
+  // new home node is down.
   for (const row of rows) {
     const to = row.handedOver && reachable(row);
-    // The user may have chosen the old volumes again.
+    // Skip this if the user has made the old node the volumes' home again.
     if (to && source.home !== undefined && source.home.id !== to.id)
       plan.jobs.push({ kind: 'take-over', standbyId: row.id, to, dueAtMs: afterFailure(row) });
   }

@@ -36,7 +36,7 @@ export interface PromotionPlan {
   copiedAtMs: number;
   /** Why the last changes cannot be sent. Absent if nothing is lost. */
   lossReason?: string;
-  /** The old node may still be writing, for all that the cluster knows. */
+  /** True if the cluster cannot rule out that the old node is still writing. */
   needsOldNodeOff: boolean;
   warnings: string[];
 }
@@ -165,7 +165,7 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
     const move = { id, moveId: standbyId, from, to, replace: true };
     changes.push(...relocate(view, move), ...planFound(view, id));
     const last = volumeMoves.rows(view).get(id);
-    // The record of a move closes the old volume until it has become the standby.
+    // After a handover, record a move. That keeps tasks off the old volume until it has become the standby.
     if (lastRound !== undefined) {
       const sourceCreatedByMs = lastRound.volumes[id];
       changes.push(

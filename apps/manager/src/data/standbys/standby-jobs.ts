@@ -53,7 +53,10 @@ const divergedCheckMs = 2_000;
 const imageCheckMs = 3_600_000;
 const imageRetryMs = 60_000;
 const pullMsMax = 600_000;
-/** The source keeps its hashes through a short outage of the standby's node. */
+/**
+ * Extra time for which the source node keeps the hashes of the data that it has sent, so that they survive a short
+ * outage of the standby's node.
+ */
 const keepMarginMs = 600_000;
 
 export class StandbyJobs {
@@ -99,7 +102,8 @@ export class StandbyJobs {
     const promotion = promotions.rows(store.view()).get(standbyId);
     const ends = promotion?.state === 'running' && (kind === 'handover' || kind === 'failover');
     const changes = ends ? [promotions.patch(promotion, { state: 'failed', error })] : [];
-    // The node has promoted the copy, but the leader could not record that. The tasks may have written more since.
+    // The node has promoted the copy, but the leader could not record that. Discard the standby, because the tasks may
+    // have written more to the source since.
     if (error.endsWith(promotedAlready) && (kind === 'round' || kind === 'handover'))
       return [...changes, discard(row)];
     // The old volumes are gone or in use, so the first round copies everything.
@@ -135,7 +139,7 @@ export class StandbyJobs {
       neededBytes += (await nodes.facts(from, name, signal)).volume?.diskBytes ?? 0;
     let best: { node: NodeReference; freeBytes: number } | undefined;
     for (const node of asked) {
-      // No volume has the standby's ID as its name, so the node measures nothing.
+      // Only the free space is needed. Passing the standby's ID, which names no volume, saves measuring one.
       const facts = await nodes.facts(node, job.standbyId, signal).catch(() => undefined);
       if (facts === undefined) refusals.unshift(`${node.hostname}: it does not answer`);
       else if (facts.freeBytes <= neededBytes)
@@ -214,7 +218,10 @@ export class StandbyJobs {
     }
   }
 
-  /** The tasks stop only for the last changes. After a failure at any step they start again on the old node. */
+  /**
+   * Promotes the standby without losing data. The tasks are stopped only while the last changes are sent. After a
+   * failure at any step, they start again on the old node.
+   */
   #handOver(job: Round, cancelled: AbortSignal): Promise<void> {
     const { nodes } = this.#deps;
     const { group, from, to } = job;
@@ -292,13 +299,16 @@ export class StandbyJobs {
     const call = { method: 'DELETE', path: `/${job.standbyId}/standby`, signal };
     await nodes.ask({ ...call, node: job.to });
     const source = sourceOf(store.view(), this.#rowOf(job).volumes);
-    // Otherwise the source gives up its hashes only after a while.
+    // Tell the source node too. Otherwise it would keep its hashes of the sent data until they expire.
     if (source.state === 'usable') await nodes.ask({ ...call, node: source.home }).catch(() => undefined);
     this.#pulls.delete(job.standbyId);
     await this.#write(job, signal, ({ id }) => [standbys.delete(id)]);
   }
 
-  /** The node renames the volumes by itself. This records which of them it still had. Throws if it is not done yet. */
+  /**
+   * After a failover, the old node renames its diverged volumes by itself. This records which of them it still had, and
+   * throws if it has not renamed them yet.
+   */
   async #checkDiverged({ standbyId, to: node }: NodeJob, signal: AbortSignal): Promise<void> {
     const { store, nodes } = this.#deps;
     const promotion = promotions.rows(store.view()).get(standbyId)!;

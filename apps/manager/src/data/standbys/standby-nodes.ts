@@ -39,12 +39,12 @@ export function whyUnsuitable(
     },
   };
   for (const { id: serviceId, revisionId, spec } of services) {
-    // Such a service has its own tasks on other nodes, and does not move.
+    // A service that needs several nodes already has tasks elsewhere, and does not move with the volumes.
     if (needsSeveralNodes(spec)) continue;
     if (hasTemplatedMounts(spec.TaskTemplate))
       return `service ${spec.Name} also has a mount with a template in its name, which cannot have a standby`;
     const refusal = whyNodeRefuses(view, { serviceId, revisionId }, ready);
-    // The service that it must be near may move with it.
+    // Ignore `enxame.near`, because the service that it names may move to this node too.
     if (refusal !== undefined && refusal.filter !== 'near') return `${refusal.reason} (service ${spec.Name})`;
     const claim = view
       .tasksOfService(serviceId)
@@ -57,7 +57,10 @@ export function whyUnsuitable(
   return whyTooOld(node);
 }
 
-/** Why the standby needs another node. It stays until that node has a complete copy. */
+/**
+ * Returns why the standby's node is no longer suitable, if so. The standby is kept until its replacement on another
+ * node has a complete copy.
+ */
 export function whyUnfit(
   view: ClusterView,
   { node: reference, copy, handedOver, failure }: Readonly<Standby>,

@@ -107,7 +107,7 @@ function* ofScheduled(
   nowMs: number,
 ): Iterable<Check> {
   const { volume, record, faults, isPending } = state;
-  // These two have findings of their own.
+  // Failed drills and damaged repositories have their own findings.
   const fault = faults.find((each) => each !== 'drill-failed' && each !== 'damaged');
   if (fault !== undefined) yield ofFault(view, state, fault, nowMs);
   else if (isPending)
@@ -129,7 +129,8 @@ function* ofScheduled(
       ),
     ];
   const owner = view.serviceByName(service);
-  // With a volume on the parent of the image's VOLUME, backups are empty and drills pass on a new database.
+  // If the named volume is mounted on the parent of the image's VOLUME, the data goes to an anonymous volume. Backups
+  // are then empty, and drills still pass because they start a new database.
   if (owner !== undefined && !labels.command.isSetOn(owner.spec) && usesAnonymousVolumes(view, owner.id))
     yield [
       'backup-partial',

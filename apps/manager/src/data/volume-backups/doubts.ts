@@ -50,7 +50,10 @@ export function referenceOf(record: Knowledge | undefined): KnownBackup | undefi
   return (doubt?.kind === 'vanished' ? undefined : doubt?.good) ?? baseline ?? latestOf(record);
 }
 
-/** What the target has of a volume, or why it could not be read. `latest` is the backup that a restore would take, and `own` are this cluster's. */
+/**
+ * A volume's backups at the target, or why they could not be listed. `latest` is the backup that a restore would use.
+ * `own` lists the backups that this cluster made.
+ */
 export type Listed =
   | { backups: readonly VolumeBackup[]; latest: VolumeBackup | undefined; own?: readonly VolumeBackup[] }
   | { error: string };
@@ -65,7 +68,8 @@ export function afterListing(record: Knowledge | undefined, listed: Listed, nowM
   if (doubt?.kind === 'vanished') return { listing, doubt: good ? undefined : doubt };
   if (doubt !== undefined)
     return { listing, doubt: good ? { ...doubt, good: knownBackup(good) } : { ...doubt, kind: 'vanished' } };
-  // The record is new, as after the target was set again. Only the backups themselves still show a collapse.
+  // A new record, as after the target was set again, has no earlier size to compare with. In that case, look for a
+  // sharp drop in size among the listed backups.
   const { own = [] } = listed;
   const isNew = (known ?? record?.lastBackup ?? record?.baseline) === undefined;
   const larger = isNew && own.length > 0 ? goodBeforeCollapse(own, own.at(-1)!) : undefined;
@@ -125,6 +129,7 @@ export function afterRestore(record: Knowledge | undefined, restored: KnownBacku
   const { doubt } = record ?? {};
   if (doubt === undefined || doubt.kind === 'vanished') return { baseline: restored };
   if (!isWrittenAfter(restored, doubt.good)) return { baseline: restored, doubt: undefined };
-  // The restored backup is itself in doubt. The volume no longer looks new, so its size must decide.
+  // The restored backup is newer than the last good one, so the doubt remains. A restored volume no longer counts as
+  // newly created, so only the size of later backups can clear the doubt.
   return { doubt: { ...doubt, kind: 'collapsed' } };
 }

@@ -30,7 +30,8 @@ export function unprotectedSinceMs(
   if (dataNodesOf(view, volume).length === 0 || isLostVolume(view, volume)) return undefined;
   const record = recordOf(view, volume);
   const madeAtMs = record?.lastBackup?.atMs;
-  // Until the next backup, a restore after a total loss would bring back the data that the user has just replaced.
+  // Restoring an older backup calls for a new one. Otherwise recovering from a total loss would bring back the data
+  // that the user has just replaced.
   const { atMs: restoredAtMs = 0, isOfLatest } = record?.lastRestore ?? {};
   const times = [
     Math.max(firstUsedAtMs(view, volume), isOfLatest ? 0 : restoredAtMs),

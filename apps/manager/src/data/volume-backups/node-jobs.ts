@@ -173,7 +173,8 @@ export class NodeJobs {
       mustBeNew: into !== volume,
     };
     const staged = await this.#post<StagedRestore>(node, `/${into}/restore`, job, signal);
-    // If the swap fails, the node ignores this, because the volume is still the copy that it backed up last.
+    // Recording the restore now is safe. If the swap fails, the node ignores the record at its next backup, because the
+    // volume is still the copy that it last backed up.
     if (into === volume)
       await updateRepository(
         this.store,

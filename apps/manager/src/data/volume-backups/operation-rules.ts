@@ -124,7 +124,8 @@ export function planUnconfirmed(
   if (!restore?.backups.some(({ volume, into }) => volume === id && into === id)) return [];
   const last = recordOf(view, id)?.lastRestore;
   const stoppedBy = lostVolumes.rows(view).get(id)?.restoreId ?? operationId;
-  // If an unconfirmed swap is repeated, the data that is set aside now may be what that swap has brought.
+  // Volumes can be undone together only if they share a `moment`. When an unconfirmed swap is repeated, the data set
+  // aside now may have come from that swap, so this volume gets a `moment` of its own.
   const moment = last?.isUnconfirmed && stoppedBy !== operationId ? `${operationId}/${id}` : stoppedBy;
   const lastRestore = { atMs: nowMs, node: restore.node, ...last, moment, isUnconfirmed: true } as const;
   return [changeRecord(view, { id, target: requireTarget(view).address, lastRestore })];
@@ -145,7 +146,7 @@ const wholeSeconds = (at: string): string => at.replace(/\.\d+/, '');
 export function howToFinish(view: ClusterView, { restore }: Operation): string {
   const left = restore?.backups.filter(({ into }) => isLostVolume(view, into)) ?? [];
   if (restore === undefined || restore.backups.length === 1 || left.length === 0) return '';
-  // A time could select a backup of another line.
+  // Name the backups by ID, because a time could select a backup of another line.
   const ids = left.map(({ backupId }) => backupId.slice(0, 8)).join();
   const choice = left[0]?.fromVolume ? '--undo' : `--id ${ids} --node ${restore.node.hostname}`;
   return `. No task starts until the restore is finished: enxame volume restore ${left.map(({ into }) => into).join(' ')} ${choice}`;

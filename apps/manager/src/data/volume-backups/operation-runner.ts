@@ -270,7 +270,8 @@ export class OperationRunner extends LeaderLoop {
       for (const [index, swap] of staged.entries()) {
         await write((view, current) => planUnconfirmed(view, current, swap.volume, this.clock.nowMs()));
         replaced.push((await lock.swapIn(swap)).replacedVolume);
-        // If a later volume fails, an undo must not take this one back to the data from before an earlier restore.
+        // Record each volume at once. Otherwise, if a later volume failed, an undo would take this one back to the data
+        // from before an earlier restore.
         if (index < staged.length - 1)
           await write((view) =>
             planRestored(

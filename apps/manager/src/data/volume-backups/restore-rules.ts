@@ -201,7 +201,7 @@ export function planUndo(
   volumes: readonly string[],
 ): { plan: RestorePlan; node: Readonly<Node> } {
   const restores = volumes.map((volume) => {
-    // Its record is still that of an earlier restore.
+    // While a restore is unfinished, the volume's `lastRestore` still describes an earlier restore.
     if (lostVolumes.rows(view).get(volume)?.backupAt !== undefined)
       throw refusal(
         `the last restore of volume ${volume} is not finished. Finish it first, as "enxame status" says, and then undo it`,

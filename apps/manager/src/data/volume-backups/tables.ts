@@ -55,7 +55,7 @@ export function changeRecord(view: ClusterView, { id, ...all }: Draft<BackupReco
     baseline: undefined,
     lastRestore: undefined,
   };
-  // A leader of 0.6.0 would not keep these up to date.
+  // Clear the fields of `sinceProtection` while a manager runs 0.6.0: as leader, it would not keep them up to date.
   const fields = canJudge(view) ? all : { ...all, ...sinceProtection };
   const record = backupRecords.rows(view).get(id);
   if (record === undefined) return backupRecords.put({ id, ...fields });
@@ -101,7 +101,7 @@ export interface BackupOperation extends ObjectMeta {
   /** The name of the service whose settings and image it uses. */
   service?: string;
   isManual: boolean;
-  /** The volume whose present data the user has accepted, which settles the doubts about that volume only. */
+  /** The volume whose current data the user has accepted. This clears the suspected data loss of that volume only. */
   accepts?: string;
   restore?: RestorePlan;
   state: (typeof operationStates)[number];

@@ -60,8 +60,8 @@ export function storeListing(
 }
 
 /**
- * For a list of backups that was read for another purpose. Returns whether it lacks a backup that the cluster has on
- * record, and stores that, so that the status does not contradict the list until the next survey.
+ * Returns true if `backups`, which the caller listed for another purpose, lacks a backup that the cluster has on
+ * record. Also stores that finding, so that the status agrees with the list without waiting for the next survey.
  */
 export async function noticeVanished(
   store: ClusterStore,

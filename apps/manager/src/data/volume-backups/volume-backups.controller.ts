@@ -68,7 +68,7 @@ export class VolumeBackupsController {
     const view = this.store.view();
     requireVisible(view, access, name);
     const backups = await this.jobs.list(view, name);
-    // The list must be readable without a quorum too.
+    // Do not wait for this write, because listing backups must also work without a quorum.
     void noticeVanished(this.store, view, { volume: name, backups, nowMs: this.clock.nowMs() }).catch(
       () => undefined,
     );

@@ -1,4 +1,4 @@
-/** Backups, drills and restores of volumes. `backup/` has the target and its keys, and the nodes run restic. */
+/** Backups, drills and restores of volumes. `data/backup/` has the target and its keys, and the nodes run restic. */
 import { Inject, Module } from '@nestjs/common';
 import { HealthModule } from '../../problems/health/health.module.js';
 import { ProblemWatch } from '../../problems/health/problem-watch.js';

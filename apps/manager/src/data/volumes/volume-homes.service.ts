@@ -109,7 +109,10 @@ export class VolumeHomesService {
   }
 }
 
-/** The home, and the other nodes on which these services have used the volume without asking for a directory per node. */
+/**
+ * Returns the volume's home node, and the other nodes on which these services have used it. Ignores services that are
+ * meant to have a separate directory on each node.
+ */
 function copiesOf(
   view: ClusterView,
   volume: string,

@@ -59,7 +59,8 @@ function moveTo(view: ClusterView, id: string, home: NodeReference | undefined):
   const { sourceCreatedByMs } = move;
   if (sourceCreatedByMs !== undefined)
     return { id: move.moveId, from, to: move.to.hostname, sourceCreatedByMs };
-  // A move before version 0.6.0 counts only if it brought a pinned volume to its home, and no replica has used the old copy since.
+  // Moves before 0.6.0 lack `sourceCreatedByMs`. Such a move counts only if it brought a pinned volume to its home
+  // node, and no replica has used the old copy since.
   if (home === undefined || !isSameNode(view, home, move.to)) return undefined;
   const isUsed = locationsOfVolume(view, id).some(
     ({ node, service }) => isSameNode(view, node, move.from) && !isPerNode(view.serviceByName(service)?.spec),

@@ -1,6 +1,7 @@
 /**
- * Runs one operation on a volume at a time, on any manager, in the order of `volume-queue.ts`. The holder of a lock or a turn renews it,
- * and the leader deletes those whose holder has died, so a crash never leaves tasks stopped or the queue stuck.
+ * Runs one operation on a volume at a time, on any manager, in the order that `volume-queue.ts` defines. Holders keep
+ * renewing their locks and their turns (places in the queue). The leader deletes those that are not renewed, so a crash
+ * never leaves tasks stopped or the queue stuck.
  */
 import type { Log } from '#libs/log';
 import {

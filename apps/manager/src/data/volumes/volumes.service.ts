@@ -89,7 +89,7 @@ export class VolumesService {
     const volumes = planned.map(({ id }) => id);
     const now = this.store.view();
     if (canQueue(now) && operationAhead(now, volumes) !== undefined) {
-      // The ID makes a second request for the volume fail.
+      // The ID is derived from the volume's name, so storing a second turn for the same volume fails.
       const turn = { id: `move/${volumes[0]}`, volumes, place: lastPlace(now), renewals: 0 };
       await this.store.propose([volumeTurns.put({ ...turn, operation: 'move', move: { request, planned } })]);
       return this.showMove(volume);
@@ -97,7 +97,8 @@ export class VolumesService {
     // Fails if another request has started a move meanwhile.
     const start = (): Promise<unknown> => this.store.propose(planStart(view, planned));
     const { signal } = new AbortController();
-    // Without the queue, the mover waits for a backup, unless the tasks would be stopped meanwhile.
+    // This case arises only while a manager is too old for the queue. Do not lock a volume that is being backed up if
+    // it can be copied live: the mover waits for the backup while the tasks keep running.
     const free = planned.flatMap(({ id, from, to }) =>
       this.locks.isBackingUp(id) && canTransfer(view, from, to) ? [] : id,
     );
@@ -179,7 +180,7 @@ export class VolumesService {
     const { operation } = operationAhead(view, turn.volumes, turn.id) ?? {};
     return {
       ...presentMove(view, { ...planned, state: 'copying', isLive: true }),
-      // The move takes the lock itself while it is planned again.
+      // A waiting move holds the lock while it is replanned, and must not be shown as waiting for itself.
       waitsFor: operation === 'move' ? undefined : operation,
     };
   }

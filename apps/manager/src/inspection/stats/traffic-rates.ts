@@ -34,7 +34,7 @@ interface Step {
 }
 
 export const parts: readonly Part[] = ['routes', 'revisions'];
-/** Shorter times would turn a single report into a huge rate. */
+/** The shortest period over which a rate is computed. A shorter one would turn a single report into a huge rate. */
 const spanMsMin = 1_000;
 
 export class TrafficRates {

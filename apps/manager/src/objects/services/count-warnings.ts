@@ -14,8 +14,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { isOnlyScaled } from './admission/scaled-spec.js';
 
 /**
- * `docker service scale` sends back the spec that it was shown, in which the API has filled in the runtime. A deployment builds its
- * spec from a file and names no runtime. Nothing else tells them apart if both send the count of the file.
+ * True if the update looks like `docker service scale`. That command sends back the spec that it read, with `Runtime`
+ * filled in by the API, while a spec built from a Compose file has no `Runtime`. Nothing else tells the two apart when
+ * both send the file's replica count.
  */
 export function isScaleCommand({ spec }: Readonly<Service>, sent: ServiceSpec): boolean {
   const { Runtime, ForceUpdate = 0 } = sent.TaskTemplate;

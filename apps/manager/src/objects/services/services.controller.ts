@@ -1,4 +1,4 @@
-/** Docker's `/services` routes. The log routes are in logs/. */
+/** Docker's `/services` routes. The log routes are in `inspection/logs/`. */
 import {
   anyValue,
   findService,

@@ -46,7 +46,7 @@ export class SwarmController {
     return { UnlockKey: requireCluster(this.store.view()).unlockKey ?? '' };
   }
 
-  /** Only an unlocked manager serves this route. A locked one serves it from `lock/storage-keys.ts`. */
+  /** Only an unlocked manager serves this route. A locked one serves it from `cluster/lock/storage-keys.ts`. */
   @Post('unlock')
   @Permission('admin')
   unlock(): never {

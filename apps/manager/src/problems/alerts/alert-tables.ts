@@ -41,7 +41,10 @@ export const destinations = new FeatureTable<Destination, 'name'>({
   unique: { name: ({ name }) => name },
 });
 
-/** Has a row for each of `chatKinds` that was ever added. Writing it keeps out older managers, which would send the wrong format. */
+/**
+ * Has a row for each of `chatKinds` that was ever added. Writing a row marks the feature as used, which keeps older
+ * managers out of the cluster. They would send these alerts in the wrong format.
+ */
 export const usedChatKinds = new FeatureTable<ObjectMeta & { id: string }>({ name: 'chat-alerts/kind' });
 
 /** A problem whose alert was sent, or soon will be. Written by the alert loop. */

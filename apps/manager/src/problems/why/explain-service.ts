@@ -132,7 +132,8 @@ function portCauses(
   service: Readonly<Service>,
   conflicts: readonly NodePortConflict[],
 ): CauseDto[] {
-  // Clients outside never use a loopback address, and a program that came later does not take the port from the service.
+  // Ignore programs on a loopback address, which outside clients never use. Also ignore programs that started after the
+  // port was published, because the service keeps the port in that case.
   const harmful = conflicts.filter(({ isKept, address }) => isKept && !address?.startsWith('127.'));
   const portOf = ({ port, protocol }: PortConflict): string => `${port}/${protocol}`;
   return [...new Set(harmful.map(portOf))].map((port) =>

@@ -45,7 +45,7 @@ export function planDataUndo(context: WriteContext, target: Readonly<Deployment>
   const notes = jobs.map(
     ({ spec }) => `Job ${spec.Name} is removed, so that the next deployment runs it again.`,
   );
-  // Repeating the command must not set aside what was written since the first time.
+  // Look for an earlier undo to the same snapshot. Restoring again would set aside the data written since then.
   const lastChange = history.findLastIndex(
     (row) => row.restores !== target.number && (writtenBy([row]).length > 0 || row.data?.isStopping),
   );
@@ -64,7 +64,7 @@ export function planDataUndo(context: WriteContext, target: Readonly<Deployment>
   requireNoJob(view, stack);
   const volumes = copies.map((copy): DataVolume => {
     const done = earlier?.data?.volumes.find(({ name }) => name === copy.volume);
-    // No task has used the volume while it was marked.
+    // Skip a volume that the earlier undo swapped and that is still marked as lost, because no task has used it since.
     if (done && isTouched(done) && isLostVolume(view, copy.volume)) return done;
     placesOf(view, copy);
     return { name: copy.volume };

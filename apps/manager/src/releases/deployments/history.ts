@@ -98,7 +98,10 @@ export function detachSnapshots(view: ClusterView, stack: string): Change[] {
   );
 }
 
-/** True if the stack was removed on purpose. A deployment that removes a service and then fails can empty it too, and needs its undo. */
+/**
+ * True if the stack was removed on purpose. False for a stack left empty by a recent deployment that removed a service
+ * and then failed, because that deployment must remain undoable.
+ */
 export function isAbandoned(view: ClusterView, stack: string, nowMs: number): boolean {
   if (!isRemoved(view, stack)) return false;
   const history = historyOf(view, stack);

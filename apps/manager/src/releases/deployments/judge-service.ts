@@ -39,7 +39,8 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
   const service = view.services.get(step.objectId ?? '');
   if (service === undefined) return { state: 'failed', text: 'removed by somebody else', isOverridden: true };
   const rollout = findRollout(view, step.rolloutId ?? '');
-  // No node takes the changed service. A mistyped constraint has stopped all its tasks, so the stack is not up.
+  // No node accepts the changed service, as after a typo in a constraint. All its tasks have stopped, so the step must
+  // not count as a success.
   if (rollout?.code === 'no-node' && step.hasWritten && !isScheduled(view, service))
     return rollout.to.revisionId === service.revisionId
       ? { state: 'failing', text: causeOf(rollout) }

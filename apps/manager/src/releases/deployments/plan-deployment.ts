@@ -104,7 +104,7 @@ const isWatched = ({ state }: Step): boolean => ['running', 'ready', 'waiting', 
 const isBusy = ({ state }: Step): boolean => state === 'running' || state === 'ready';
 const isUsable = ({ state }: Step): boolean => ['ready', 'waiting', 'done'].includes(state);
 const hasFailed = ({ state }: Step): boolean => ['failed', 'rolled-back', 'refused'].includes(state);
-/** True for every step at the moment when all services are up and nothing has been pruned. */
+/** For `steps.every`: true for all steps once every service is up and pruning has not begun. */
 const isBeforePruning = ({ stage, state }: Step): boolean =>
   stage === 'prune' ? state === 'queued' : state === 'done' || state === 'waiting';
 
@@ -159,7 +159,7 @@ function cancel(transaction: Transaction, deployment: Readonly<Deployment>, step
         text: 'running; the deployment ends when this job does',
       };
     const hasRun = step.isJob && step.hasWritten && job && hasCompletedTask(transaction.view, job);
-    // The job has ended, and its rollout is about to say how.
+    // Leave the step open if the job has ended, because its rollout is about to report the outcome.
     if (
       hasRun &&
       step.state === 'running' &&

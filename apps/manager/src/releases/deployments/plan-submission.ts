@@ -136,7 +136,10 @@ export function planSubmission(
   return { record, changes: transaction.changes };
 }
 
-/** A deployment's success says nothing about a service that it leaves out, so an undo must not bring back a version that failed. */
+/**
+ * Returns the last working version of a service that the deployment does not include. The deployment's success proves
+ * nothing about such a service, and a later undo must not bring back a version that failed.
+ */
 function lastProven(view: ClusterView, present: DeployedService): DeployedService {
   const service = view.serviceByName(present.spec.Name)!;
   if (runsOnce(view, service.spec) || latestRollout(view, service).state === 'untried') return present;
@@ -154,7 +157,8 @@ function recordExisting(transaction: Transaction, stack: string, { onFailure }: 
   // An undo runs no job, so an earlier one that has failed does not matter to it.
   const restored = services.filter(({ spec }) => isFirst || !runsOnce(view, spec));
   if (restored.length === 0 || !restored.every((service) => isUp(view, service))) return;
-  // An automatic undo shows nobody its plan, so it must not go back past what others have changed since the last success.
+  // If others have changed the stack since the last success, record that state as the target of an automatic undo.
+  // Nobody reviews such an undo, so it must not revert their changes.
   if (!isFirst && !(onFailure === 'rollback' && isChangedByOthers(view, history, restored))) return;
   addRecord(transaction, view, {
     stack,

@@ -251,7 +251,10 @@ function withoutUnmetJobs(
   return { ...spec, Labels };
 }
 
-/** The services that an automatic undo otherwise leaves alone. If they kept waiting for a failed job, they could never restart. */
+/**
+ * Returns the services that an automatic undo would otherwise skip, with their dependencies on failed jobs removed.
+ * With those dependencies, they could never restart.
+ */
 function releasedFromJobs(
   view: ClusterView,
   content: StackContent,

@@ -144,7 +144,7 @@ async function settle(run: DataRun, { copy: { volume }, to }: Part, signal: Abor
 
 async function cleanUp(run: DataRun, parts: readonly Part[]): Promise<void> {
   const signal = AbortSignal.timeout(cleanUpMsMax);
-  // This write fails after the term has ended. The staged data may then be the new leader's.
+  // An empty write detects whether this leader's term has ended. If so, the staged data may be the new leader's.
   const isSuperseded = await run
     .write(() => ({}))
     .then(

@@ -76,7 +76,10 @@ export function writeService(
   return write;
 }
 
-/** Docker rolls back stop-first by default. An undo is a deployment, so it keeps serving if both versions ask that of an update. */
+/**
+ * Returns `start-first` if both versions use it for updates and `wanted` sets no rollback order. Docker's rollbacks
+ * default to stop-first, but an undo is a deployment, and should keep serving as an update would.
+ */
 function undoOrder(live: ServiceSpec, wanted: ServiceSpec): 'start-first' | undefined {
   const startsFirst = [live, wanted].every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first');
   return startsFirst && !wanted.RollbackConfig?.Order ? 'start-first' : undefined;

@@ -68,7 +68,7 @@ function startService(
 ): Step {
   const live = transaction.view.serviceByName(step.name);
   const isChanged = live?.id !== step.objectId || (live && fingerprintOf(live.spec)) !== step.fingerprint;
-  // Once the data is back, only the old spec fits it, whatever has happened to the service meanwhile.
+  // After a data restore, write the old spec even over somebody else's change, because only that spec fits the data.
   if (isChanged && data?.action !== 'restore')
     return {
       ...step,
@@ -194,9 +194,9 @@ export function withdraw(
     state,
     text: step.text + (result ? `; ${result}` : ''),
   });
-  // An undo's version is the one to keep.
+  // Never withdraw a step of an undo, because its version is the one that the user wants to keep.
   if (service === undefined || kind === 'undo') return ended();
-  // An untried version would start as soon as a node takes it.
+  // A version that has no node yet (`no-node`) must be withdrawn too, or it would start as soon as a node accepts it.
   const isOpenJob = step.isJob && rollout?.to.revisionId === service.revisionId && mayRunAgain(view, service);
   if (rollout === undefined) return ended();
   if (rollout.state !== 'running' && rollout.code !== 'no-node' && !isOpenJob) {

@@ -18,7 +18,8 @@ export async function takeSnapshot(run: DataRun, { signal }: HeldLock): Promise<
   const { takenAtMs, copies } = await copyAll(run, draft, signal).catch(async (error: unknown) => {
     if (errorCodeOf(error) !== 'resource-exhausted' || planDiscards(view(), run.read(), draft).length === 0)
       throw error;
-    // A disk with room for two snapshots must not stop every later deployment.
+    // The disk is full, so remove surplus snapshots early and retry. Otherwise a disk with room for only two snapshots
+    // would block every later deployment.
     await write((now, deployment) => ({
       changes: planDiscards(now, deployment, draft),
       notes: ['An older snapshot was removed early, to make room for the new one.'],

@@ -64,7 +64,10 @@ function takesSite(taker: SpecChange, giver: SpecChange): boolean {
   );
 }
 
-/** In a deployment, a service keeps a route until the service that takes it over is up, unless that one must wait for it. */
+/**
+ * Orders the steps so that a service gives up a route only after the service that takes it over is up. Adds no order if
+ * the new owner already waits for the old one.
+ */
 export function withSiteOrder(
   view: ClusterView,
   steps: readonly Step[],

@@ -132,7 +132,10 @@ function seatsOf(view: ClusterView, service: Readonly<Service>): Seat[] {
   return Array.from({ length: countOf(view, service) }, (_, index) => ({ slot: first + index }));
 }
 
-/** Tasks that the new spec would not replace keep their nodes. The other seats get a pending task. */
+/**
+ * Tasks that the new spec would not replace keep their nodes. Every other slot, or node of a global service, gets a
+ * pending task.
+ */
 function taskChanges({ view, nowMs, newId }: Input, service: Readonly<Service>): Change[] {
   const templates = new TemplateComparison(view);
   const keyOf = ({ slot, nodeId }: Seat): unknown => (isGlobal(service) ? nodeId : slot);

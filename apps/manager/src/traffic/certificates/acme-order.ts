@@ -267,7 +267,7 @@ export class NameOrder {
     const renewAtMs = boundedRenewal(twoThirdsOf(certificate), certificate, nowMs);
     const acme = { name, directory: settings.directory, challengeType, renewAtMs, checkAtMs: nowMs };
     const current = this.#current;
-    // The names that a wildcard served must not lose their certificate until the next plan.
+    // Keep the old certificate's names. Otherwise those that a wildcard served would have none until the next plan.
     const names = current?.names.length ? current.names : [name];
     signal.throwIfAborted();
     await store.propose([

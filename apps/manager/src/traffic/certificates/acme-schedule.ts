@@ -31,7 +31,10 @@ export function dueWork(
   return order?.failedAddresses && 'order-if-moved';
 }
 
-/** An attempt can fail two validations. Let's Encrypt allows five per name, and one more every 12 minutes. */
+/**
+ * A retry delay that stays within Let's Encrypt's limit. One attempt can fail two validations, and the CA allows five
+ * failures per name, plus one more every 12 minutes.
+ */
 const sustainableDelayMs = 30 * minuteMs;
 
 interface Failure {

@@ -58,7 +58,7 @@ function affectsPlan({ table, before, after }: AppliedChange): boolean {
       !isDeepStrictEqual(before?.description.features, after?.description.features) &&
       (before ?? after)?.manager !== undefined
     );
-  // Names wait for their wildcard's order until it fails.
+  // A wildcard's order affects the plan, because the names that it covers wait for that order until it fails.
   if (table === orderTable.name) return after?.id.startsWith('*.') === true;
   return watchedTables.has(table);
 }

@@ -37,8 +37,9 @@ export interface CertificatePlan {
 }
 
 /**
- * A certificate shows its names to every client, so each name gets its own. But HAProxy loads all certificates at every reload,
- * so beyond this many they are shared. 40 of the longest names fit into one command of HAProxy.
+ * Each name normally gets its own certificate, because a certificate reveals its names to every client. But HAProxy
+ * loads all certificates at every reload, so beyond `fromCount` certificates, names share them. `namesMax` names of the
+ * maximum length fit into one HAProxy command.
  */
 const sharing = { fromCount: 200, namesMax: 40 };
 const expiryWarningMs = 14 * 24 * 3_600_000;

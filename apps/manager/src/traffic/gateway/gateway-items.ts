@@ -15,7 +15,10 @@ import { isBeingReplaced } from './replacement.js';
 
 const servicesPerPart = 100;
 
-/** The order matters: the dispatcher asks each kind in turn, and the first one keeps the table up to date for the others. */
+/**
+ * The order of the returned kinds matters. The dispatcher calls each in turn, and the first one keeps the route table
+ * up to date for the others.
+ */
 export function gatewayItemKinds(): ItemKind[] {
   let table: RouteTable;
   /** The services whose routes the latest change may have affected. */

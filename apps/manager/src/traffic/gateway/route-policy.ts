@@ -149,7 +149,10 @@ function domainsIn(pattern: string): string[] {
   return literal.toLowerCase().match(/\.?[a-z0-9-]+(?:\.[a-z0-9-]+)+/g) ?? [];
 }
 
-/** Defining a name that another stack's router looks up would close that route, or replace its password. */
+/**
+ * Refuses to define a middleware or service under a name that another stack's router uses. That could disable the other
+ * route, or replace its password.
+ */
 function definitionRefusal(table: Routes, wanted: Declaration, scope: RouteScope): string | undefined {
   for (const [noun, field] of [
     ['middleware', 'middlewares'],

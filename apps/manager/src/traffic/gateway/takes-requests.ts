@@ -1,4 +1,4 @@
-/** Tells a server from a program that may simply be done. Pure. */
+/** Distinguishes servers, which must keep running, from programs that may exit when they are done. Pure. */
 import { hasTraefikLabels } from '#libs/gateway';
 import { isCommandRun, isJob, serviceLabels, type ClusterView, type Service } from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';

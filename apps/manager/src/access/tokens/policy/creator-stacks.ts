@@ -1,16 +1,19 @@
 /**
- * Before 0.7.0, a service that a stack's token created got no label that says so. Its history or the audit log may still name that
- * token, and then the stack's tokens keep their access after an upgrade.
+ * Before 0.7.0, a service created by a stack's token got no owner label. This looks up its creator in the service's
+ * history or the audit log, so that the stack's tokens keep their access after an upgrade.
  */
 import { ownerStackOf, stackOfName, type ClusterView, type Service } from '#libs/model';
 import { pastSpecs } from '#libs/orchestrator';
 import { auditTable, type AuditEntry } from '../audit/audit-table.js';
 import { tokenTable } from '../token-table.js';
 
-/** An audit entry that is further from a service's creation is about an earlier service of that name. */
+/** An audit entry more than this far from a service's creation time is about an earlier service of that name. */
 const requestMsMax = 60_000;
 
-/** For one request. The result takes a service's name, and returns one of `stacks` or nothing. */
+/**
+ * Returns a lookup from a service's name to the one of `stacks` whose token created it, if any. The lookup caches the
+ * audit log, so use it for one request only.
+ */
 export function creatorStacks(
   currentView: () => ClusterView,
   stacks: readonly string[],
@@ -34,7 +37,8 @@ export function creatorStacks(
     const service = view.serviceByName(name);
     if (service === undefined) return undefined;
     const past = pastSpecs.where(view, 'service', service.id);
-    // Once a service has had a label, only the label counts, so that an admin can remove it.
+    // Once a service has had an owner label, ignore its creator, so that an admin can revoke access by removing the
+    // label.
     if ([service, ...past].some(({ spec }) => ownerStackOf(spec.Labels) !== undefined)) return undefined;
     const author = [service.release, ...past].find((entry) => entry?.number === 1)?.author;
     const creator = author === undefined ? auditedCreator(view, service) : /^token (.+)/.exec(author)?.[1];

@@ -64,7 +64,8 @@ class TokenPolicy implements WritePolicy {
 
   admitUpdate(view: ClusterView, sent: ServiceSpec, before: ServiceSpec): ServiceSpec {
     const spec = withOwner(sent, before.Labels?.[tokenStackLabel]);
-    // Built from the stored spec, so it is safe whatever was sent, also for a service that only an admin could create.
+    // `scaled` is built from the stored spec, so it is safe to store whatever was sent, even for a service that only an
+    // admin could create.
     const scaled = scaledLike(before, spec);
     const [wanted, permitted] = [shownServiceSpec(spec), shownServiceSpec(scaled)];
     // An operator cannot see the hidden values, so the response must not reveal whether a guess was right.
@@ -84,7 +85,7 @@ class TokenPolicy implements WritePolicy {
       delete this.#access.audit.refusal;
       return scaled;
     }
-    // The history and the audit log forget who created the service, so the label takes over from them.
+    // Record the creator's stack in a label, because the history and the audit log eventually forget the creator.
     const owned = withOwner(spec, this.#access.creatorStackOf?.(before.Name));
     return this.#limited(withPlainVolumes(owned), before);
   }

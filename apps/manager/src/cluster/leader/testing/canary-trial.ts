@@ -17,7 +17,7 @@ export function runCanary(
 ): number | 'waiting' | undefined {
   const random = new SeededRandom(seed);
   const world = new World({ prepareMs: () => 100, startMs: () => 100, stopMs: () => 100, lifeMs: () => 0 });
-  // With a limit the world plans each pass once instead of twice.
+  // Limiting the passes skips the world's cross-check, which would plan each pass twice.
   world.tasksPerPassMax = 1_000;
   world.addNode('n1');
   const specOf = (Image: string): ServiceSpec => ({

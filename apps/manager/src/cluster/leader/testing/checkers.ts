@@ -135,7 +135,8 @@ export const neverTwoWriters: Checker = (before, after) => {
       if (other.serviceId === task.serviceId && other.run !== task.run && isWanted(other)) continue;
       const state = after.nodes.get(other.nodeId ?? '')?.status.state;
       if (state === undefined || (state === 'down' && holdsPlace(task))) continue;
-      // Replicas of one service write side by side. The task that refills the slot may be in a part of the plan that was lost.
+      // Replicas of one service may write at the same time. A slot within the replica count counts as refilled even
+      // without a new task, because that task may be in the part of the plan that a lost leader did not commit.
       const isRefilled =
         other.serviceId === task.serviceId &&
         other.slot > 0 &&
@@ -169,7 +170,7 @@ export const tasksStayWithVolumes: Checker = (before, after) => {
     const location = localVolumesOf(after, task)[0]?.own;
     const home = after.nodes.get(location?.node.id ?? '');
     if (home === undefined || home.id === task.nodeId) continue;
-    // A pinned volume decides for the task's other volumes.
+    // If one of the task's volumes is pinned, that volume chooses the node, and the others may be left behind.
     if (localVolumesOf(after, task).some((volume) => volume.home !== undefined)) continue;
     const { Placement, Resources } = after.revisions.get(task.revisionId)?.taskTemplate ?? {};
     const isAvailable =
@@ -181,7 +182,7 @@ export const tasksStayWithVolumes: Checker = (before, after) => {
   }
 };
 
-/** Until a new version has passed its steps, its share of the traffic is fixed and no old task stops for its sake. */
+/** While a new version is on trial, it gets no more traffic than its step allows, and no old task is stopped for it. */
 export const trialsKeepOldTasks: Checker = (before, after) => {
   for (const service of after.services.all()) {
     const { id, rollout, traffic, revisionId } = service;

@@ -21,7 +21,10 @@ function* tasksEntering(
     if (task.status.state === state && before.tasks.get(task.id)?.status.state !== state) yield task;
 }
 
-/** Only a move changes a home that has data. A task goes to the home, or to a copy that its service had before the volume was pinned. */
+/**
+ * Checks that the home node of a volume with data changes only through a move. Also checks that each task goes to the
+ * home, or to a copy that its service had before the volume was pinned.
+ */
 export function pinnedVolumesHaveOneHome(before: ClusterView, after: ClusterView): void {
   const homes = volumeHomes.rows(after);
   if (homes.size === 0) return;

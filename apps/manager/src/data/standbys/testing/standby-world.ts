@@ -209,7 +209,7 @@ export class StandbyWorld {
     for (const { nodeId, status, serviceId } of world.view.tasks.all()) {
       if (status.state !== 'running' || serviceId !== 'db' || world.agents.isDead(nodeId!)) continue;
       const { volumes } = this.machines.get(nodeId!)!;
-      // A task that a returning node kills has lost its volumes already.
+      // Ignore writes on a former home node. Its volumes are already superseded, and it kills the task on its return.
       if (nodeId !== this.home) continue;
       for (const name of names) {
         const volume = volumes.get(name) ?? { createdAtMs: world.nowMs, writes: [] };

@@ -1,5 +1,5 @@
 /**
- * Until an update has ended, the ports and host names of the version that it replaces stay reserved, so that going back works.
+ * Reserves the old version's ports and host names until an update has ended, so that a rollback can reclaim them.
  * Services of one stack may still hand them over to each other. Pure.
  */
 import { claimsOf, declarationOf } from '#libs/gateway';

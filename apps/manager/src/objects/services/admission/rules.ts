@@ -1,6 +1,7 @@
 /**
- * The features' rules for services. If the stored spec has the same fault, or is only scaled, restarted or sent again, a refusal
- * becomes a warning. So a new rule never locks anybody out of a service that already runs.
+ * The admission rules that features add for services. A refusal becomes a warning if the stored spec has the same
+ * fault, or if the update only scales, restarts or resubmits the service. So a new rule never locks anybody out of a
+ * service that already runs.
  */
 import { labelErrors, type ServiceRule } from '#libs/model';
 import { cronRule, dependencyRule, rolloutRule, scaleRule, volumeRule } from '#libs/orchestrator';

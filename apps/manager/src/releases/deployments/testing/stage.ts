@@ -1,6 +1,6 @@
 /**
  * Runs deployments in virtual time, with the real leader loops. An image's tag determines how it behaves: see
- * `leader/testing/agents.ts`.
+ * `cluster/leader/testing/agents.ts`.
  */
 import {
   isEnxameError,

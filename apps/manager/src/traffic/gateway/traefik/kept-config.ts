@@ -21,7 +21,7 @@ const defaultTlsOptions = /^tls\.options\.default(?:\.|$)/i;
 const catchAll =
   /^(?:HostRegexp\([`"](?:\{\w+:(?:\.|\[a-z[\w.-]*\])[+*]\}|\^?\.[+*]\$?)[`"]\)|PathPrefix\([`"]\/[`"]\))$/i;
 
-/** Options that change what visitors or operators see, and that the gateway has no use for. */
+/** Traefik options that the gateway ignores. Each causes a warning, because visitors or operators would notice. */
 const droppedOptions: [RegExp, string][] = [
   [/^entryPoints\.[^.]+\.transport\./i, "the entry points' timeouts"],
   [/^entryPoints\.[^.]+\.http3/i, 'HTTP/3'],

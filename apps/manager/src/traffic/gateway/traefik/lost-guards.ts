@@ -62,7 +62,8 @@ export function bypassedRouters(
     const message = `router ${name} may restrict access to ${rule.text}, but ${heir.name} would get those requests: ${why}`;
     return [{ message, isCertain }];
   };
-  // Without Traefik's entry points, a router on one with an unusual name is not served, although it may be on port 443.
+  // If Traefik's entry points are unknown, the gateway does not serve a router whose entry point has an unusual name,
+  // even though Traefik may have served it on port 443.
   const isGuessing = setup.entryPoints.every(({ address }) => address === undefined);
   const dropped = new Set(routes.flatMap(({ name, rules }) => (rules.length === 0 ? name : [])));
   const unserved = declared(widestSetup)

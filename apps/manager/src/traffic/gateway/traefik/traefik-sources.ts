@@ -143,7 +143,8 @@ export function readSources(
     ({ name }) => /\.(?:ya?ml|toml)$/i.test(name) && (place ? isIn(name, place) : startup.length === 0),
   );
   if (place) {
-    // A copy may have any name, so the given files are only counted. The static file can be its own dynamic file.
+    // Count the `given` files instead of matching their names, because the user's copies may have any name. The static
+    // configuration file may also serve as the dynamic one.
     const isOwnFile = paths.includes(posix.resolve('/', place));
     const givenCount = givenOptions.filter(
       (each) => isOwnFile || each.some(isDynamic) || each.length === 0,

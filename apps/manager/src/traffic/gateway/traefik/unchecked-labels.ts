@@ -1,4 +1,7 @@
-/** Earlier versions did not check a token's Traefik labels while the gateway ignored them. Pure. */
+/**
+ * Finds Traefik labels that were never checked against a token's permissions. Earlier versions skipped that check while
+ * the gateway ignored the labels. Pure.
+ */
 import { borrowedMiddlewares, hasTraefikLabels, traefikSetup, type TraefikConfig } from '#libs/gateway';
 import type { ClusterView, Service } from '#libs/model';
 import { inScope, type Access } from '../../../api/routing/index.js';
