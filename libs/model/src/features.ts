@@ -32,8 +32,8 @@ export const features = {
   'volume-backups': '0.6.0',
   'volume-locations': '0.3.0',
   'volume-homes': '0.5.0',
-  // Each volume's backups in the target and its last restore, in the records of `volume-backups`, and the queue of
-  // operations on volumes. On a node it means that it can undo a restore.
+  // Adds each volume's backup listing and last restore to the records of `volume-backups`, and stores the queue of volume
+  // operations. A node that reports this feature can undo a restore.
   'volume-protection': '0.7.0',
   // Standby copies and their promotions.
   'volume-standbys': '0.7.0',

@@ -201,8 +201,8 @@ export function containerTable(markBase: number): number {
 export const translatedIndex = 0xfff;
 
 /**
- * Returns the mask of the bits that all marks of one node share. A manually set base may leave room for only 4,094
- * nodes.
+ * Returns the mask of the bits shared by all firewall marks that this node uses. The other bits hold a node's index:
+ * 16 bits if `markBase` is a multiple of 0x10000, otherwise 12, which is room for only 4,094 nodes.
  */
 export function markMask(markBase: number): number {
   return markBase % 0x10000 === 0 ? 0xffff0000 : 0xfffff000;

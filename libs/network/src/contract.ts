@@ -102,8 +102,8 @@ export interface LocalEndpoint {
     links?: Readonly<Record<string, string>>;
   }[];
   /**
-   * The container's ID and all its addresses, including that on the node's `bridge`. DNS queries may come from any of
-   * them.
+   * The keys by which the DNS server recognizes this container's queries: first its ID, then all its addresses,
+   * including that on the node's `bridge`.
    */
   asksFrom: readonly string[];
   ports: readonly LocalPort[];

@@ -218,7 +218,10 @@ function movesBack(task: Readonly<Task>, field: string, value: unknown): boolean
   return false;
 }
 
-/** Returns a refusal if another object already has one of this object's unique values (name, port, address). */
+/**
+ * Returns a refusal if another object already has this object's name, node index or unique key, or if it would be a
+ * second cluster.
+ */
 function findClash(writer: StateWriter, table: TableName, object: AnyObject): Refusal | undefined {
   switch (table) {
     case 'services': {

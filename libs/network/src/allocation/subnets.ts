@@ -153,8 +153,8 @@ function ipv6SubnetsOf(network: { id: string; spec: NetworkSpec }): Ipv6Prefix[]
 }
 
 /**
- * Assigns a subnet and a VNI to every network that lacks them, in ascending order of ID. `known` holds what is taken in
- * the view, and the new assignments are added to it.
+ * Assigns a subnet and a VNI to every network that lacks them: first to those that request a subnet, then to the rest,
+ * each group in ascending order of ID. `known` holds what is taken in the view, and the new assignments are added to it.
  */
 export function planSubnets(view: ClusterView, known?: TakenAddresses): NetworkPlan {
   const plan: NetworkPlan = { subnets: new Map(), failures: new Map() };

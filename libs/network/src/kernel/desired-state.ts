@@ -78,7 +78,10 @@ export interface DesiredStateOptions {
   bridgeSubnet?: string | undefined;
   bridgeAddress?: string | undefined;
   bridgeIpv6?: Pick<AddressPlan, 'subnet' | 'gateway'> | undefined;
-  /** Node of each address, for subnets without blocks. */
+  /**
+   * By network ID: the node of each address that needs its own route, because it lies in none of that node's address
+   * blocks.
+   */
   singleRoutes: ReadonlyMap<string, SingleRoutes>;
   /** The nodes to which the packets of all networks are sent encrypted. */
   linked?: ReadonlySet<string>;

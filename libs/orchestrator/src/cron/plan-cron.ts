@@ -1,6 +1,7 @@
 /**
- * Starts and ends the runs of a scheduled service. Each run is planned as a job on a board of its own, so runs can overlap and keep the
- * spec that they began with. A record reaches the store no later than its tasks, and a run without tasks gets them in the next pass.
+ * Starts and ends the runs of a scheduled service. Each run is planned as a separate job, with its own `ServiceBoard`,
+ * so runs can overlap and keep the spec that they began with. A run's record is stored no later than the run's tasks.
+ * If only the record was stored, the next pass creates the tasks.
  */
 import {
   formatDuration,

@@ -1,6 +1,7 @@
 /**
- * A pinned service with one replica stays on the node where it writes to a host path, and the pinned services of its stack that mount
- * the same path join it there. Enxame cannot move such data, so a constraint on the node's name or ID overrides the record.
+ * Records the node on which a pinned service with one replica writes to a host path. The service stays there, and the
+ * pinned services of its stack that mount the same path join it. Enxame cannot move such data, so users move the
+ * service themselves: a constraint on the node's name or ID overrides the recorded node.
  */
 import {
   parseConstraint,

@@ -59,7 +59,10 @@ export interface Promotion extends ObjectMeta {
   to: NodeReference;
   /** `drain` and `request` lose nothing. With `failover`, the user has agreed to use the copy as it is. */
   cause: 'drain' | 'request' | 'failover';
-  /** `from` was up, but had lost the data. Only a task shows that, and the promotion stops the tasks. */
+  /**
+   * `from` was up, but had lost the data. Stored here because the evidence may be only a task's status, which no
+   * longer counts once the promotion stops the task.
+   */
   isDataMissing?: true | undefined;
   state: (typeof promotionStates)[number];
   error?: string | undefined;

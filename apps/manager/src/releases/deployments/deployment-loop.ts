@@ -10,7 +10,10 @@ import { detachSnapshots, isAbandoned } from './history.js';
 import { planDeployment, type Watches } from './plan-deployment.js';
 
 const restMs = 20;
-/** Also the minimum time that a client has to read the outcome of a removed stack's last deployment. */
+/**
+ * How often the deployments of removed stacks are deleted. The last one is kept at least this long, so that a client
+ * can read its outcome.
+ */
 const sweepMs = 60_000;
 
 @Injectable()
