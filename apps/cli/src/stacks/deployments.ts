@@ -29,7 +29,7 @@ export function origin(): { client: string; requestId: string } {
   return { client: `${user ? `${user}@` : ''}${hostname()}`.slice(0, 100), requestId: randomUUID() };
 }
 
-/** Returns when the deployment has changed, or at `untilMs`. */
+/** Returns the deployment when it has changed, at `untilMs` or after `pollSecondsMax`, whichever comes first. */
 export function nextVersion(api: ApiClient, { stack, number, version }: Deployment, untilMs: number) {
   const wait = Math.max(0, Math.min(pollSecondsMax, Math.ceil((untilMs - performance.now()) / 1_000)));
   return retryDuringOutage(() =>

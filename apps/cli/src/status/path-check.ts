@@ -13,7 +13,7 @@ export interface CheckResult {
   notTested: string[];
   /** A node tried to test a path and could not. */
   isIncomplete: boolean;
-  /** Nodes that sent no results. */
+  /** Nodes that sent no results, except those that are known to be blocked. */
   silent: string[];
   findings: Finding[];
 }

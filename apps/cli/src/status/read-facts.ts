@@ -21,7 +21,7 @@ interface Version {
   Components?: { Name: string; Version: string }[];
 }
 
-/** With `isCheck`, all paths between the nodes are tested now. */
+/** With `isCheck`, the paths between the nodes are tested now. A large cluster tests only a sample. */
 export async function readFacts(endpoint: Endpoint, isCheck = false): Promise<Facts> {
   const socket = endpoint.host.replace(/^unix:\/\//, '');
   const isLocal = socket !== endpoint.host;

@@ -16,8 +16,8 @@ export interface Ownership {
   /** Defaults to the files' owners on this machine. */
   owner?: { uid: number; gid: number } | undefined;
   /**
-   * Make world-readable files world-writable too, because many images switch to a user that only their entrypoint
-   * knows.
+   * Make files world-writable if they are world-readable and their owner may write them, because many images switch to
+   * a user that only their entrypoint knows.
    */
   isForAnyUser?: boolean;
 }

@@ -49,7 +49,9 @@ export function useCurrentLogs(route: string | false, search: string, isAll: boo
   };
 }
 
-/** Streams all logs that the nodes have kept for a service. The search runs on the nodes. */
+/**
+ * Streams the newest matching lines of all logs that the nodes have kept for a service. The search runs on the nodes.
+ */
 export function useLogHistory(name: string | false, search: string): Logs {
   const [grep, setGrep] = useState(search);
   useEffect(() => {

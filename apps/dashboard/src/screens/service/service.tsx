@@ -1,4 +1,4 @@
-/** One service: why it is not running, its rollout, charts and tasks; logs, history and spec on further tabs. */
+/** One service: its problems, rollout, charts and tasks. Logs, history, variables and the spec have their own tabs. */
 import type { Cause, ServiceSummary } from '#libs/api-client';
 import { useCronJobs, useProblems, useRestarts, useServices, type CronJob } from '../../api/cluster.js';
 import { measured, useLive, useLivePath } from '../../api/live.js';

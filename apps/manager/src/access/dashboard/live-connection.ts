@@ -20,8 +20,8 @@ import type { Clock } from '../../timing/clock.js';
 
 export const channelsMax = 200;
 /**
- * Bounds for the pause between two reads of a watch. The pause is three times as long as the last read, so that a busy
- * cluster is not slowed further.
+ * Bounds for the minimum pause between two reads of a watch. That pause is three times as long as the last read, so
+ * that a busy cluster is not slowed further.
  */
 const restMs = { min: 100, max: 2_000 };
 /** The limit on buffered input that a container has not read yet. */

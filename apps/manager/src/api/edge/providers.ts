@@ -77,7 +77,7 @@ export interface EngineDirectory {
   tls(): { keyPem: string; certificatePem: string; rootCertificatePem: string };
 }
 
-/** All that the API needs from the rest of the manager. `CoreModule` provides each part under its own token. */
+/** All that the API needs from the rest of the manager. `CoreModule` gives each part but `addDuties` its own token. */
 export interface ApiDependencies {
   store: ClusterStore;
   leaderStore: ClusterStore;

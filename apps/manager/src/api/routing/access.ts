@@ -49,7 +49,9 @@ export interface Access {
   };
 }
 
-/** Checks specs after their defaults are filled in. Every method throws `forbidden` with the reason. */
+/**
+ * Checks specs after their defaults are filled in. All methods but `storedWarnings` throw `forbidden` with the reason.
+ */
 export interface WritePolicy {
   /** Returns the spec to store. */
   admitCreate(view: ClusterView, spec: ServiceSpec): ServiceSpec;
@@ -83,8 +85,8 @@ export function hasRole(access: Access, role: Role): boolean {
 
 /**
  * An object belongs to the stack in its label. Without the label, a secret, config, network or volume belongs to the
- * stack that its name starts with. A service does not, because the prefix may match by chance, and a shell in the
- * service exposes all its data.
+ * stack that its name starts with. A service without the label belongs only to its creator's stack, because the prefix
+ * may match by chance, and a shell in the service exposes all its data.
  */
 export function inScope({ stacks, creatorStackOf }: Access, { Name, Labels, TaskTemplate }: Named): boolean {
   if (stacks === undefined) return true;

@@ -27,7 +27,7 @@ export type GroupStep =
 /** A learner that is at most this many entries behind catches up in one round. */
 const catchUpEntriesMax = 500;
 
-/** Returns undefined if the group already matches the nodes' roles. */
+/** Returns undefined if the group matches the nodes' roles, or only waits for a learner to catch up. */
 export function nextGroupStep(view: GroupView): GroupStep | undefined {
   const kinds = new Map(view.members.map(({ id, kind }) => [id, kind]));
   const known = new Set<string>();

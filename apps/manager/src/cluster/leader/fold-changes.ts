@@ -13,8 +13,9 @@ import {
  * object that is created and deleted again is dropped. Version guards are rewritten to the versions in `base`, the
  * store's actual state.
  *
- * The list is ordered so that it can be split anywhere: networks and services come first (their guards reject
- * everything that was built on them), revisions before the tasks that refer to them, and deletions of revisions last.
+ * The list is ordered so that it can be split anywhere: the cluster, nodes, networks and services come early (their
+ * guards reject everything that was built on them), revisions before the tasks that refer to them, and deletions of
+ * revisions last.
  */
 export function foldChanges(base: ClusterView, changes: readonly Change[]): Change[] {
   const tables = new Map<TableName, Map<string, Change>>();

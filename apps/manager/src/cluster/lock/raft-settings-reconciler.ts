@@ -88,7 +88,7 @@ export class RaftSettingsReconciler {
   }
 }
 
-/** Settings that are zero or absent keep their defaults. */
+/** Leaves out absent settings, and a snapshot interval of zero. For the other two, zero is a valid value. */
 function snapshotSettings({ spec }: Readonly<Cluster>): RaftSettings {
   const { SnapshotInterval, KeepOldSnapshots, LogEntriesForSlowFollowers } = spec.Raft ?? {};
   return {

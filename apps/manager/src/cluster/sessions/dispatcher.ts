@@ -58,9 +58,7 @@ export function firstGeneration(term: number): number {
 /** The session's handle to a connected node's feed. */
 export type Feed = Pick<NodeFeed, 'nodeId' | 'acknowledged' | 'generationOffset'>;
 
-/**
- * True if the change does not alter the task's assignment item. Most task changes are the node's own status reports.
- */
+/** True if the task's node need not be told about the change. Most task changes are the node's own status reports. */
 function isShownAlike(
   before: Readonly<Task> | undefined,
   after: Readonly<Task> | undefined,

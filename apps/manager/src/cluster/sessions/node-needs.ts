@@ -25,14 +25,14 @@ import { NodeGroups } from './node-groups.js';
 
 /**
  * `everyone`: the items that every node needs. No other topic repeats them.
- * `published:`: all peers, for nodes with published tasks.
+ * `published:`: all peers, for managers and for nodes with published or routed tasks.
  * `unconfined:`: all items, for nodes with tasks on the host network, which may connect to any service.
  * `network:ID`: the items that the nodes on one network need.
  * `kind:KIND`: the items of one feature's kind.
  */
 export type Topic = 'everyone' | 'published:' | 'unconfined:' | `network:${string}` | `kind:${string}`;
 
-/** Nodes that are peers of all others: managers, and nodes with tasks whose ports are published on every node. */
+/** Nodes that are peers of all others: managers, and nodes with tasks that are routed or published on every node. */
 const published = 'published:';
 /** Nodes with tasks on the host network. */
 const unconfined = 'unconfined:';
@@ -48,8 +48,8 @@ function isTopic(group: string): group is Topic {
 interface Reach {
   networks: ReadonlySet<NetworkId>;
   /**
-   * The networks that carry traffic from every node's published ports to the service's tasks. Empty if no port is
-   * published on every node.
+   * The networks that carry traffic from every node's published ports or gateway to the service's tasks. Empty if the
+   * service is not routed and publishes no port on every node.
    */
   entries: ReadonlySet<NetworkId>;
   isPublished: boolean;
@@ -82,7 +82,7 @@ export class NodeNeeds {
   readonly #unconfinedTasks = new Set<TaskId>();
   readonly #attachments = new Map<string, NetworkId>();
   readonly #attachmentsOn = new Map<NetworkId, Set<string>>();
-  /** How many published services each network leads to. */
+  /** How many published or routed services each network leads to. The ingress network counts one more. */
   readonly #entries = new Map<NetworkId, number>();
 
   readonly #audiences: ReadonlyMap<Topic, Audience>;

@@ -16,8 +16,9 @@ export function removableImages(
     needed.add(comparableReference(Image));
     for (const { Type, Source = '' } of Mounts) if (Type === 'image') needed.add(comparableReference(Source));
   }
-  // A node may remove its copy only if a node earlier in this order has one. The first holder therefore keeps its copy,
-  // even if all nodes clean up at once. Managers come first, because users build images there.
+  // A node may remove its copy only if a registry or a node earlier in this order has one. Without a registry, the
+  // first holder therefore keeps its copy, even if all nodes clean up at once. Managers come first, because users build
+  // images there.
   const placeOf = (id: NodeId): string => `${view.nodes.get(id)?.manager === undefined ? 1 : 0}${id}`;
   const hasOtherCopy = (id: string): boolean =>
     [...locations.allHolders(id)].some((holder) => placeOf(holder) < placeOf(asker));

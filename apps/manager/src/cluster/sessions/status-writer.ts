@@ -33,8 +33,8 @@ const changesPerProposalMax = 2000;
 const retryMs = { first: 50, max: 2_000 };
 
 /**
- * Accepts a report only if the task is known, the report comes from the task's own node, and it moves the status
- * forward.
+ * Accepts a report only if the task is known, the report comes from the task's own node, and it either moves the status
+ * forward or adds uptime or news about volumes to the current state.
  */
 export function acceptReports(
   view: Pick<ClusterView, 'tasks' | 'managers'>,

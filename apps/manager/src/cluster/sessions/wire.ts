@@ -70,7 +70,7 @@ function labels(value: unknown): Record<string, string> {
   );
 }
 
-/** The limit on a node's kinds of generic resources, and on the named resources of one kind. */
+/** The limit on a node's kinds of generic resources, on the named resources of one kind, and on its volume plugins. */
 const resourcesMax = 1_000;
 
 function genericResources(value: unknown): Pick<NodeDescription['resources'], 'generic'> {

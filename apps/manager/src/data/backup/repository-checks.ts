@@ -38,8 +38,8 @@ const readBytesMax = 100_000_000;
 const retryMs = 3_600_000;
 
 /**
- * Returns a description of the damage, if any. A failed check is recorded too, because an unchecked repository must not
- * count as healthy.
+ * Returns a description of the problem, if any: damage, a missing backup, or no complete backup at all. A failed check
+ * is recorded too, because an unchecked repository must not count as healthy.
  */
 export async function checkRepository(
   store: ClusterStore,

@@ -23,7 +23,7 @@ export function repositoryRecordOf(view: ClusterView, name: string): Readonly<Re
   return record?.target === targetOf(view)?.address ? record : undefined;
 }
 
-/** Returns no changes if the record is already up to date, or if a manager is too old for the table. */
+/** Returns no changes if there is no target, the record is up to date, or a manager is too old for the table. */
 export function changeRepository(view: ClusterView, id: string, fields: Fields): Change[] {
   const target = targetOf(view)?.address;
   if (target === undefined || managersWithout(view, backupLinesFeature).length > 0) return [];

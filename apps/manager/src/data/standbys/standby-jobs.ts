@@ -120,7 +120,9 @@ export class StandbyJobs {
     return [...changes, standbys.patch(row, { failure })];
   }
 
-  /** Chooses the node with the most free space. */
+  /**
+   * Asks the `candidatesAskedMax` suitable nodes with the fewest tasks, and chooses the one with the most free space.
+   */
   async #place(job: JobOf<'place'>, signal: AbortSignal): Promise<void> {
     const { store, nodes } = this.#deps;
     const [view, { group, from }] = [store.view(), job];

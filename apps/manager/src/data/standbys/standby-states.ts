@@ -21,7 +21,7 @@ export const standbyConditions = ['ready', 'copying', 'late', 'failing', 'no-nod
 
 export interface StandbyState {
   volumes: string[];
-  /** Absent for a standby that is kept without a label, because its home is down. */
+  /** Absent for a standby that is kept without a label, because its home is down or has lost the data. */
   group?: VolumeGroup;
   source: Source;
   /** The one with the newest copy, or else the one that is being filled. */

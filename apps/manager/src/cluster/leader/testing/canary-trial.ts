@@ -10,7 +10,10 @@ export interface TrialTraffic {
   errors: { old: number; new: number };
 }
 
-/** Returns the step, from 1, in which the new version was rolled back, or undefined if its rollout completed. Gives up after ten minutes. */
+/**
+ * Returns the step, from 1, in which the new version was rolled back, or undefined if its rollout completed. Returns
+ * 'waiting' if it is undecided after ten minutes.
+ */
 export function runCanary(
   seed: number,
   { requestsPerSecond, errors }: TrialTraffic,

@@ -50,7 +50,7 @@ export const nothingRunningIsForgotten: Checker = (before, after, changes) => {
   }
 };
 
-/** The reservations of a node's tasks never exceed the node's resources. */
+/** The memory reservations of a node's tasks never exceed the node's memory. */
 export const nodesAreNotOverbooked: Checker = (_before, after) => {
   for (const node of after.nodes.all()) {
     let reserved = 0;
