@@ -304,7 +304,7 @@ export class NodeAgent {
     });
   }
 
-  /** Stops this node's processes. Containers keep running, and the kernel keeps balancing traffic. */
+  /** Stops the agent and the manager. Containers and HAProxy keep running, and the kernel keeps balancing traffic. */
   async stop(): Promise<void> {
     await this.#end({ stopContainers: false });
   }

@@ -6,7 +6,7 @@ const failuresMax = 5;
 const ejectionMs = { first: 10_000, max: 300_000 };
 
 interface TaskRecord {
-  /** The number of failures since the task's last success. */
+  /** The number of failures since the task's last success or ejection. */
   failures: number;
   /** The duration and end of the task's last ejection. */
   ejectedMs: number;

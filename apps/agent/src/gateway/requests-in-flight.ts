@@ -59,8 +59,8 @@ export async function readRequests(
 
 const pollMs = { min: 20, max: 1_000 };
 /**
- * The longest that `follow` waits. Meanwhile the gateway applies no changes, so it would keep sending requests to
- * stopped tasks.
+ * The longest that `follow` waits, except in its first call. Meanwhile the gateway applies no changes, so it would keep
+ * sending requests to stopped tasks.
  */
 const followMsMax = 250;
 

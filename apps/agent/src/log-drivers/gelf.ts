@@ -2,7 +2,7 @@
 import type { LogMessage, LogSource } from './log-message.js';
 
 const levels = { stdout: 6, stderr: 3 } as const;
-/** Small enough, including the chunk header, for any network's MTU. */
+/** Small enough, including the chunk header, for Ethernet's MTU of 1,500 bytes. */
 const chunkBytesMax = 1420;
 const chunkHeadBytes = 12;
 const chunksMax = 128;

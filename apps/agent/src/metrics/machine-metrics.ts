@@ -62,7 +62,7 @@ export function addMachine(out: Exposition, texts: MachineTexts, nowMs: number):
 function addDisks(out: Exposition, diskstats: string): void {
   for (const line of diskstats.split('\n')) {
     const [, , device = '', reads, , sectorsRead, , writes, , sectorsWritten] = line.trim().split(/\s+/);
-    // Skip loop and RAM devices, whose I/O is counted on other devices.
+    // Skip RAM disks, floppy and optical drives, and loop devices, whose I/O is counted on other devices.
     if (device === '' || /^(loop|ram|fd|sr)\d/.test(device)) continue;
     const labels = labelsText({ device });
     const counter = (name: string, value: string | undefined, unit = 1): void =>

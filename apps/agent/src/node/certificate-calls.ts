@@ -24,7 +24,10 @@ export async function rootShownBy(target: string): Promise<string> {
   return rootCertificatePem;
 }
 
-/** Requests a certificate. `tls` has the caller's current certificate, or none when the request has a join token. */
+/**
+ * Requests a certificate. `tls` has the caller's current certificate, unless the request itself has that certificate or
+ * a join token.
+ */
 export function issuedBy(target: string, tls: ClientTls, request: ca.IssueRequest): Promise<IssuedPems> {
   return callCa(target, tls, (client) =>
     callUnary<ca.IssueRequest, ca.IssueReply>(client.issueCertificate.bind(client), request, {

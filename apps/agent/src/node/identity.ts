@@ -39,13 +39,13 @@ export interface IdentityOptions {
   nowMs(): number;
   fraction(): number;
   log: Log;
-  /** Called at every attempt, with the reason why there is no certificate yet. */
+  /** Called with the reason after each failed attempt to replace a manager's expired certificate. */
   waitsFor?(reason: string): void;
   /** How often to check whether the certificate is due for renewal. */
   renewalLookIntervalMs?: number;
   /**
    * Called if the certificate expires while this process runs, for example because the machine was suspended for
-   * months. An expired certificate can be replaced only at startup.
+   * months. Only `obtainIdentity` can replace an expired certificate.
    */
   expired?(): void;
   /**
@@ -62,9 +62,9 @@ export const notInSwarm = 'This node is not part of a swarm';
 const joinBackoff = { firstMs: 100, maxMs: 5_000 };
 
 /**
- * Returns the identity on disk, or obtains a new one: from this node's manager if the node creates the cluster, and
- * otherwise with the join token. Retries until it succeeds or the signal aborts. Rejects on errors that a retry cannot
- * fix.
+ * Returns the identity on disk, or obtains a new one: from this node's manager if the node creates the cluster or is a
+ * manager whose certificate has expired, and otherwise with the join token. Retries until it succeeds, the signal
+ * aborts or a join exceeds `joinWaitMsMax`. Rejects on errors that a retry cannot fix.
  */
 export async function obtainIdentity(
   options: IdentityOptions,

@@ -95,7 +95,7 @@ export class LinkCheck {
     );
   }
 
-  /** Always starts a new check, because a running one may have tested a port before it was closed. */
+  /** Never uses a running check, because it may have tested a port before it was closed. */
   #probe(): Promise<LinkReport> {
     const { settleMs = settleMsDefault } = this.#options;
     const sinceMs = performance.now() + settleMs;

@@ -1,6 +1,6 @@
 /**
- * Keeps this node's manager process running. The manager outlives the agent: a restarted agent finds it and leaves it
- * running. After an upgrade, a manager from another build is replaced.
+ * Keeps this node's manager process running. The manager survives a crash of the agent: the next agent finds it and
+ * leaves it running. After an upgrade, a manager from another build is replaced.
  */
 import { buildOf, LogLimiter, replaceWhole } from '#libs/files';
 import type { NodeConfig } from '#libs/model';

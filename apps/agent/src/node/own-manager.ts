@@ -24,7 +24,7 @@ export interface OwnManagerOptions {
   config: NodeConfig;
   fraction(): number;
   log: Log;
-  /** Called at every attempt, with the reason why there is no certificate yet. */
+  /** Called with the reason after each failed attempt of `certifiedByOwnManager`. */
   waitsFor?(reason: string): void;
 }
 

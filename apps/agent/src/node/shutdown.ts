@@ -1,4 +1,4 @@
-/** Shuts a node down completely: its containers, its network and its processes, in that order. */
+/** Stops all of a node's containers, and defines the route that shuts the node down. */
 import type { Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';

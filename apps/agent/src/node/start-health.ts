@@ -1,7 +1,7 @@
 /**
  * Tracks whether this node can start containers. A failed start may be caused by the image, the command or the node, so
- * a probe container that has no user image or command decides. While the probe fails, the cluster sends no tasks here,
- * and the probe is retried.
+ * the node is tested with a probe container that needs no user's image or command. While the probe fails, the cluster
+ * sends no tasks here, and the probe is retried.
  */
 import { describeError } from '#libs/model';
 import type { Log } from '#libs/log';

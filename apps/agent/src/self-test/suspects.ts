@@ -7,9 +7,11 @@ import { run } from './probe.js';
 export interface MachineSettings {
   securityModule?: 'apparmor' | 'selinux';
   isForwarding: boolean;
-  /** `all`, and the node's own interfaces, where rp_filter is on. */
+  /** Up to three devices where rp_filter is on, out of `all` and the node's container interfaces. */
   filteredDevices: string[];
-  /** Base chains of other programs that drop or reject packets, by their own rules or those of their table. */
+  /**
+   * Base chains of other programs that drop or reject packets, by their policy, their rules or a chain they jump to.
+   */
   firewalls: { table: string; hook: string }[];
 }
 

@@ -40,8 +40,8 @@ export class ImageQueries {
   }
 
   /**
-   * Retries until a leader has enough information. Otherwise an image that exists only on nodes would be looked up in a
-   * registry.
+   * Retries for up to `nextLeaderWaitMs` until a leader has enough information. Without that wait, an image that exists
+   * only on nodes would be looked up in a registry.
    */
   async locate(reference: string, { isHeld }: { isHeld: boolean }): Promise<LocatedImage | undefined> {
     const { sessionAgeMs, isStopped } = this.#options;

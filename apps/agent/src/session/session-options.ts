@@ -37,7 +37,7 @@ export interface SessionClientOptions {
    */
   learnLinks?(links: LearnedLinks): Promise<void>;
   describe(): NodeDescription;
-  /** Newest generation this node has applied. */
+  /** The newest generation that this node has received. Its consumers may still be applying it. */
   appliedGeneration(): number;
   /** Statuses of all tasks, which every session begins with. */
   statuses(): TaskStatusReport[];

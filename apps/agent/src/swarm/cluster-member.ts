@@ -327,7 +327,7 @@ function removeManagerState(stateDir: string): void {
     rmSync(join(stateDir, name), { recursive: true, force: true });
 }
 
-/** The files of a cluster member, other than `swarm.json`. */
+/** The files, other than `swarm.json`, whose presence shows that the node has data of a cluster. */
 const memberState = [...managerState, 'certificates', 'tasks', unfinishedRestoreFile, restoredFile] as const;
 
 export function memberStateIn(stateDir: string): string[] {

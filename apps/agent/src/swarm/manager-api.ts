@@ -60,7 +60,7 @@ export class ManagerApi {
 
   /**
    * Demotes this manager before it leaves, so that the others do not wait for a member that never returns. Does nothing
-   * if it is the last manager or the others do not answer in time, because the user has passed `--force`.
+   * if it is the only reachable manager or the others do not answer in time, because the user has passed `--force`.
    */
   async resign(status: NodeStatus): Promise<void> {
     const { nodeId } = status;
@@ -75,8 +75,8 @@ export class ManagerApi {
         await new Promise((resolve) => setTimeout(resolve, resignPollMs));
       }
     } catch (error) {
-      // A manager that has been removed from the Raft group can no longer read, so this error means that the demotion
-      // is complete.
+      // A manager that has been removed from the Raft group can no longer read, so this error usually means that the
+      // demotion is complete.
       if (!(error instanceof EnxameError)) throw error;
     }
   }

@@ -336,7 +336,7 @@ export class Swarm {
     return { ...chosen, dataPath: dataPathAddress === undefined ? {} : { dataPathAddress } };
   }
 
-  /** Joins or creates the cluster. If that fails, the node leaves it again. */
+  /** Joins or creates the cluster. If that fails, the node leaves it again. After a mere timeout, it keeps trying. */
   async #joinCluster(state: SwarmState, options: { joinWaitMsMax?: number }): Promise<void> {
     this.#keep(state);
     try {

@@ -32,8 +32,8 @@ export function idleProgram(): NetworkProgram {
 }
 
 /**
- * Stops and removes the containers of tasks and the plugins of services. Then disconnects other containers from the
- * cluster's networks, and removes those networks from the kernel.
+ * Turns the gateway off, stops and removes the containers of tasks, and disconnects other containers from the cluster's
+ * networks. Then removes the plugins of services, and removes those networks from the kernel.
  */
 export async function clearWorkload(options: WorkloadOptions): Promise<void> {
   const { gateway, runtime, network, containers, plugins, log } = options;

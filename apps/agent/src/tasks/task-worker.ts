@@ -1,6 +1,6 @@
 /**
- * Keeps one controller for each task that is assigned to this node. An unassigned task is stopped, but only when a
- * complete assignment omits it, so a disconnected node keeps its tasks running.
+ * Keeps one controller for each task that is assigned to this node. A task is removed only on the leader's word, so a
+ * disconnected node keeps its tasks running.
  */
 import {
   EnxameError,
@@ -91,8 +91,8 @@ export class TaskWorker {
   }
 
   /**
-   * Stops all tasks and accepts no new ones. They end as `shutdown`, whatever their exit code, so the leader replaces them regardless
-   * of their restart policy.
+   * Stops all container tasks and accepts no new tasks. They end as `shutdown`, whatever their exit code, so the leader
+   * replaces them regardless of their restart policy.
    */
   async evictAll(): Promise<void> {
     this.#isClosed = true;

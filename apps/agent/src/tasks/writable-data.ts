@@ -1,7 +1,7 @@
 /** The data that a container can change and that outlives it. */
 import type { ContainerState } from '#libs/runtime';
 
-/** Returns the writable mounts: host paths, and `volume NAME` for volumes. */
+/** Returns the writable mounts: host paths other than `.sock` files, and `volume NAME` for volumes. */
 export function writablePathsOf(container: ContainerState | undefined): string[] {
   return (container?.config.mounts ?? []).flatMap((mount) =>
     (mount.type === 'bind' || mount.type === 'volume') && !mount.readOnly && !mount.source.endsWith('.sock')

@@ -51,7 +51,7 @@ export interface OpenRequests {
   waiting?: number;
 }
 
-/** Gets everything that the counter gets, to keep totals for Prometheus. */
+/** Gets the counter's finished, retried and open requests, to keep totals for Prometheus. */
 export interface TrafficObserver {
   finished(request: FinishedRequest): void;
   retried(request: RetriedRequest): void;

@@ -38,7 +38,7 @@ export interface Machines {
 }
 
 export interface Loss extends Adjustment {
-  /** The lost volumes that services mount. */
+  /** The lost volumes that services mount, except those that have a complete standby on a survivor. */
   volumes: string[];
   /** Messages that explain why some services will not start without the user's help. */
   obstacles: string[];

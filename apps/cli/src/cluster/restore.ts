@@ -49,11 +49,11 @@ import { planOlderState, returningTokens, type Adjustment } from './older-state.
 const termsSkipped = 100_000;
 const pingWaitMs = 3_000;
 
-/**
- * The files that make a state directory belong to a cluster member. The marker of an unfinished restore is removed
- * last.
- */
 const swarmFile = 'swarm.json';
+/**
+ * The files that make a state directory belong to a cluster member. The marker of an unfinished restore is not listed,
+ * because it must stay until the new state is complete.
+ */
 const stateOfMember = [swarmFile, 'certificates', 'raft', 'raft-id', storageKeysFile, 'tasks', restoredFile];
 
 export interface RestoreOptions extends NodeChoice {

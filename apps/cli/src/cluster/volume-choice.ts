@@ -11,9 +11,10 @@ import {
 import { describeBackup, goodBeforeCollapse } from '#libs/orchestrator';
 
 /**
- * Chooses the latest backup in the backup lines of `writer`, the cluster that is being restored. `listed` has the
- * backups of this volume and of the other volumes that its services mount. Returns undefined if the target has no
- * backup of the volume, and throws if none is suitable.
+ * Chooses the latest backup in the backup lines of `writer`, the cluster that is being restored, or an earlier one that
+ * was taken together with another volume's latest backup. `listed` has the backups of this volume and of the other
+ * volumes that its services mount. Returns undefined if the target has no backup of the volume, and throws if none is
+ * suitable.
  */
 export function chooseForCluster(
   volume: string,

@@ -11,7 +11,7 @@ const { addDestination, listAlerts, muteAlerts, removeDestination, testDestinati
 );
 const { showEvents } = lazy(() => import('../events/events.js'));
 
-/** Parses a duration in seconds, which may be 0. */
+/** Parses a duration into seconds. It may be 0. */
 const upToDays =
   (days: number) =>
   (text: string): number => {

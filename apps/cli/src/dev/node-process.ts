@@ -10,7 +10,7 @@ import type { DevNode } from './layout.js';
 
 const agentMain = fileURLToPath(new URL('./agent.js', import.meta.url));
 const restartDelayMs = { first: 100, max: 5_000 };
-/** After a daemon has run this long, its restart delay is reset to the minimum. */
+/** A daemon that has run this long is restarted at once, and its backoff starts over. */
 const steadyAfterMs = 10_000;
 const shutdownTimeoutMs = 40_000;
 

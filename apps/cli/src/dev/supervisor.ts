@@ -40,7 +40,7 @@ export class Supervisor {
     this.#processes = this.layout.nodes.map((node) => new NodeProcess(node, say));
   }
 
-  /** Resolves when the manager reports every node as ready. */
+  /** Resolves when the manager reports every node as ready or, in a bare cluster, when every node's API responds. */
   async start(): Promise<void> {
     await sweep(this.layout);
     mkdirSync(this.layout.runDir, { recursive: true });

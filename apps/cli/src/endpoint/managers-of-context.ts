@@ -1,6 +1,6 @@
 /**
- * A Docker context has one host. `enxame up` lists the cluster's other managers in its description, where `docker context ls`
- * shows them too.
+ * A Docker context has one host. `enxame up` lists all of the cluster's managers in its description, where `docker
+ * context ls` shows them too.
  */
 import { readContext } from './docker-contexts.js';
 

@@ -1,4 +1,4 @@
-/** The CLI's only HTTP code: carries the API client's requests to an endpoint, each on its own connection. */
+/** Carries the API client's requests to an endpoint, each on its own connection. */
 import { errorCodeHeader } from '#libs/model';
 import { send } from '#libs/http';
 import type { Transport } from '#libs/api-client';

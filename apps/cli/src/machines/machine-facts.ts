@@ -34,7 +34,7 @@ export interface MachineFacts {
   firewall?: { kind: 'ufw' | 'firewalld'; closedPorts: string[] };
   /** Set if the machine has neither ufw nor firewalld, but other rules block some of the cluster's ports. */
   manualFirewall?: ManualFirewall;
-  /** Cluster ports that are in use, each with its program: `2377 dockerd`. */
+  /** The cluster's TCP ports that are in use, each with its program: `2377 dockerd`. */
   takenPorts: string[];
   /** The login user, if that is neither root nor in the docker group. */
   userWithoutDocker?: string;
@@ -71,7 +71,7 @@ export interface ClusterNode {
   isLeader: boolean;
   /** The node's agent has a session. A manager must also be reachable by the other managers. */
   isUp: boolean;
-  /** The node is up and accepts new tasks. */
+  /** The node's agent has a session, and the node accepts new tasks. */
   isWell: boolean;
 }
 

@@ -59,7 +59,7 @@ export function planDeadRemoval(name: string, nodes: ClusterNode[]): RemovalPlan
   return { node, steps: [...demotion, { do: 'forget', ...target }, ...replacement(node, others)] };
 }
 
-/** Promotes a worker if the removal would leave an even number of managers. */
+/** Promotes a worker if removing a manager would leave an even number of managers. */
 function replacement(removed: ClusterNode, others: ClusterNode[]): Step[] {
   const managers = others.filter(({ isManager }) => isManager).length;
   const next = others.find(({ isManager, isWell }) => !isManager && isWell);

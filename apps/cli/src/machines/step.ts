@@ -68,7 +68,7 @@ export function describeStep(step: Step): string {
   }
 }
 
-/** Lists the steps, grouped by machine. */
+/** Lists the steps in order. Consecutive steps of one machine show its name only once. */
 export function planLines(steps: readonly Step[]): string[] {
   return columns(
     steps.map((step, place) => [steps[place - 1]?.name === step.name ? '' : step.name, describeStep(step)]),

@@ -22,7 +22,7 @@ export interface CommandHelp {
   options: (Word & { flags: string[]; takesValue: boolean; details: string })[];
 }
 
-/** Returns the help of the program and all its commands, with each command before its subcommands. */
+/** Returns the help of the program and all its visible commands, with each command before its subcommands. */
 export function wordsOf(program: Command, before = ''): CommandHelp[] {
   const path = `${before}${program.name()}`;
   const help = program.createHelp();

@@ -15,7 +15,7 @@ export interface Journal {
    * is being undone, from any phase.
    */
   phase: 'none' | 'preparing' | 'stopping' | 'moved' | 'done' | 'returning';
-  /** Names and ids of objects that migrations have created in Enxame. */
+  /** The names of the objects that migrations have created in Enxame, or were about to create. */
   made: Record<Kind, string[]>;
   /** The stopped services and containers, as dockerd had them while they ran. */
   stopped: Workload;

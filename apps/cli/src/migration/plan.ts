@@ -47,7 +47,7 @@ export interface MigrationPlan {
   /** The specs still contain dockerd's IDs of networks, configs and secrets. */
   services: Service[];
   containers: { name: string; body: object; restart: RestartPolicy; isRunning: boolean }[];
-  /** The names of the services and containers that stay with dockerd. */
+  /** The names of the services and running containers that stay with dockerd. */
   staying: string[];
   bytes: number;
   /** The longest stop grace period of any service or container. */
