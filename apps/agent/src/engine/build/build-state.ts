@@ -13,7 +13,10 @@ export interface StageState {
   args: BuildArgs;
   /** True if this stage has had a CMD instruction. */
   commandSet: boolean;
-  /** True once a step of this stage has missed the cache. Later steps are then not looked up. */
+  /**
+   * True from the start if the stage is built without the cache, or else once a step that can create a layer has missed
+   * the cache. Later steps are then not looked up.
+   */
   cacheMissed: boolean;
   /** Identifies all steps so far, and is the same on every node. See `stepKey`. */
   key: Digest;
@@ -44,8 +47,8 @@ export function beginStage(
 }
 
 /**
- * Returns the variables that an instruction can use: the image's environment, and the build arguments that it does not
- * override.
+ * Returns the variables that an instruction can use: the image's environment and the build arguments. The environment
+ * wins, except over a later ARG under BuildKit's rules.
  */
 export function variablesIn(state: StageState): Map<string, string> {
   const env = variablesOf(state.config.Env);

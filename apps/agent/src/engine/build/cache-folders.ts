@@ -1,4 +1,7 @@
-/** The directories of `RUN --mount=type=cache`, which persist between builds. The node has one for each cache ID. */
+/**
+ * The directories of `RUN --mount=type=cache`, which persist between builds. The node has one for each combination of
+ * cache ID, mode, owner and initial files. With `sharing=private`, a build gets another one if that is in use.
+ */
 import type { RunMount } from '#libs/images';
 import { folderSize } from '#libs/runtime';
 import { execFile } from 'node:child_process';

@@ -59,7 +59,10 @@ export class StepCache {
     return this.#parts.caches?.find(key, layers);
   }
 
-  /** Cache images are pulled at the first cache miss. A failed pull only makes that cache unavailable. */
+  /**
+   * Cache images are pulled at the first cache miss, except by the classic builder, which uses only local ones. A
+   * failed pull only makes that cache unavailable.
+   */
   #sources(): Promise<readonly string[]> {
     const { caches, request } = this.#parts;
     if (request.rules.cacheFromAlone) return Promise.resolve(request.cacheFrom);

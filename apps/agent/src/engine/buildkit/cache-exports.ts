@@ -30,7 +30,9 @@ const titles: Readonly<Record<string, string>> = {
   inline: '',
 };
 
-/** Throws if the cache export is invalid, so that the build fails before it runs. */
+/**
+ * Throws if the cache export is invalid, so that the build fails before it runs. Checks nothing with `ignore-error`.
+ */
 export function checkCacheExport(entry: CacheEntry): void {
   const { type, attrs } = entry;
   if (isForgiving(entry)) return;

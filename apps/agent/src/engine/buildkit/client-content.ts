@@ -1,4 +1,7 @@
-/** A client directory that stores blobs by digest, for `--cache-to type=local` and `--output type=oci,tar=false`. */
+/**
+ * A client directory that stores blobs by digest: a `type=local` cache, an `oci-layout://` context, or an image output
+ * with `tar=false`.
+ */
 import { digestOf, type ContentDescriptor, type ContentSource, type ContentTarget } from '#libs/images';
 import { EnxameError, type Digest } from '#libs/model';
 import { buildkit, type CallMetadata, type ConnectionCalls } from '#libs/rpc';
@@ -16,7 +19,7 @@ export class ClientContent implements ContentSource, ContentTarget {
   readonly #metadata: CallMetadata;
   readonly #signal: AbortSignal;
 
-  /** `store` is `local:` followed by the directory as the client wrote it. */
+  /** `store` is `local:` and the directory for a cache, `oci:` and the store's ID for a context, or `export`. */
   constructor(calls: ConnectionCalls, store: string, signal: AbortSignal) {
     this.#calls = calls;
     // Header values are bytes, so send the name's UTF-8 bytes unchanged.

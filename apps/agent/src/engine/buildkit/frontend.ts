@@ -144,7 +144,7 @@ interface PlannedBuild {
   plan: BuildPlan;
   file: string;
   text: string;
-  /** True if only one platform is being built. */
+  /** False for a multi-platform build, even if it lists only one platform. */
   isOne: boolean;
 }
 

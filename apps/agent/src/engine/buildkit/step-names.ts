@@ -31,8 +31,8 @@ export function stepNames({ stages }: BuildPlan, platform = ''): Map<BuildStep, 
 }
 
 /**
- * Expands `busybox` to `docker.io/library/busybox:latest`. Text that is not a reference, such as a variable or an ID,
- * is returned unchanged.
+ * Expands `busybox` to `docker.io/library/busybox:latest`. Text that is not a reference, such as a variable or an ID
+ * without `sha256:`, is returned unchanged.
  */
 function wholeName(image: string): string {
   try {

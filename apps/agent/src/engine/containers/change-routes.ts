@@ -82,7 +82,7 @@ export function changeRoutes(deps: ContainerRouteDependencies): Route[] {
   ];
 }
 
-/** The HostConfig fields that an update can change, as in Docker. Other fields are ignored. */
+/** The resource limits that an update can change, as in Docker. Other fields are ignored, except `RestartPolicy`. */
 const changeable: readonly string[] = [
   'BlkioWeight',
   'CpuShares',
@@ -99,7 +99,10 @@ const changeable: readonly string[] = [
   'PidsLimit',
 ];
 
-/** A value of zero changes nothing, because `docker update` always sends all fields. */
+/**
+ * A value of zero changes nothing, because `docker update` always sends all fields. The exception is `PidsLimit`, where
+ * zero removes the limit.
+ */
 function changeOf(config: ContainerConfig, body: ContainerUpdateDto): ContainerChange {
   const host = (config.inspect?.hostConfig ?? olderHostConfig(config)) as Shown;
   const { RestartPolicy: policy } = body;

@@ -31,7 +31,10 @@ export interface ContainerEngine {
   remove(id: ContainerId): Promise<void>;
   /** Checks whether a container or exec in a request path is on this node. */
   local: { hasContainer(reference: string): boolean; hasExec(id: string): boolean };
-  /** Starts removing exited `--rm` containers. Call it after the runtime has started. */
+  /**
+   * Starts removing exited `--rm` containers, and restarts containers by their policies. Call it after the runtime has
+   * started.
+   */
   start(): void;
   stop(): void;
 }

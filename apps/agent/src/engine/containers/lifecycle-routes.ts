@@ -173,8 +173,8 @@ async function startOnce(
 }
 
 /**
- * Prepares the namespaces and addresses of other containers that this one uses. A failure is recorded in this
- * container's state.
+ * Checks this container's volumes and the namespaces that it joins, and prepares its networks and ports. A failure is
+ * recorded in the container's state.
  */
 async function prepareOthers(
   { runtime, networks, volumes }: ContainerRouteDependencies,

@@ -115,8 +115,8 @@ function linkedNamesOf(all: readonly ContainerState[]): Map<string, string[]> {
 }
 
 /**
- * Returns the image name that the container was created from, or the image ID if that name no longer refers to the same
- * image.
+ * Returns the image name that the container was created from, or the image ID if the image still exists but that name
+ * no longer refers to it.
  */
 function imageShown({ images }: ContainerRouteDependencies, { config }: ContainerState): string {
   const { id, reference } = config.image;

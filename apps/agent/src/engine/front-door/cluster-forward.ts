@@ -33,7 +33,7 @@ export interface LocalContainers {
   hasExec(id: string): boolean;
 }
 
-/** True for paths that only a manager can answer. */
+/** True for paths about the cluster. A manager answers them, except `/swarm/init`, `join` and `leave`. */
 export function isClusterPath(path: string): boolean {
   return clusterPath.test(path);
 }

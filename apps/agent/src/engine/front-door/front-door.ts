@@ -78,7 +78,7 @@ export interface FrontDoorOptions {
 }
 
 export interface FrontDoor {
-  /** Opens the unix socket. */
+  /** Opens the local API: the main socket, the socket for containers and any configured listeners. */
   start(): Promise<void>;
   /** Opens the engine port, or changes its certificate when it is open. */
   useIdentity(identity: EngineIdentity): Promise<void>;

@@ -1,4 +1,4 @@
-/** Additional listeners for the node's Docker API, from `hosts` in daemon.json. */
+/** Opens the listeners of the node's Docker API: its own sockets, and those from `hosts` in daemon.json. */
 import { listenSharedUnix, listenUnix, type SocketAccess } from '#libs/files';
 import { describeError, EnxameError, type ApiListener, type ApiTls } from '#libs/model';
 import { readFileSync } from 'node:fs';

@@ -333,7 +333,10 @@ function tagOf(reference: string): string {
   }
 }
 
-/** Removes images that no container uses: the untagged ones, or all of them with `dangling=false`. */
+/**
+ * Removes images that no container or service needs: the untagged ones, or all of them with `dangling=false`. With that
+ * filter, an image that a container uses also loses its unused tags.
+ */
 async function prune(
   { images, inUse, cluster, nowMs }: ImageRouteDependencies,
   filters: Filters,

@@ -87,7 +87,7 @@ export function openRequestOf({ inspect }: Pick<ContainerConfig, 'inspect'>): Po
   return leavesChoice(request) ? request : undefined;
 }
 
-/** Returns whether any binding has no host port, or a range of them. */
+/** Returns whether the node chooses a host port: with `-P`, or if a binding has no host port or a range of them. */
 export function leavesChoice({ publishAll, bindings }: PortRequest): boolean {
   const isOpen = (binding: unknown): boolean => {
     const { HostPort = '' } = (binding ?? {}) as { HostPort?: unknown };

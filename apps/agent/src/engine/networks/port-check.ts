@@ -8,7 +8,10 @@ import { addressAndPort, type HostPort } from './port-bindings.js';
 
 export const portInUse = 'address already in use';
 
-/** Tries to bind the port. Returns `portInUse` or another reason if that fails, and undefined otherwise. */
+/**
+ * Tries to bind the port. Returns `portInUse` or another reason if that fails, and undefined otherwise. SCTP ports are
+ * not checked.
+ */
 export async function bindFailure({
   protocol,
   hostAddress = '0.0.0.0',

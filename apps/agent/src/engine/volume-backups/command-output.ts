@@ -12,7 +12,7 @@ const plainWords = /^[\w./=:,@+ -]+$/;
 const silenceMsMax = 3_600_000;
 const stderrLengthMax = 1_000;
 
-/** The stream ends only after the command has exited with code 0, and fails otherwise. */
+/** The stream ends only after the command has printed something and exited with code 0, and fails otherwise. */
 export async function withCommandOutput<T>(
   runtime: Pick<ContainerRuntime, 'exec'>,
   { id, env, workdir, user }: Pick<ContainerConfig, 'id' | 'env' | 'workdir' | 'user'>,

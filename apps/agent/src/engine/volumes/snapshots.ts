@@ -321,7 +321,7 @@ async function bytesToCopy({ trees, scratch, signal }: Work): Promise<number> {
   return bytes;
 }
 
-/** Repeats live passes while they get clearly shorter. Returns the duration of the shortest. */
+/** Repeats live passes while they get clearly shorter. Returns the duration of the shortest after the first. */
 export async function copyLive(
   copier: { pass(writers: 'live', signal: AbortSignal): Promise<{ workMs: number }> },
   signal: AbortSignal,

@@ -20,7 +20,7 @@ export function keepsLog(config: ContainerConfig): boolean {
   return logOptions(config)['cache-disabled'] !== 'true' || logDestination(config) === undefined;
 }
 
-/** Attributes of `docker logs --details`: `k=v,k2=v2` of the labels and variables the options name. */
+/** Returns the attributes of `docker logs --details`: the labels and variables that the log options select. */
 export function logAttributes(config: ContainerConfig): Record<string, string> {
   const options = logOptions(config);
   const environment = Object.fromEntries(

@@ -83,7 +83,10 @@ function invalidOption(option: string): EnxameError {
   return new EnxameError('invalid-argument', `invalid --security-opt 2: ${JSON.stringify(option)}`);
 }
 
-/** Called when the container starts, because Docker also rejects a missing device only then. */
+/**
+ * Looks the devices up on the node, and throws if one is missing. Called when a container is created or a plugin
+ * starts.
+ */
 export function devicesOf(asked: readonly DeviceDto[]): ContainerDevice[] {
   return asked.flatMap((device) => {
     const from = device.PathOnHost ?? '';
