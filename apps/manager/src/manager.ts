@@ -1,6 +1,6 @@
 /**
- * Assembles the manager process: the replicated store, the leader's duties, and the API. The parts are started in the
- * order of the fields, and stopped in reverse.
+ * Assembles the manager process: the replicated store, the leader's duties, and the API. The API is started last and
+ * stopped first.
  */
 import type { Reconciler } from '#libs/concurrency';
 import { engineVersion } from '#libs/configuration';

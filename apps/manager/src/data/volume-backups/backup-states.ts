@@ -50,7 +50,10 @@ export function protectionOf({
   return fault ?? (isPending || record?.lastBackup === undefined ? 'pending' : 'protected');
 }
 
-/** The volumes that have a schedule or a record, and the pinned volumes of existing services. */
+/**
+ * The volumes that have or had a schedule, those with a recorded backup, failure or drill, and the pinned volumes of
+ * existing services.
+ */
 export function backupStates(view: ClusterView, nowMs: number): BackupState[] {
   const states = new Map<string, BackupState>();
   const add = (volume: string): BackupState => {

@@ -18,7 +18,7 @@ import {
 
 /**
  * Each operation needs memory and a copy of its volumes. The limit is two so that one long upload does not block the
- * node's other backups.
+ * node's other backups. Restores count toward this limit and the next, but never wait because of them.
  */
 const operationsPerNodeMax = 2;
 /** SSH servers refuse connections when ten are being set up at once. */

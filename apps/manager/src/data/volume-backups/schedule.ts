@@ -25,7 +25,10 @@ import {
   type BackupSchedule,
 } from './tables.js';
 
-/** A failed backup may have paused the service for the longest allowed time, so it is not retried sooner than this. */
+/**
+ * A failed backup may have paused the service for the longest allowed time, so it is retried only after this long,
+ * unless the schedule or a missing first backup calls for one sooner.
+ */
 const retryMs = 3_600_000;
 /**
  * The clock counts as set back only if a stored time is more than this far ahead, because a new leader's clock may lag

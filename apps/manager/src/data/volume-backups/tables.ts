@@ -110,7 +110,7 @@ export interface BackupOperation extends ObjectMeta {
   errorCode?: ErrorCode;
   backups?: BackupResult[];
   drill?: DrillResult;
-  /** The new names of the directories that a restore has replaced. */
+  /** The new names of the volumes that a restore has replaced. */
   replacedVolumes?: string[];
   /** The tasks that had already ended when the restore finished. Their failures say nothing about the restored data. */
   earlierTasks?: TaskId[];

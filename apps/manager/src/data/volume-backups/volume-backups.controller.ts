@@ -68,7 +68,7 @@ export class VolumeBackupsController {
     const view = this.store.view();
     requireVisible(view, access, name);
     const backups = await this.jobs.list(view, name);
-    // Do not wait for this write, because listing backups must also work without a quorum.
+    // Do not wait for this write, so that a slow or failed write does not affect the list.
     void noticeVanished(this.store, view, { volume: name, backups, nowMs: this.clock.nowMs() }).catch(
       () => undefined,
     );

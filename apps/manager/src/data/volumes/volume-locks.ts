@@ -274,8 +274,8 @@ export class VolumeLocks {
 }
 
 /**
- * Deletes locks and turns that are no longer renewed. Uses only the leader's own clock, because the clocks of managers may
- * differ.
+ * Deletes locks and turns that are no longer renewed, except the turns of moves, which need no renewal. Uses only the
+ * leader's own clock, because the clocks of managers may differ.
  */
 @Injectable()
 export class AbandonedLocks extends LeaderLoop {

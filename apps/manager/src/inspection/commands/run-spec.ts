@@ -207,8 +207,8 @@ function expandedMount(original: Mount, expand: (text: string) => string): Mount
 }
 
 /**
- * Expands `{{.Task.Slot}}` and `{{.Service.Name}}` for the service's replica instead of the job. The node expands the
- * other placeholders.
+ * Expands `{{.Task.Slot}}` and the `{{.Service.*}}` placeholders for the service's replica instead of the job. The node
+ * expands the other placeholders.
  */
 function asReplica(text: string, { id, spec }: Readonly<Service>, slot: number): string {
   if (!text.includes('{{') || !/\.(Service|Task\.Slot)/.test(text)) return text;

@@ -49,7 +49,7 @@ interface LogOfTask {
 }
 
 export interface LogStreamOptions {
-  /** The query for the nodes: `follow`, `tail`, `since`, `until`, `stdout`, `stderr`. */
+  /** The query for the nodes: `follow`, `tail`, `since`, `until`, `stdout`, `stderr`, `timestamps`. */
   query: URLSearchParams;
   follow: boolean;
   details: boolean;

@@ -23,7 +23,7 @@ const missedReportsMax = 3;
 /** Tasks are reported for this long after someone last asked for them. */
 export const watchMs = 5 * 60_000;
 const watchedServicesMax = 100;
-/** Far above any real value, and low enough that sums over all nodes stay exact. */
+/** Far above any real value, and low enough that one node's wrong value cannot make the sums inexact. */
 const usageMax = 2 ** 46;
 
 export interface StatsCollectorOptions {

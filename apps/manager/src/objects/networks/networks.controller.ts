@@ -1,4 +1,4 @@
-/** Docker's `/networks` routes for the whole cluster. Each node adds its own two local networks. */
+/** Docker's `/networks` routes for the whole cluster. Each node adds its own local networks. */
 import { anyValue, findNetwork, labelsMatch, parseFilters } from '#libs/docker-api';
 import {
   EnxameError,

@@ -9,8 +9,8 @@ export const pluginRuntime = 'plugin';
 const at = 'TaskTemplate.PluginSpec';
 
 /**
- * Returns the spec to store, in global mode, which is the only mode for plugin services. Throws `invalid-argument` with
- * the name of the offending field.
+ * Returns a plugin service's spec to store, in global mode, which is its only mode. Returns other specs unchanged.
+ * Throws `invalid-argument` with the name of the offending field.
  */
 export function withPluginSpec(spec: ServiceSpec): ServiceSpec {
   const { Runtime: runtime, PluginSpec: sent, ContainerSpec: container } = spec.TaskTemplate;

@@ -109,7 +109,7 @@ export function planUpdate(
   sent: ServiceSpec,
   options: UpdateOptions,
 ): ServiceWrite {
-  // Scaling and restarting must not replace the login.
+  // An operator may only scale and restart the service, and must not replace its login.
   const intent = hasRole(context.access, 'deployer') ? options : { version: options.version };
   return writeSpec(context, service, sent, intent);
 }

@@ -135,9 +135,9 @@ interface ServiceStatus {
 }
 
 /**
- * Like Docker, counts the running tasks on nodes that are up. The desired count is the spec's replicas, or a global
- * service's wanted tasks. For a job, only the current run counts, and the desired count is its concurrency limit. For a
- * scheduled service, it is the number of wanted tasks in its runs.
+ * Like Docker, counts the running tasks on nodes that are up. The desired count is the replicas that the spec or the
+ * autoscaler sets, or a global service's wanted tasks. For a job, only the current run counts, and a replicated job's
+ * desired count is its concurrency limit. For a scheduled service, it is the number of wanted tasks in its runs.
  */
 export function serviceStatus(view: ClusterView, service: Readonly<Service>): ServiceStatus {
   const all = view.tasksOfService(service.id);

@@ -1,4 +1,4 @@
-/** What the cluster stores about alerts. Nothing is written before the first destination is added. */
+/** What the cluster stores about alerts. Only mutes can be written before the first destination is added. */
 import { FeatureTable, type ClusterView, type ObjectMeta } from '#libs/model';
 import { restoreQuietUntilMs } from '#libs/restic';
 import type { Notice, Subject } from './notice.js';
@@ -28,7 +28,7 @@ export interface Destination extends ObjectMeta {
   stacks?: string[];
   /** How long a problem must last before it is sent. */
   afterMs: number;
-  /** Rollbacks and failed runs up to this log index have been handled. Written by the alert loop. */
+  /** Incidents, such as rollbacks, up to this log index have been handled. Written by the alert loop. */
   handledIndex: number;
   /**
    * Why the last delivery failed, in words that viewers may see. Written by the manager that attempted the delivery.
@@ -91,7 +91,7 @@ export function mutingNames({ key, service, stack, node }: Subject): (string | u
   return [everything, key, service, stack, node];
 }
 
-/** Returns when the subject's last mute ends, or 0 if no mute applies. */
+/** Returns when the subject's last mute ends, or 0 if none applies. The quiet time of a cluster restore counts too. */
 export function mutedUntilMs(view: ClusterView, subject: Subject, destination?: string): number {
   const names = [...mutingNames(subject), destination];
   return Math.max(

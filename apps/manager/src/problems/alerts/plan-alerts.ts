@@ -184,7 +184,7 @@ class Pass {
       this.changes.push(openAlerts.put({ id: cause.key, subject, sinceMs, sentAtMs, sentRanks }));
   }
 
-  /** Ignores mutes: every destination that was notified of a problem is also notified of its end. */
+  /** Ignores mutes: every destination that was notified of a problem is notified of its end, unless it was an event. */
   resolve(alert: Readonly<OpenAlert>, goneAtMs: number): void {
     const { subject, sinceMs } = alert;
     const sentAtMs: Record<string, number> = {};
@@ -218,8 +218,8 @@ class Pass {
 }
 
 /**
- * Returns true if the subject is in one of the destination's stacks. A service without a stack also matches by its
- * name's prefix, which is safe because an admin chose the destination.
+ * Returns true if the destination covers the whole cluster, or the subject is in one of its stacks. A service without a
+ * stack also matches by its name's prefix, which is safe because an admin chose the destination.
  */
 export function concerns(
   { service, stack }: Pick<Subject, 'service' | 'stack'>,

@@ -12,7 +12,7 @@ import type { EventAlert } from './describe-rollback.js';
 import { EventFiles, hourOf } from './event-files.js';
 import type { EventRecord } from './event-record.js';
 
-/** A rollback or a failed run. It is sent to alert destinations once. */
+/** An event that is sent to alert destinations once, such as a rollback, a failed run or a promotion with lost data. */
 export interface Incident extends EventRecord, EventAlert {
   /** The index of the log entry that caused the incident. */
   index: number;

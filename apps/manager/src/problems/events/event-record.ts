@@ -11,7 +11,7 @@ export interface EventRecord {
   kind: string;
   name: string;
   level: (typeof eventLevels)[number];
-  /** A whole sentence. It has no run number or task ID, so that repeats can be folded. */
+  /** A whole sentence. It avoids run numbers and task IDs, so that repeats can be folded. */
   message: string;
   /** May contain a container's output. */
   details?: string[];

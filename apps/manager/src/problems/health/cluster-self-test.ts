@@ -1,4 +1,7 @@
-/** `enxame check`: every node tests itself, and then each connects to the published port of the next. */
+/**
+ * `enxame check`: the ready nodes, or a random sample of them in a large cluster, test themselves. Then each connects
+ * to the published port of the next.
+ */
 import {
   describeError,
   selfTestFinish,

@@ -170,7 +170,7 @@ function mayHaveServed(view: ClusterView, { nodeId, status }: Readonly<Task>): b
   );
 }
 
-/** Undefined if the last task to end was stopped on purpose or belongs to a revision that is no longer in use. */
+/** Returns the last task to end among the revisions in use. Undefined if that task was stopped instead of exiting. */
 function lastExit(service: Readonly<Service>, slot: Slot): Readonly<Task> | undefined {
   const last = slot.findLast((task) => isInUse(service, slot, task) && isTerminal(task.status.state));
   return last !== undefined && hasExited(last) ? last : undefined;

@@ -1,4 +1,7 @@
-/** The leader's facts about every service. A healthy service is reassessed only when it or one of its tasks changes. */
+/**
+ * The leader's facts about every service. A healthy service without a schedule is reassessed only when it or one of its
+ * tasks changes.
+ */
 import type { AppliedChange, ClusterView, Service, ServiceId } from '#libs/model';
 import { serviceFacts, type ServiceFacts } from '#libs/status';
 import { setImmediate as nextTurn } from 'node:timers/promises';

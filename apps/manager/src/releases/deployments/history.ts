@@ -28,7 +28,7 @@ export interface Origin {
   basedOn?: number;
 }
 
-/** Throws `conflict` unless a new deployment may start. */
+/** Throws unless a new deployment may start. The code is `conflict` if another deployment is in the way. */
 export function requireTurn(view: ClusterView, stack: string, { basedOn }: Origin): void {
   const older = managersWithout(view, 'deployments').map(({ description }) => description.hostname);
   if (older.length > 0)

@@ -1,6 +1,6 @@
 /**
- * Determines the state of a service's step. The rollout decides the outcome, and the tasks only supply the progress
- * text. Pure.
+ * Determines the state of a service's step. The rollout decides the outcome, except where the tasks show that a server
+ * has exited for good, or that a failed job has completed after all. The tasks also supply the progress text. Pure.
  */
 import {
   isTerminal,

@@ -113,7 +113,10 @@ function countArrived(steps: readonly Step[]): number {
   return steps.filter((step) => step.hasWritten && step.action !== 'remove' && isUsable(step)).length;
 }
 
-/** Changes at most one object per call, so that the next change is planned against the resulting state. */
+/**
+ * Writes or removes at most one object per call, so that the next change is planned against the resulting state. One
+ * call may start several checks.
+ */
 function advance(
   transaction: Transaction,
   deployment: Readonly<Deployment>,

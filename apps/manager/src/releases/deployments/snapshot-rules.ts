@@ -170,7 +170,7 @@ export function newSnapshot(
   };
 }
 
-/** The longest pause that the volumes' services allow for a backup, now or after the deployment. */
+/** The longest backup pause that any of the stack's services sets, now or after the deployment, or else the default. */
 export function maxPauseMsOf(view: ClusterView, { stack, content }: Readonly<Deployment>): number {
   const { maxPauseMs: label } = serviceLabels.backup;
   const specs = [...servicesOf(view, stack), ...content.services].map(({ spec }) => spec);
@@ -187,8 +187,8 @@ export function writtenBy(history: History): string[] {
 }
 
 /**
- * Returns the snapshot with the data of a deployment. The latest one loses the fewest writes, unless a failed
- * deployment has touched the data before it was taken: then the earliest is the safest.
+ * Returns the snapshot with the data of a deployment. Prefers the latest one whose data no failed deployment had
+ * touched, because it loses the fewest writes. If there is none, the earliest is the safest.
  */
 export function snapshotFor<T extends Snapshot>(
   history: History,

@@ -129,7 +129,10 @@ function beginMove(
   ];
 }
 
-/** A move has ended when the old task has exited, or when the new one is gone. */
+/**
+ * A move is done when the new task runs, and the old one has exited or is overdue. It fails if the new task is gone or
+ * does not start in time.
+ */
 function followMove({ view, nowMs }: RebalanceInput, move: Readonly<TaskMove>): RebalancePlan {
   const [old, successor] = [view.tasks.get(move.oldTask), view.tasks.get(move.newTask)];
   const hasEnded = (task: Readonly<Task> | undefined): boolean =>

@@ -1,6 +1,6 @@
 /**
- * One attempt to get a name's certificate. Each step is stored before it is sent to the CA, so that a new leader can
- * continue the order.
+ * One attempt to get a name's certificate. An order that the gateways answer is stored, with its challenge, before the
+ * CA validates it, so that a new leader can continue it.
  */
 import {
   AcmeError,

@@ -48,7 +48,7 @@ interface Failure {
 
 /**
  * Returns 5, 20 and 80 minutes for the first failures, and at most 6 hours, or less as the certificate nears expiry.
- * During an outage, the delay grows from 15 seconds to 15 minutes.
+ * During an outage, the delay grows from 15 seconds to 15 minutes. The CA may ask for longer, up to 7 days.
  */
 export function retryDelayMs(
   failures: number,

@@ -34,7 +34,7 @@ export function essence(value: unknown, key = ''): unknown {
   return Object.fromEntries(members.map(([name, member]) => [name, essence(member, name)]));
 }
 
-/** Absent, false, or made of nothing but such values: Go clients send many of these. */
+/** Absent, false, zero, empty, or made of nothing but such values: Go clients send many of these. */
 export function isEmpty(value: unknown): boolean {
   return !value || (typeof value === 'object' && Object.values(value).every(isEmpty));
 }
