@@ -1,6 +1,7 @@
 /**
- * Bundles each program into one file. Node needs 1.4 s of CPU time to find and load the manager's 2,000 modules, but
- * 0.3 s for the same code in one file. Loading is most of the time that a killed manager takes to answer again.
+ * Bundles each program except the CLI into one file. Node needs 1.4 s of CPU time to find and load the manager's 2,000
+ * modules, but 0.3 s for the same code in one file. Loading is most of the time that a killed manager takes to answer
+ * again.
  */
 import { build } from 'esbuild';
 import { execFileSync } from 'node:child_process';
@@ -39,7 +40,10 @@ const absent = [
   'class-transformer/storage',
 ];
 
-/** Source maps name only the files of npm packages. Mapping their lines too would make the maps five times as large. */
+/**
+ * For npm packages, source maps give only the file name. Mapping their lines too would make the maps five times as
+ * large.
+ */
 const namesOfPackageFiles = {
   name: 'names-of-package-files',
   setup(bundle) {

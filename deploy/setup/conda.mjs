@@ -12,7 +12,10 @@ export function requireChecksum(file, expected) {
     throw new Error(`${file} has the SHA-256 checksum ${actual} instead of ${expected}`);
 }
 
-/** A .conda file is a zip archive of two tar archives: the package's files, and `info/`. Returns the package's URL for the SBOM. */
+/**
+ * A .conda file is a zip archive of two tar archives: the package's files, and `info/`. Returns the package's purl,
+ * which identifies it in the SBOM.
+ */
 export function unpackConda({ name, version, build, sha256 }, cwd) {
   const id = `${name}-${version}-${build}`;
   run('curl', ['-fsSLO', '--retry', '5', '--speed-time', '60', `${channel}/${id}.conda`], { cwd });

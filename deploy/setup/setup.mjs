@@ -1,10 +1,11 @@
 #!/usr/bin/env node
 /**
- * Makes a fresh clone ready to run: Debian packages, Node.js, HAProxy, npm packages, the C programs, the TypeScript build and
- * the demo image. Plain JavaScript without dependencies, because it runs before anything is installed, also on Node.js 20.
+ * Makes a fresh clone ready to run: Debian packages, Node.js, HAProxy, restic, npm packages, the C programs, the
+ * TypeScript build and the demo image. Plain JavaScript without dependencies, because it runs before anything is
+ * installed, also on Node.js 20.
  *
- * A step that finds its work done does nothing, so a second run takes about a second. All output of the commands
- * goes to `build/setup.log`; a failure names the step, its last lines and that file.
+ * A step that finds its work done does nothing, so a second run takes about a second. The output of the commands that
+ * `run` starts goes to `build/setup.log`; a failure names the step, its last lines and that file.
  */
 import { execFile, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

@@ -12,7 +12,7 @@ export interface Ruleset {
   table: string;
   fixed: string;
   sets: ReadonlyMap<string, ElementSet>;
-  /** Rules by chain name: one chain per virtual address and per published port. */
+  /** Rules by chain name: the chains of virtual addresses, published ports and port limits. */
   chains: ReadonlyMap<string, readonly string[]>;
 }
 
@@ -95,7 +95,8 @@ function marksOf({ markBase }: BalancerProgram): {
   return {
     // Connections that a container on this node opened. Also the number of the containers' routing table.
     inside: hex(markBase),
-    // Connections that another host or container began, through a published port or a virtual address.
+    // Connections to a container that an outside client or a program on this node began, through a published port, a
+    // virtual address or the HTTP gateway.
     translated: hex(markBase | translatedIndex),
     mask,
     isOurs: `ct mark and ${mask} == ${hex(markBase)}`,
@@ -392,7 +393,10 @@ function nodesByLinks({ encrypted }: BalancerProgram): string {
   }`;
 }
 
-/** Renders a program. Equal programs produce equal rulesets, regardless of the order of their lists. */
+/**
+ * Renders a program. The order of its networks, peers, virtual addresses and ports does not affect the rules, but the
+ * order of backends and bridges does.
+ */
 export function buildRuleset(program: BalancerProgram): Ruleset {
   const { chains, virtual, published } = translations('ipv4_addr', program);
   const limits = portLimitRules('ip', program.portLimits ?? []);

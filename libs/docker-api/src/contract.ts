@@ -16,14 +16,17 @@ export interface ApiRequest {
   headers: IncomingHttpHeaders;
   /**
    * Reads the whole body as JSON. Returns undefined if it is empty. Throws `invalid-argument` if it is too large or not
-   * JSON.
+   * JSON, or if its Content-Type is missing or is not JSON.
    */
   json(): Promise<unknown>;
   /** The body as a stream, for tar uploads. Use either this or `json`. */
   raw: Readable;
   /** Aborts when the client is gone. */
   signal: AbortSignal;
-  /** Either a client of the local socket, which counts as root, or a node identified by its certificate. */
+  /**
+   * A node identified by its certificate, or `local`: the default on a server that does not identify its callers. That
+   * includes the local socket, whose clients count as root, and servers that check tokens themselves.
+   */
   caller: { kind: 'local' } | { kind: 'node'; nodeId: string; role: 'manager' | 'worker' };
 }
 

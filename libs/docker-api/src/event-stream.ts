@@ -32,7 +32,7 @@ export async function streamEvents(
   const { untilNano, follow } = range;
   const timer = untilNano === undefined || !follow ? undefined : setTimeout(leave, waitMs(untilNano, nowMs));
   try {
-    // Without `since` a client asks only for events from now on.
+    // Without `since` or `until`, a client asks only for events from now on.
     const sinceNano = range.sinceNano ?? BigInt(nowMs) * 1_000_000n;
     for await (const event of source({ ...range, sinceNano, signal: end.signal })) {
       if (end.signal.aborted) break;

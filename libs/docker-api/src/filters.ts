@@ -70,7 +70,9 @@ export function labelsMatch(
   });
 }
 
-/** Docker's boolean query values: absent, empty, `0`, `no`, `false` and `none` are false. */
+/**
+ * Docker's boolean query values: empty, `0`, `no`, `false` and `none` are false. A missing parameter gives `absent`.
+ */
 export function queryFlag(query: URLSearchParams, name: string, absent = false): boolean {
   const value = query.get(name);
   if (value === null) return absent;

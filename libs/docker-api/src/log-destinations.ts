@@ -55,7 +55,7 @@ const facilities = [
 /** Drivers that do not forward logs. A name that is not a built-in driver is assumed to be a plugin. */
 const ownDrivers = ['', 'json-file', 'local', 'none'];
 
-/** Returns undefined if the driver does not forward logs. Throws `invalid-argument` with Docker's messages. */
+/** Returns undefined if the driver does not forward logs. Throws `invalid-argument` for an invalid option. */
 export function logDestinationOf(driver: string, options: Options): LogDestination | undefined {
   const tag = options['tag'] || defaultTag;
   switch (driver) {

@@ -21,8 +21,8 @@ const fieldsMax = 256;
 
 /**
  * Checks `body` against the class-validator rules of `Dto`. Returns it without the fields that the class does not
- * declare, because Docker ignores unknown fields. Throws `invalid-argument` with the path and rule of each invalid
- * field.
+ * declare, because Docker ignores unknown fields. Throws `invalid-argument` with the path and rule of the first
+ * `problemsShownMax` invalid fields.
  */
 export function validateBody<T extends object>(Dto: new () => T, body: unknown): T {
   if (typeof body !== 'object' || body === null || Array.isArray(body)) {

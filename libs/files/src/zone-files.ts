@@ -5,7 +5,10 @@ import { join } from 'node:path';
 const keptMs = 60_000;
 const files = new Map<string, { readAtMs: number; file: Buffer | undefined }>();
 
-/** `name` must be a valid zone name. Undefined if the machine has no readable file for it. */
+/**
+ * `name` must be a valid zone name. If its file cannot be read, returns the content that was read last, or undefined if
+ * there is none.
+ */
 export function readZoneFile(name: string): Buffer | undefined {
   const known = files.get(name);
   if (known !== undefined && performance.now() - known.readAtMs < keptMs) return known.file;

@@ -206,7 +206,10 @@ export interface GatewaySettings {
   writesAccessLog: boolean;
 }
 
-/** A node runs HAProxy while it has this item, which it gets if it is a gateway and the cluster has a route. */
+/**
+ * A node runs HAProxy while it has this item, which it gets if it is a gateway, the cluster has a route and the gateway
+ * is not disabled.
+ */
 export interface GatewayItem extends Omit<GatewaySettings, 'readsTraefikLabels'> {
   kind: 'gateway/settings';
   id: 'settings';

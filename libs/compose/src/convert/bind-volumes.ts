@@ -114,7 +114,7 @@ export class BindVolumes {
 
 /**
  * Whether the bind exposes files that another bind writes: the same path, a part of it, or a directory that contains
- * nothing else.
+ * nothing else. A part of a data directory does not count if it brings the user's own files.
  */
 function showsWrittenFiles(bind: ProjectBind, written: readonly ProjectBind[]): boolean {
   const around = written.filter(({ path }) => isWithin(bind.path, path));

@@ -1,6 +1,7 @@
 /**
  * A typed view of one value in a project. It records which keys were read, so that `warnOfUnread` can report every key
- * that the conversion did not handle. Nothing is dropped silently, even when the schema grows.
+ * that the conversion did not handle, except `x-` extensions. Nothing else is dropped silently, even when the schema
+ * grows.
  */
 import { nanosecondsPerMillisecond, parseBytes, parseDurationMs } from '#libs/model';
 import { ComposeError, type Position } from '../contract.js';

@@ -75,8 +75,8 @@ export function filesIn(
 
 /**
  * Keys and private files become secrets if they are small enough, because the API shows the content of configs. A
- * private file keeps its permissions. It also keeps its owner, as with a bind mount, unless the service has a numeric
- * `user`. Other files are readable by every user of the container.
+ * private file keeps the read and execute permissions of its owner and group. It also keeps its owner, as with a bind
+ * mount, unless the service has a numeric `user`. Other files are readable by every user of the container.
  */
 export function sendFile(
   { path, target, facts }: ProjectFile,

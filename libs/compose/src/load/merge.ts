@@ -24,7 +24,10 @@ const identities = new Map<string, (item: Value) => string>([
 
 const replacedLists = ['command', 'entrypoint', 'test'];
 
-/** Without `base`, this only applies `!reset` and removes duplicates. `key` is the values' key in their mapping. */
+/**
+ * Without `base`, this only applies `!reset` and removes duplicates from the lists in `identities`. `key` is the
+ * values' key in their mapping.
+ */
 export function merge(base: Value | undefined, later: Value, key = ''): Value {
   const earlier = later.tag === 'override' ? undefined : base;
   const { tag: _tag, ...plain } = later;

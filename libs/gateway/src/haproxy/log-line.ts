@@ -18,9 +18,9 @@ export function logRules(writesAccessLog: boolean): string[] {
 }
 
 /**
- * Parses whole lines. Successful requests that differ only in size share one record, so that a busy gateway pays for
- * little more than one lookup per request, and its counts stay exact. Requests are never merged across a failure,
- * because ejection counts consecutive failures.
+ * Parses whole lines. While the access log is off, requests that differ only in size share one record unless they
+ * failed or were retried, so that a busy gateway pays for little more than one lookup per request, and its counts stay
+ * exact. Requests are never merged across a failure, because ejection counts consecutive failures.
  */
 export function parseLog(lines: string): RequestRecord[] {
   const records: RequestRecord[] = [];

@@ -47,8 +47,8 @@ export function section(title: string, lines: readonly (string | false | undefin
 }
 
 /**
- * Returns the action that responds with a short text. The statuses and bodies are Traefik's, because monitors match
- * them.
+ * Returns the action that responds with a short text. Where Traefik has the same response, callers use its status and
+ * body, because monitors match them.
  */
 export function answer(status: number, body: string, ...headers: [name: string, format: string][]): string {
   const fields = headers.map(([name, format]) => ` hdr ${name} ${format}`).join('');

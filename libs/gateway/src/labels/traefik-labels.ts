@@ -1,6 +1,6 @@
 /**
- * Parses Traefik's labels for Swarm services. A mistake never rejects a spec. It disables one router and records the
- * reason.
+ * Parses Traefik's labels for Swarm services. A mistake never rejects a spec. It disables the routers that it affects
+ * and records the reason.
  */
 import { invalidArgument } from '#libs/model';
 import type { HealthCheck, StickyCookie } from '../contract.js';

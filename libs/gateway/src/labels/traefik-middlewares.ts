@@ -1,4 +1,6 @@
-/** Traefik's middlewares. A mistake in one, or a type that may be a guard, closes the routes that use it. */
+/**
+ * Traefik's middlewares. A mistake in one, or an unsupported type that may be a guard, closes the routes that use it.
+ */
 import { invalidArgument } from '#libs/model';
 import type { BasicAuth, ClientSource, ForwardAuth } from '../contract.js';
 import { compilePattern, compileReplacement, escapePattern } from '../rules/pattern.js';

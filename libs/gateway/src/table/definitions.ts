@@ -165,7 +165,10 @@ function requireHostsIn(allowed: readonly string[], { rules }: DeclaredRoute): v
       );
 }
 
-/** The service that a URL names, if its host has no dots, as in `http://auth:9091`. Such a name is never left to DNS. */
+/**
+ * The service that a URL names, if its host is `NAME` or `tasks.NAME`, as in `http://auth:9091`. `NAME` has no dots and
+ * is not `localhost`. Such a name is never left to DNS.
+ */
 export function serviceNameIn(address: string): string | undefined {
   const name = new URL(address).hostname.replace(/^tasks\.(?=[^.]+$)/, '');
   return /^[\w-]+$/.test(name) && name !== 'localhost' ? name : undefined;

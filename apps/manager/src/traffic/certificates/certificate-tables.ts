@@ -71,7 +71,7 @@ export interface Order extends ObjectMeta {
    * address would not help.
    */
   failedAddresses?: string[] | undefined;
-  /** Failed attempts in a row. A name that does not resolve is not attempted. */
+  /** Failed attempts in a row. Without DNS-01, a name that does not resolve is not attempted. */
   failures?: number;
   retryAtMs?: number;
 }

@@ -1,4 +1,7 @@
-/** Which nodes are gateways: those with the label `enxame.gateway=true`, or all nodes if none has it. */
+/**
+ * Which nodes are gateways: those with the label `enxame.gateway=true`, or, if none has it, all nodes without
+ * `enxame.gateway=false`. A node without the `gateway` feature is never one.
+ */
 import type { ClusterView, Node } from '#libs/model';
 import type { ItemKind } from '../../cluster/sessions/index.js';
 

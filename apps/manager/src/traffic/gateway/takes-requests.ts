@@ -3,7 +3,10 @@ import { hasTraefikLabels } from '#libs/gateway';
 import { isCommandRun, isJob, serviceLabels, type ClusterView, type Service } from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
 
-/** True if clients expect the service to run, because it has a route or a published port. Even exit code 0 is then an outage. */
+/**
+ * True if clients expect the service to run, because it has a route or a published port. Even exit code 0 is then an
+ * outage. False for jobs, command runs and scheduled services.
+ */
 export function takesRequests(view: ClusterView, { spec }: Pick<Service, 'spec'>): boolean {
   if (isJob(spec) || isCommandRun(spec) || isScheduled(view, { spec })) return false;
   const { Labels = {}, EndpointSpec } = spec;
