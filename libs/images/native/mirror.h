@@ -4,9 +4,9 @@
  *   enxame-unpack mirror RESERVE SCRATCH SOURCE COPY [SOURCE COPY]... [-- EXCLUDED...]
  *   enxame-unpack measure SOURCE [-- EXCLUDED...]
  *
- * `mirror` makes one pass for each byte on stdin: `l` while the writers are live, `f` while they are frozen. Only a
- * frozen pass leaves exact copies. Each pass prints one line: `FILES BYTES DISK_BYTES` for each tree, then the
- * milliseconds spent on flushing the sources. `measure` only prints such a line. The program fails rather than
+ * `mirror` makes one pass for each byte on stdin: `l` while the writers are live, `f` while they are frozen. The frozen
+ * pass is the last, and only it leaves exact copies. Each pass prints one line: `FILES BYTES DISK_BYTES` for each tree,
+ * then the milliseconds spent on flushing the sources. `measure` only prints such a line. The program fails rather than
  * leave less than RESERVE bytes free. SCRATCH and each COPY are empty directories on one file system.
  * Each EXCLUDED is a SOURCE, a slash and a plain relative path, and is left out with all that is below it.
  *
@@ -129,7 +129,7 @@ void mirror_data(int from, int to, const char *name);
 /* mirror_entry.c */
 void remove_entry(int folder, const char *name);
 void mirror_attributes(const struct original *from, int to);
-/* Copies anything but a directory into `folder`. `links` holds the copies of inodes that have several names. */
+/* Copies anything but a directory or a socket into `folder`. `links` holds the copies of inodes with several names. */
 void mirror_entry(const struct original *from, int folder, int links, enum flush flush);
 
 #endif

@@ -38,8 +38,8 @@ void member_read_xattrs(struct member *member, int fd);
 int merged_open(char **layers, int count);
 /*
  * Resolves `path` inside the tree, following every link but never leaving the tree, and writes the result to `resolved`
- * without a leading slash. Returns 0, or -1 if a directory along the path is missing. In that case `resolved` is the
- * path as if the directory existed.
+ * without a leading slash. Returns 0, or -1 if any component is missing, including the last. In that case `resolved` is
+ * the path as if that component existed.
  */
 int merged_resolve(int root, const char *path, char resolved[path_bytes_max]);
 

@@ -293,7 +293,7 @@ static void describe(struct entry *entry, const struct header *header, struct sp
   if (entry->type == '0') {
     read_sparse(entry, header, pax);
   } else if (entry->type != '5' && entry->type != '1') {
-    /* Links and devices have no content, whatever the size field says (Go's reader does the same). */
+    /* Symbolic links, devices and FIFOs have no content, whatever the size field says (as in Go's reader). */
     entry->size = 0;
   }
   memcpy(entry->xattrs, pax->xattrs, sizeof *pax->xattrs * (size_t)pax->xattr_count);

@@ -48,7 +48,10 @@ enum record_kind {
   record_symlink,
   /* A pipe or device of the type `number`. The payload is the device number. */
   record_special,
-  /* `number` is the user in its upper half and the group in its lower half. Also removes all extended attributes. */
+  /*
+   * `number` is the user in its upper half and the group in its lower half. Also removes all extended attributes except
+   * the SELinux label.
+   */
   record_owner,
   /* The payload is the attribute's name, a zero byte and its value. */
   record_attribute,

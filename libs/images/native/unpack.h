@@ -48,7 +48,7 @@ enum {
   xattrs_max = 128,
   sparse_chunks_max = 1 << 16,
   entries_max = 4 * 1000 * 1000,
-  /* Runs of zeros of at least this size become holes. */
+  /* Content is written in pieces. A piece of at least this size becomes a hole if it is all zeros. */
   hole_bytes_min = 4096,
   /* The memory limit for directory times, which are recorded and then set at the end. */
   remembered_bytes_max = 256 << 20,
@@ -71,8 +71,8 @@ bool input_read(void *to, size_t length);
 size_t input_read_some(void *to, size_t length);
 void input_skip(int64_t length);
 /*
- * Writes the next `length` bytes to `fd`, seeking over long runs of zeros. Returns true if the data ends in such a
- * hole, so that the caller must set the file's size.
+ * Writes the next `length` bytes to `fd`, seeking over pieces that are all zeros. Returns true if the data ends in such
+ * a hole, so that the caller must set the file's size.
  */
 bool input_copy(int fd, int64_t length, const char *name);
 /*

@@ -425,7 +425,7 @@ export interface ImageStore {
   importArchive(archive: Readable, options: ImportOptions): Promise<ImageId>;
   /** Starts a build, commit or import. */
   work(): ImageWork;
-  /** Returns the image's direct children that were built on this node. */
+  /** Returns the images whose `parent` is this image. */
   childrenOf(id: ImageId): ImageId[];
   /** Tells watchers about the image that a build has made. */
   announceBuilt(id: ImageId): void;

@@ -31,7 +31,10 @@ export interface TaskItem {
   guardedVolumes?: GuardedVolume[];
   /** The task belongs to a job or a scheduled run, so it gets its own anonymous volumes. */
   isOneOff?: true;
-  /** Ports that its service publishes in host mode. The task fails to start if one of them is in use on its node. */
+  /**
+   * Ports that its service publishes in host mode. The task fails to start if one of them is in use on its node. Absent
+   * for a task without `networks`, such as one on the host network, which binds its ports itself.
+   */
   hostPorts?: { protocol: 'tcp' | 'udp' | 'sctp'; port: number }[];
   /** As in `Task`. */
   reportAfterMs?: number[];

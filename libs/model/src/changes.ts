@@ -42,7 +42,7 @@ export type Change = {
     | { op: 'delete'; table: T; id: Stored<T>['id']; ifVersion?: number };
 }[TableName];
 
-/** The payload of a log entry. It is applied atomically. */
+/** Changes that are applied atomically. One log entry can hold several transactions. */
 export interface Transaction {
   /** The proposer's time in milliseconds since the epoch. `apply` reads no other clock. */
   atMs: number;
@@ -136,8 +136,9 @@ export type AddressHolder = Service | Task | Attachment;
 
 /**
  * The interface of the replicated store. `propose` resolves with the entry's index once the transaction is on disk at a
- * quorum and has been applied locally. It rejects with an EnxameError (`version-mismatch`, `conflict`, `not-found`,
- * `unavailable`) when nothing was applied.
+ * quorum and has been applied locally. A refused transaction (`version-mismatch`, `conflict`, `not-found` and others)
+ * changes nothing. Two rejections leave the outcome unknown: `unavailable`, and the `conflict` that Raft reports for an
+ * entry that reached this manager in a snapshot.
  */
 export interface ClusterStore {
   view(): ClusterView;

@@ -133,8 +133,8 @@ export interface NodeConfig {
   /** The address that ports are published on if they specify none. */
   publishAddress?: string;
   /**
-   * Registries that are accessed over plain HTTP, in addition to those on loopback: `host`, `host:port` or an IPv4
-   * CIDR.
+   * Registries for which any certificate is accepted, and HTTP is used if HTTPS is unavailable: `host`, `host:port` or
+   * a CIDR. Those on loopback are always included.
    */
   insecureRegistries: string[];
   /** Mirrors that are tried before Docker Hub: `https://host`, `http://host:5000/path`. */
@@ -195,8 +195,8 @@ export function containerTable(markBase: number): number {
 }
 
 /**
- * A reserved index that no node gets. Its mark is used for unencrypted connections between the nodes' own programs, and
- * for some connections from outside clients (see `linkMarks`).
+ * A reserved index that no node gets. Its mark is for connections that another host or container began through a
+ * published port or a virtual address. The `plain` mark of `linkMarks` is derived from it too.
  */
 export const translatedIndex = 0xfff;
 

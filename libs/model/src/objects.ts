@@ -33,7 +33,7 @@ import type { DesiredState, TaskState } from './task-state.js';
 export interface ObjectMeta {
   /** Raft index of the entry that last changed the object: Docker's `Version.Index`. */
   version: number;
-  /** The index of the entry that last changed `spec`. Absent until another field of the object has changed. */
+  /** The index of the entry that last changed `spec`. Absent while that is `version`, and in objects without a spec. */
   specVersion?: number;
   createdAtMs: number;
   updatedAtMs: number;

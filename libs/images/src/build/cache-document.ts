@@ -20,7 +20,7 @@ export interface CachedStep {
   key: Digest;
   /** The key of the step or base image that this step was built on. */
   before: Digest;
-  /** The blob digests of the resulting image's layers, bottom first. */
+  /** The resulting image's layers, bottom first: their blob digests, or their diff IDs in an inline cache. */
   layers: readonly Digest[];
   createdAtMs: number;
 }

@@ -88,7 +88,7 @@ export class RegistryClient {
     this.#options.signal?.throwIfAborted();
   }
 
-  /** True for pushes and logins, which report the registry's errors verbatim. See `FailedAnswer`. */
+  /** True for pushes, logins and plugins, which report the registry's errors verbatim. See `FailedAnswer`. */
   get #ownWords(): boolean {
     return this.#options.scopes !== undefined;
   }

@@ -46,7 +46,7 @@ export interface PullRequest {
   signal?: AbortSignal;
 }
 
-/** The tag as it is shown, or the digest. */
+/** Returns the digest if the reference has one, and otherwise its tag. */
 export function referenceSuffix({ tag, digest }: Reference): string {
   return digest ?? tag ?? 'latest';
 }

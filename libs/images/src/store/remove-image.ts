@@ -58,7 +58,10 @@ export async function removeImage(
   return lines;
 }
 
-/** Returns the names to report as untagged. Like Docker, omits the digest of an image that was never in a registry. */
+/**
+ * Returns the names to report as untagged. Like Docker, omits digest names that did not come from a registry, unless no
+ * other name is removed.
+ */
 function namesToTell(untag: RemovalPlan['untag'], isLocal: (name: string) => boolean): string[] {
   const names = untag.map(({ familiar }) => familiar);
   const others = names.filter((name) => !name.includes('@') || !isLocal(name));

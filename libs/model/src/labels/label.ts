@@ -49,7 +49,7 @@ export interface Label<Value = unknown> extends Readonly<Declaration<Value>> {
 export interface LabelGroup {
   /** Heading in the manual: `Autoscaling`. */
   title: string;
-  /** The guide in `docs/`: `scaling.md`. */
+  /** The guide's path, relative to `docs/reference/`: `../deploy/scaling.md`. */
   page: string;
   /** A service cannot get one of these labels until all managers support the feature, because an older leader would ignore it. */
   feature?: FeatureName;

@@ -21,7 +21,7 @@ export interface LogicalLine {
   lastLine: number;
   /** Upper case. */
   keyword: string;
-  /** `--from=build`, as written. */
+  /** Such as `--from=build`, with quotes and escapes removed. */
   flags: string[];
   /** Text after keyword and flags, continuations joined. */
   rest: string;

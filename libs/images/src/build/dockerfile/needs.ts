@@ -30,7 +30,7 @@ function namesIn({ from, instructions }: Stage): string[] {
   return [from.image, ...instructions.flatMap(stagesNamedBy)].filter((name) => name !== '');
 }
 
-/** Returns the stages, contexts and images from which an instruction takes files. */
+/** Returns the `from` of a COPY or ADD, or of each mount of a RUN. An empty string stands for a missing `from`. */
 export function stagesNamedBy(instruction: StageInstruction): string[] {
   if (instruction.kind === 'COPY' || instruction.kind === 'ADD') return [instruction.from ?? ''];
   if (instruction.kind !== 'RUN') return [];

@@ -57,7 +57,7 @@ export class SourceTree {
     this.#area = area;
   }
 
-  /** Reads a plain tar stream. Throws `invalid-argument` when an entry leaves the tree. */
+  /** Reads a plain tar stream. `..` in a name stops at the root. Throws `invalid-argument` for a damaged archive. */
   static read(tar: AsyncIterable<Buffer>, scratchFile: string): Promise<SourceTree> {
     return SourceTree.take(readArchive(tar, { membersMax, mayBeEmpty: true }), scratchFile);
   }
