@@ -106,7 +106,8 @@ export interface RaftClock {
   /** Calls `callback` every `ms`. Returns a function that stops the calls. */
   every(ms: number, callback: () => void): () => void;
   /**
-   * Calls `callback` once this turn of the event loop has handled its other messages. Defaults to the end of the turn.
+   * Calls `callback` once this turn of the event loop has handled its other messages. Defaults to `queueMicrotask`,
+   * which does not wait for them.
    */
   soon?(callback: () => void): void;
 }
@@ -303,7 +304,7 @@ export interface RaftNode {
   /**
    * Can be called on any member. Resolves with an index once this member's state machine has applied it, and so
    * reflects every write that any member acknowledged before the call. Rejects with `unavailable` if no leader confirms
-   * the index in time.
+   * the index in time, and with `resource-exhausted` if too many reads are waiting.
    */
   readIndex(): Promise<number>;
   /**
@@ -313,8 +314,8 @@ export interface RaftNode {
    */
   changeMembership(changes: readonly MembershipChange[]): Promise<void>;
   /**
-   * Can be called on any member. `to` defaults to the most up-to-date member. Resolves when another member is the
-   * leader.
+   * Can be called on any member. `to` defaults to the most up-to-date follower that votes and responds. Resolves when
+   * the leadership has moved, or at once if `to` is already the leader.
    */
   transferLeadership(to?: MemberId): Promise<void>;
   /** Returns the membership that this member has applied. */

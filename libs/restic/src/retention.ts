@@ -24,8 +24,8 @@ export interface SetMember {
 }
 
 /**
- * Returns the expired backups of each volume. A database and its log can only be restored together, so whatever keeps
- * one volume's backups keeps those of the others too.
+ * Returns the expired backups of each volume. A database and its log can only be restored together, so if one volume
+ * keeps all its backups, they all do, and a backup marked as kept keeps its whole set.
  */
 export function expiredInSet(members: readonly SetMember[]): VolumeBackup[][] {
   const keepsAll = members.some(
@@ -54,8 +54,8 @@ export function expiredInLine(
 }
 
 /**
- * `backups` belong to one line, and `made` is its new backup. Backups of another kind are kept, and so are those that a
- * wrong clock has dated after `made`.
+ * `backups` belong to one line, and `made` is its new backup. Backups of another kind are kept, and so are those marked
+ * as kept and those that a wrong clock has dated after `made`.
  */
 export function expiredBackups<T extends Dated>(
   backups: readonly T[],

@@ -9,8 +9,8 @@ const samples = 10;
 const readBytesMin = 16_384;
 
 /**
- * Calls `onSilence` once the process has neither read data nor been runnable for `limitMs`. Returns a function that
- * stops watching.
+ * Calls `onSilence` once the process has read no data for `limitMs`, not counting the time in which it was runnable.
+ * The count restarts whenever `isExcused` is true. Returns a function that stops watching.
  */
 export function watchSilence(
   pid: number,

@@ -66,7 +66,7 @@ export interface RepositoryRecord extends ObjectMeta {
   damage?: string | undefined;
   /** Set by a backup: the older backups that remain damaged, because their data exists nowhere else. */
   lostBackups?: string[] | undefined;
-  /** The backup that was restored into the volume since its last backup. */
+  /** The backup that was restored into the volume since its last backup. Empty if there were several. */
   restoredFrom?: string | undefined;
 }
 

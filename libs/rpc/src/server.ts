@@ -30,7 +30,7 @@ export interface RpcServerOptions {
   log?: (message: string) => void;
 }
 
-/** The subject of the caller's certificate; it was signed by the cluster's root and is valid now. */
+/** The subject of the caller's certificate; it was signed by the cluster's root and was valid at the handshake. */
 export interface CallerSubject {
   CN?: string | string[];
   OU?: string | string[];

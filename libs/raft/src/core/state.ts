@@ -95,7 +95,7 @@ export class CoreState {
   ticksSinceLeader: number;
   electionTimeout = 0;
   votes = new Map<MemberId, boolean>();
-  /** The term in which the leader asked this member to take over, when it could not do so at once. */
+  /** The last term in which the leader asked this member to take over. Kept because the takeover may have to wait. */
   takeoverTerm = 0;
   /** Set while the role is leader, and only then. */
   leadership: Leadership | undefined;

@@ -173,8 +173,8 @@ export type Input =
   | { kind: 'snapshot-status'; peer: MemberId; outcome: 'delivered' | 'failed' }
   /**
    * The connection to the peer broke, or messages to it were dropped. A leader resumes from what the peer is known to
-   * have. If the peer is this member's leader, the next election starts after a few heartbeats instead of a whole
-   * timeout.
+   * have. If the peer is this member's leader and `readLease` is off, the next election starts after a few heartbeats
+   * instead of a whole timeout.
    */
   | { kind: 'unreachable'; peer: MemberId }
   /** Starts an election now instead of after a timeout. Does nothing on a leader or where it would be unsafe. */
@@ -189,13 +189,13 @@ export type Input =
 export type Refusal =
   /** This member is not the leader. The `leader` field names the leader, if it is known. */
   | 'not-leader'
-  /** This member was the leader when it accepted the request, but has been deposed since. A read can be retried. */
+  /** The leadership changed while a read was waiting, on the leader or on a follower. A read can be retried. */
   | 'lost-leadership'
   /** Leadership is being handed over. */
   | 'transferring'
   /** The limit on bytes that are uncommitted, or not yet on this member's disk, has been reached. */
   | 'uncommitted-full'
-  /** Another change of membership is not applied yet. */
+  /** Another change of membership is not applied yet, or the leader has not committed an entry of its term yet. */
   | 'membership-pending'
   /** The change is not valid for the current membership. `detail` says why. */
   | 'membership-invalid'
@@ -249,7 +249,8 @@ export type Command =
    */
   | { kind: 'read-ready'; refs: readonly number[]; index: number; afterPersist: 0 }
   /**
-   * `stepped-down`: this member no longer leads. `aborted`: the target did not take over within an election timeout.
+   * `stepped-down`: this member no longer leads. `aborted`: the target did not take over within an election timeout,
+   * stopped being a voter, or was replaced by a newer transfer.
    */
   | { kind: 'transfer-ended'; ref: number; outcome: 'stepped-down' | 'aborted'; afterPersist: 0 }
   | { kind: 'role-changed'; role: Role; term: number; leader?: MemberId; afterPersist: 0 };
@@ -348,7 +349,7 @@ export interface PeerProgress {
   pendingSnapshot: number;
   /** True if the member has responded since the leader's last quorum check. */
   isActive: boolean;
-  /** Nothing is sent to the member until it responds. */
+  /** No append request is sent to the member until it responds. */
   isPaused: boolean;
   inflightAppends: number;
   inflightBytes: number;

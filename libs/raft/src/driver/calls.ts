@@ -38,7 +38,7 @@ export class Calls {
   #nextRef = 1;
   #tickCount = 0;
   #tickWaiters: (() => void)[] = [];
-  /** Requests to the core that are not in the log yet, by ref. */
+  /** Requests to the core, by ref: changes that are not in the log yet, and transfers that have not ended. */
   readonly #asked = new Map<number, (outcome: Outcome) => void>();
   #changes: Change[] = [];
   #transferring: Promise<Outcome> | undefined;

@@ -12,7 +12,7 @@ export interface SnapshotsDependencies {
   replica: Replica;
   step(input: Input): void;
   commitIndex(): number;
-  /** The `match` of the slowest member that responds. Undefined if this member is not the leader. */
+  /** The `match` of the slowest member that responds. Undefined if none does, or if this member is not the leader. */
   slowestMatch(): number | undefined;
 }
 

@@ -29,7 +29,7 @@ export interface InspectedSegment {
 export interface InspectedSnapshot {
   file: string;
   meta: SnapshotMeta;
-  /** Made from the chunk count, the size and the checksum. */
+  /** Made from the index, the term, the chunk count, the size and the checksum. */
   id: string;
   keyId: string | undefined;
 }

@@ -84,7 +84,7 @@ export interface GrpcTransportOptions {
 export interface GrpcTransport extends AddressedTransport {
   /** Must be served at `address`, by a server that requests client certificates. */
   readonly service: RpcService;
-  /** Sets or renews the credentials. Streams that were opened with older credentials are reopened. */
+  /** Sets or renews the credentials. The streams that this member opened are reopened with them. */
   setCredentials(credentials: PeerCredentials): void;
   close(): void;
 }

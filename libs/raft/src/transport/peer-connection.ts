@@ -10,7 +10,8 @@ import type { PeerStream } from './peer-stream.js';
 
 export interface PeerConnectionLimits {
   /**
-   * The delay after the first failed dial. It doubles up to the maximum, and each delay is randomly cut by up to half.
+   * The delay after a stream ends. Each failed dial doubles it, up to the maximum, and each delay is randomly cut by up
+   * to half.
    */
   redialMsMin: number;
   redialMsMax: number;
@@ -132,7 +133,9 @@ export class PeerConnection {
     if (!this.#isClosed && this.#dialing === undefined) this.#dialAfter(this.#backoffMs());
   }
 
-  /** Dials again with the current credentials. The new stream replaces the old one. */
+  /**
+   * Dials again with the current credentials, unless the peer opened the stream. The new stream replaces the old one.
+   */
   renew(): void {
     if (this.#current === undefined || this.#current.stream.opener === 'self') this.#dialAfter(0);
   }

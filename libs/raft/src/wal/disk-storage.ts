@@ -38,7 +38,7 @@ export class DiskStorage {
 
   /**
    * Opens the storage. The returned `payloads` are those of the frames that hold a snapshot marker, or entries after
-   * the newest snapshot. `contentOf` decodes them.
+   * the newest snapshot. `contentOf` decodes them. There are none if they exceed `heldBytesMax`.
    */
   static open(
     disk: Disk,

@@ -50,7 +50,7 @@ export function segmentFile(sequence: number): string {
 }
 
 /**
- * Reports a torn frame at the very end of the log. Any other mismatch throws `data-damaged` with the file and offset. A
+ * Reports a torn frame at the very end of the log. Any other damage throws `data-damaged` with the file and offset. A
  * RangeError from `visit` is reported the same way.
  */
 export function readLog(disk: Disk, dir: string, owner: FileOwner, visit: VisitBatch): LogRead {

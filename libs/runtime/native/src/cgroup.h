@@ -8,7 +8,10 @@
 
 /* Creates the directories, writes the limits and attaches device programs, in plan order. */
 int prepare_cgroups(const struct plan *plan, struct error *err);
-/* open_unified_cgroup opens the v2 cgroup that clone3 puts the process into. `*fd` is -1 if the plan has none. */
+/*
+ * open_unified_cgroup opens the v2 cgroup that clone3 puts the process into. Pass `*fd` as -1, which it stays if the
+ * plan has none.
+ */
 bool joins_unified_cgroup(const struct plan *plan);
 int open_unified_cgroup(const struct plan *plan, int *fd, struct error *err);
 /* Opens the v2 cgroup of the process `pidfd`, if that lies below the plan's cgroup. Otherwise returns -1. */

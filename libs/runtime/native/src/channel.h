@@ -10,10 +10,10 @@
  *     JOINED ------------------------------> cgroup namespace
  *     <------------------------------ ASSIST  (with a user namespace) asks for its next privileged operations
  *     ASSISTED + fd -----------------------> the container's root, once there is one
+ *     <---------------------- TERMINAL + fd   the master of its own terminal
+ *     <------------------------ DEVPTS + fd   so that later terminals are opened without a path in the container
  *     <----------------------------- MOUNTED  (with hooks) all its mounts are there
  *     HOOKED + pid ------------------------> hooks of its own, pivot_root, limits
- *     <------------------------ DEVPTS + fd   so that later terminals are opened without a path in the container
- *     <---------------------- TERMINAL + fd   the master of its own terminal
  *     <-------------------------------- HELD
  *     START -------------------------------->
  *                                            ids, capabilities, seccomp, exec

@@ -6,7 +6,7 @@
 
 /*
  * Until return_to_clocks, the caller's new children get the clocks that the plan asks for. `own` receives the caller's
- * original time namespace, or -1 if the plan asks for none.
+ * original time namespace, and is left unchanged if the plan asks for none.
  */
 int set_clocks_of_children(const struct plan *plan, int *own, struct error *err);
 /*

@@ -4,7 +4,7 @@
 /* Exit codes for processes that could not be started, as in POSIX shells and Docker. */
 enum { EXIT_BEFORE_EXEC = 128, EXIT_NOT_FOUND = 127, EXIT_CANNOT_RUN = 126 };
 
-/* `step` describes the failed step for a human. `code` is its errno, or 0 if this program itself refused the step. */
+/* `step` describes the failed step for a human. `code` is its errno, or 0 if `step` says it all. */
 struct error {
   int code;
   int exit_code;

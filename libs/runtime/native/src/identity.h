@@ -1,10 +1,13 @@
-/* The last steps inside the container before the exec: the program's limits, IDs, capabilities and seccomp filter. */
+/* The last steps inside the container before the exec: the program's path, IDs, capabilities and seccomp filter. */
 #ifndef ENXAME_IDENTITY_H
 #define ENXAME_IDENTITY_H
 
 #include "plan.h"
 
-/* Makes the plan's user the owner of descriptors 0 to 2, so that it can open /dev/stdout by name. */
+/*
+ * Makes the plan's user the owner of the pipes and terminals at descriptors 0 to 2, so that it can open /dev/stdout by
+ * name.
+ */
 int give_stdio(const struct plan *plan, struct error *err);
 /* Switches to the plan's user and capabilities. Afterwards the effective privileges are the program's. */
 int become_user(const struct plan *plan, struct error *err);

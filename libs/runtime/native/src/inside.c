@@ -269,7 +269,7 @@ static int build_root(struct setup *setup, const struct operation *operation, st
 
 static int execute(struct setup *setup, const struct operation *operation, struct error *err) {
   switch (operation->kind) {
-    /* Done by the parent. */
+    /* Done by the parent, or by other steps in this file. */
     case OP_CGROUP_DIRECTORY:
     case OP_CGROUP_WRITE:
     case OP_CGROUP_JOIN:

@@ -13,9 +13,9 @@ struct inside {
   int stdio[3];
   /* The pidfd of the container to enter, or -1 if this process starts a new container. */
   int container;
-  /* NULL if the parent keeps running. */
+  /* NULL if the process dies with its parent. */
   const struct detachment *detachment;
-  /* NULL if there are none. */
+  /* NULL in a preforked process. */
   const struct mapped_binds *mapped_binds;
 };
 

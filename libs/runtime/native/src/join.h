@@ -7,9 +7,9 @@
 #include <stdbool.h>
 
 bool joins_namespace(const struct plan *plan, int flag);
-/* Opens the namespace of this kind (one CLONE_NEW flag) that the plan joins. `*fd` is -1 if it joins none. */
+/* Opens the namespace of this kind (one CLONE_NEW flag) that the plan joins. `*fd` is unchanged if it joins none. */
 int open_joined_namespace(const struct plan *plan, int flag, int *fd, struct error *err);
-/* Enters all namespaces that the plan joins except the pid namespace, which a process can only be created in. */
+/* Enters all namespaces that the plan joins except the pid and user namespaces, which the process is created in. */
 int join_namespaces(const struct plan *plan, struct error *err);
 
 #endif

@@ -1,4 +1,4 @@
-/* System calls that glibc 2.36 has no wrapper for, and the constants that Debian 12's headers lack. */
+/* Wrappers for newer system calls, and the constants that the headers of older distributions lack. */
 #ifndef ENXAME_KERNEL_H
 #define ENXAME_KERNEL_H
 

@@ -1,6 +1,6 @@
 /*
  * ID-mapped binds, whose files have different owners in the container than on disk. Creating their maps requires the
- * node's privileges and pid namespace, so the binds are prepared before the container's process is created.
+ * node's privileges and pid namespace, so the parent of the container's process prepares the binds.
  */
 #ifndef ENXAME_MAPPED_BINDS_H
 #define ENXAME_MAPPED_BINDS_H

@@ -11,7 +11,7 @@ int make_filesystem(const char *type, const char *source, const struct strings *
                     struct error *err);
 /* Attaches a detached mount to the file or directory that `target` refers to. */
 int attach_mount(int mount, int target, const char *path, struct error *err);
-/* The node's own /dev/null, checked to be that device: a fake one would make "masked" files writable. */
+/* Opens /dev/null and checks that it is that device: a fake one would make "masked" files writable. */
 int open_null_device(int flags, struct error *err);
 
 int mount_filesystem(int root, const struct operation *operation, struct error *err);

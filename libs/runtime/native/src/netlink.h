@@ -7,9 +7,9 @@
 #include <sys/types.h>
 
 /*
- * Creates an interface in the network namespace of `pid`: either a child of a node's device, or one end of a veth pair.
- * The pair's other end stays here, and gets its addresses and the routes to the container. Replaces a leftover of the
- * same name.
+ * Creates an interface in the network namespace of `pid`: a plugin's device that is moved there, a child of a node's
+ * device, or one end of a veth pair. The pair's other end stays here, and either joins a bridge or gets its addresses
+ * and the routes to the container. A leftover pair of the same name is replaced.
  */
 int make_interface(const struct operation *operation, pid_t pid, struct error *err);
 /* Sets the addresses and routes of the container's end. Call it inside the container's network namespace. */

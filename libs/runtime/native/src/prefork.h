@@ -1,7 +1,7 @@
 /*
  * The preforked shim and first process of the next container. Creating the pid and network namespaces and forking two
- * processes takes a third of a start, so the launcher keeps one such pair ready while it is idle. Both processes hold
- * an end of a socket, so that they exit with the launcher, however it dies.
+ * processes takes a third of a start, so the launcher keeps one such pair ready while it is idle (with cgroup v2, only
+ * the shim). Both processes hold an end of a socket, so that they exit with the launcher, however it dies.
  */
 #ifndef ENXAME_PREFORK_H
 #define ENXAME_PREFORK_H

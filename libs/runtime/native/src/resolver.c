@@ -47,7 +47,7 @@ struct resolver {
   int answers;
   int steering;
   int retry;
-  /* The connection to the node's resolver for datagrams. -1 until the first query. */
+  /* The connection to the node's resolver for datagrams. -1 while closed. The next query opens it. */
   int node;
   struct buffer in, out;
   /* True while queries are left unread in their sockets, because the node's resolver is down or cannot keep up. */

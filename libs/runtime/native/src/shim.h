@@ -36,7 +36,7 @@ struct connection {
   bool attached;
   bool attached_stdin;
   bool waiting;
-  /* Closed once `out` is sent. */
+  /* Shut down for writing once `out` is sent. The client then closes it. */
   bool closing;
   bool dead;
   struct job *job;

@@ -8,7 +8,10 @@ import { detectCgroups, type CgroupLayout } from './detect.js';
 const name = 'builds';
 const memoryBytesMin = 256 * 1024 ** 2;
 
-/** Four fifths of the memory that is available, from the text of /proc/meminfo. The rest lets services grow. */
+/**
+ * Four fifths of the memory that is available, from the text of /proc/meminfo, but at least 256 MiB. The rest lets
+ * services grow.
+ */
 export function buildMemoryOf(meminfo: string): number {
   const availableKiB = Number(/^MemAvailable:\s+(\d+)/m.exec(meminfo)?.[1] ?? 0);
   return Math.max(memoryBytesMin, Math.floor(availableKiB * 0.8) * 1024);

@@ -29,7 +29,7 @@ export interface CgroupPlan {
 
 export interface CgroupRequest {
   layout: CgroupLayout;
-  /** `/enxame/<cluster>/<node>` */
+  /** Such as `/enxame/<cluster>/<node>`. */
   parent: string;
   id: string;
   resources: ContainerResources;
@@ -37,7 +37,7 @@ export interface CgroupRequest {
   privileged: boolean;
   /** More lines of `devices.allow`: `c 10:200 rwm`. */
   deviceRules?: readonly string[];
-  /** v1: also join the controllers for which no limit is requested, so that the parent's limits apply. */
+  /** v1: gives the container its own cpuset even if it asks for none, so that the parent's limits apply. */
   everywhere?: boolean;
   /**
    * v1: mounts the cpuset hierarchy even if the container has no cpuset of its own and stays in its parent's. Without

@@ -15,12 +15,12 @@ export interface UsageCounters {
   /** Anonymous memory, and the file cache. */
   memoryRssBytes: number;
   memoryCacheBytes: number;
-  /** This field and the next two are absent if the kernel does not count them. */
+  /** This field and the next two are read only with cgroup v1. This one also needs swap accounting. */
   memorySwapBytes?: number;
   memoryPeakBytes?: number;
   /** How often the limit was hit. */
   memoryFailures?: number;
-  /** The number of processes that the OOM killer has killed. */
+  /** The number of processes that the OOM killer has killed. Always 0 without a memory limit. */
   memoryKills: number;
   pids: number;
   reads: number;

@@ -30,7 +30,7 @@ export interface UsageDetail {
   blockRequests: BlockCount[];
 }
 
-/** `operation` is `read`, `write` or another operation that the kernel counts, in the kernel's spelling. */
+/** `operation` is `read` or `write` with cgroup v2. With v1 it is the kernel's word, such as `Read` or `Sync`. */
 export interface BlockCount {
   major: number;
   minor: number;

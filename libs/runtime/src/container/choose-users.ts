@@ -15,8 +15,8 @@ export interface UsersOfNode {
 }
 
 /**
- * Returns the config with its user namespace. A container that joins another's namespaces also shares that container's
- * user namespace. Throws with Docker's messages for incompatible settings.
+ * Returns the config with its user namespace. A container that should get one and joins another's namespaces shares
+ * that container's user namespace instead. Throws with Docker's messages for incompatible settings.
  */
 export function withUsers(config: ContainerConfig, node: UsersOfNode): ContainerConfig {
   const asked = config.namespaces?.user;

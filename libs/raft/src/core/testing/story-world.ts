@@ -1,6 +1,7 @@
 /**
  * A group of members that a story controls step by step. Clocks tick, disks write and messages arrive only on command.
- * Election timeouts are always 10 ticks instead of random. An append request holds 10 bytes, or one larger entry.
+ * Election timeouts are not random. By default they are 10 ticks, and an append request holds 10 bytes, or one larger
+ * entry.
  */
 import { isJoint, votersOnly } from '../membership/membership.js';
 import type { CoreConfig, MemberId, Membership, MembershipChange, MembershipTransition } from '../types.js';

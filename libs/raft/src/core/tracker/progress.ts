@@ -14,15 +14,15 @@ export class Progress {
   /** Invariant: match < next. */
   next: number;
   /**
-   * While true, nothing is sent until the member responds. A heartbeat response also counts, because requests can be
-   * lost.
+   * While true, no append request is sent until the member responds. A heartbeat response also counts, because requests
+   * can be lost.
    */
   isPaused = false;
   /** The index of the snapshot being sent. Set only in the `snapshot` state. */
   pendingSnapshot = 0;
   /** The last periodic heartbeat round whose response triggered a check for lost requests. */
   probedRound = 0;
-  /** The highest commit index sent to the member. */
+  /** The highest commit index sent in an append request. A change of state lowers it to at most `match`. */
   sentCommit = 0;
   /** Heard from since the last quorum check. */
   recentlyActive = false;

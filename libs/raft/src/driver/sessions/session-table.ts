@@ -12,7 +12,7 @@ import type { SessionHeader } from './envelope.js';
 /** Must be the same on every member, or their tables would differ. */
 export const sessionsMax = 1024;
 
-/** `expired` means that the session is no longer known, so the proposal was not applied. */
+/** `expired` means that the session is no longer known, so the entry is skipped. */
 export type Verdict = 'first' | 'repeated' | 'expired';
 
 interface Session {

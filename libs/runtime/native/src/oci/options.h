@@ -17,7 +17,7 @@ struct options {
   const char *bundle, *pid_file, *console_socket, *format;
   unsigned preserved_descriptors;
   bool detach, force, all, keep, quiet, has_process_file;
-  /* Options that only the translator reads, unchanged. */
+  /* Options that only the translator reads, as `--name` or `--name=value`. */
   char *translated[TRANSLATOR_ARGUMENTS_MAX + 1];
   int translated_count;
   /* Operands, the container's id first. */
