@@ -1,7 +1,10 @@
 /** What a service stores about its rollouts, its history, and the steps of a canary or blue-green rollout. */
 import type { RevisionId, TaskId } from './ids.js';
 
-/** Every state but `running` is final. An `untried` rollout had no task to judge: the service is scheduled, or stopped on purpose. */
+/**
+ * Every state but `running` is final. An `untried` rollout had no task to judge: the service is scheduled, is stopped
+ * on purpose, or is global and no node meets its constraints.
+ */
 export const rolloutStates = [
   'running',
   'succeeded',

@@ -9,7 +9,7 @@ export const selfTestFinish = '/_enxame/self-test/finish';
 /** POST on a manager: tests the nodes and the paths between them. Answers with a `ClusterSelfTest`. */
 export const clusterSelfTest = '/_enxame/cluster-self-test';
 
-/** In the order in which they run. */
+/** In the order in which they start. The last four run at the same time. */
 export const selfTestSteps = [
   'image',
   'network',

@@ -2,7 +2,10 @@
 import { isEncrypted, type NetworkSpec } from './docker-spec.js';
 import type { Cluster } from './objects.js';
 
-/** `on`: all traffic. `auto`: traffic between two nodes if one of them has a public address. */
+/**
+ * `on`: all traffic. `auto`: traffic between two nodes if one of them has a public address, or if they are behind
+ * different NAT routers.
+ */
 export const trafficEncryptions = ['on', 'off', 'auto'] as const;
 export type TrafficEncryption = (typeof trafficEncryptions)[number];
 

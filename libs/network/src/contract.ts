@@ -284,7 +284,7 @@ export interface NodeNetwork {
    * one.
    */
   turnToOtherKey(): Promise<void>;
-  /** Stops the DNS server only; the kernel keeps balancing. */
+  /** Stops the DNS server and all background work. The kernel's state stays, so it keeps balancing. */
   close(): Promise<void>;
   /** Removes every kernel object of this node. */
   destroy(): Promise<void>;
@@ -302,11 +302,14 @@ export interface NodeNetwork {
   }): ContainerInterface[];
   /** Like `apply`, for node-local networks. Before the first cluster program, it only stores the program. */
   applyLocal(program: LocalProgram): Promise<void>;
-  /** Returns the node's `bridge` network for standalone containers. Undefined until the first program is applied. */
+  /**
+   * Returns the node's `bridge` network for standalone containers. Undefined until the first program is applied, and if
+   * the bridge is turned off or no subnet is free.
+   */
   localNetwork(): BridgePlan | undefined;
   /**
-   * Returns a free subnet for a new local network, or `wanted` if nothing on this node overlaps it. Throws `forbidden`
-   * otherwise.
+   * Returns a free subnet for a new local network, or `wanted` if that is given. Throws `forbidden` if `wanted`
+   * overlaps another container network. It may overlap the machine's own routes.
    */
   findSubnet(wanted?: string): Promise<string>;
   findIpv6Subnet(wanted?: string): Promise<string>;
@@ -338,8 +341,8 @@ export interface NodeNetwork {
    */
   unplug(pid: number, link: ContainerInterface, left: readonly ContainerInterface[]): Promise<void>;
   /**
-   * Removes a dead local endpoint from this node's balancer immediately, before the leader knows. The next program
-   * overrides this.
+   * Removes a dead local endpoint from this node's balancer immediately, before the leader knows. It stays removed even
+   * if later programs still list it.
    */
   withdraw(taskId: string): Promise<void>;
   /**
@@ -365,8 +368,8 @@ export interface NodeNetwork {
   /** Updates the machine's firewall to match `gatewayPorts`. */
   updateFirewall(): Promise<void>;
   /**
-   * Calls the listener, after each change of the kernel, with the endpoints that this node's balancer leaves out: dead tasks, and
-   * those on unreachable nodes. Returns a function that stops watching.
+   * Calls the listener, after each change of the kernel, with the endpoints that this node's balancer leaves out: dead
+   * tasks, those on unreachable nodes, and its own while it shuts down. Returns a function that stops watching.
    */
   watchWithdrawn(listener: (taskIds: ReadonlySet<string>) => void): () => void;
   /**

@@ -211,7 +211,7 @@ export class ServiceBoard {
 
   /**
    * True if the task's node is up but the task must move: the node is drained or no longer satisfies the constraints,
-   * the task is cut off, or its volume is moving.
+   * the task is cut off, or it must follow a volume. On a drained node, it stays while a standby catches up.
    */
   mustLeave(task: Readonly<Task>): boolean {
     if (task.nodeId === undefined) return false;

@@ -1,8 +1,8 @@
 /**
- * Prevents two tasks from writing to the same data at once. Unless its service asks for start-first, a task with a
- * writable mount starts only after its predecessors have exited or their nodes are down. Every planner creates such a
- * task with the desired state `ready`, and only the start gate releases it, so the rule holds however one task comes to
- * follow another.
+ * Prevents two tasks from writing to the same data at once. Unless its service asks for start-first and has no
+ * exclusive volumes, a task with a writable mount starts only after its predecessors have exited or their nodes are
+ * down. Every planner creates such a task with the desired state `ready`, and only the start gate releases it, so the
+ * rule holds however one task comes to follow another.
  *
  * A task's predecessors are the other writers in its slot, and any stopping writer of the same data that has no
  * successor in its own slot. That happens when a service is removed, a slot is scaled away, or a global service leaves

@@ -15,7 +15,7 @@ export class TemplateComparison {
     return a === b || this.#text(a, false) === this.#text(b, false);
   }
 
-  /** True if only the placement constraints differ. They limit where a task may run, not what it runs. */
+  /** True if the templates are equal apart from constraints, which limit where a task may run, not what it runs. */
   sameButForConstraints(a: RevisionId, b: RevisionId): boolean {
     return a === b || this.#text(a, true) === this.#text(b, true);
   }

@@ -87,8 +87,8 @@ export function certificateInAnswer(text: string): string {
 }
 
 /**
- * Checks a node certificate from an external CA, and returns it followed by the cross-signed root, if any. Throws
- * `unavailable` with the failed rule if the cluster would reject it.
+ * Checks a node certificate from an external CA, and returns it followed by the cross-signed root, if any. Throws with
+ * the failed rule: `unauthorized` if `verifyNodeCertificate` rejects it, and `unavailable` for the other checks.
  */
 export function acceptNodeCertificate(
   certificatePem: string,

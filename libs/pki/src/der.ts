@@ -30,7 +30,7 @@ export function contextTag(number: number): number {
   return 0xa0 | number;
 }
 
-/** Parses consecutive elements. Throws if a length is not valid DER or extends past the end. */
+/** Parses consecutive elements. Throws if a length is indefinite, takes over four bytes or extends past the end. */
 export function elementsOf(bytes: Buffer): Element[] {
   const elements: Element[] = [];
   for (let at = 0; at < bytes.length; ) {

@@ -15,8 +15,8 @@ const blockedSubnetLengthMax = 20;
 const blockLengthMin = 24;
 
 /**
- * Returns the prefix length of a subnet's blocks: /24 or longer, so that there are at most 256. Undefined if the subnet
- * is too small for 256 blocks of 16 addresses.
+ * Returns the prefix length of a subnet's blocks: /24, or longer if that is needed to get 256 blocks. Undefined if the
+ * subnet is too small for 256 blocks of 16 addresses.
  */
 export function blockLength(subnet: Prefix): number | undefined {
   if (subnet.length > blockedSubnetLengthMax) return undefined;

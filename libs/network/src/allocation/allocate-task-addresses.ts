@@ -19,8 +19,9 @@ export interface TaskAddresses {
 }
 
 /**
- * Allocates one address per network for each newly placed task, from its node's blocks. A node gets a block with its
- * first task on a network, in a patch that is guarded by the network's version. A task gets all its addresses or none.
+ * Allocates one address per network for each newly placed task, from its node's blocks if the subnet has blocks. A node
+ * gets a block when it needs one, in a patch that is guarded by the network's version. A task gets all its addresses or
+ * none.
  */
 export function allocateTaskAddresses(
   view: ClusterView,

@@ -18,8 +18,8 @@ interface Cut {
 
 const numbersMax = 256;
 /**
- * The prefix length of Docker's subnets. Enxame's are larger, so that each node gets its own block. Larger subnets are
- * taken from the end of a pool, because stack files often name subnets near its start, such as `10.0.9.0/24`.
+ * The default prefix length of subnets, as in Docker. If the cluster is set to use larger subnets, they are taken from
+ * the end of a pool, because stack files often name subnets near its start, such as `10.0.9.0/24`.
  */
 const dockersLength = 24;
 

@@ -18,7 +18,7 @@ export function parseUpstream(text: string): Upstream {
   return { host, port: Number(port ?? dnsPort) };
 }
 
-/** Sends a query to a server and returns its response, or undefined on a timeout. Never rejects. */
+/** Sends a query to a server and returns its response, or undefined on a timeout or an error. Never rejects. */
 export type Ask = (upstream: Upstream, message: Buffer, timeoutMs: number) => Promise<Buffer | undefined>;
 
 export interface ForwardOptions {

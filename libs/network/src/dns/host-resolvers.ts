@@ -35,7 +35,7 @@ export class HostResolvers {
 }
 
 /**
- * Returns the name servers in /etc/resolv.conf, including loopback ones. If all are on loopback, appends
+ * Returns up to three name servers from /etc/resolv.conf, including loopback ones. If all are on loopback, appends
  * systemd-resolved's upstream servers, because a node in its own network namespace cannot reach the machine's loopback.
  */
 export function serversOf([own = '', resolved = '']: readonly string[]): string[] {

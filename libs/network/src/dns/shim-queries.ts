@@ -188,7 +188,7 @@ class DatagramChannel {
   }
 }
 
-/** IPv4 address and port in network order, in four bytes each. */
+/** The IPv4 address and the port in network order, followed by two bytes of padding. */
 function placeOf(host: string, port: number): Buffer {
   const place = Buffer.alloc(placeBytes);
   place.writeUInt32BE(parseIpv4(host) ?? 0);

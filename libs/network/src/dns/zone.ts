@@ -40,7 +40,7 @@ export class Zone {
   readonly #pointers = new Map<string, { name: string; networkId: string }[]>();
   readonly #networksOfAddress = new Map<string, string[]>();
   readonly #stackOfAddress = new Map<string, string>();
-  /** The aliases that containers have defined with `--link`, by address and network. */
+  /** The aliases that containers have defined with `--link`, by container ID or address, and then by network. */
   readonly #links = new Map<string, { networkId: string; names: Readonly<Record<string, string>> }[]>();
   readonly #subnets: { id: string; prefix: ReturnType<typeof parsePrefix> }[] = [];
   readonly #isolated: ReadonlySet<string>;
@@ -174,8 +174,8 @@ export class Zone {
   }
 
   /**
-   * Returns the networks of the container with this address: those in the balance items, or else the network whose
-   * subnet contains it. Empty for an unknown address.
+   * Returns the networks of the container with this address or ID: those in the balance items or the local program, or
+   * else the network whose subnet contains the address. Empty for an unknown address.
    */
   networksOf(address: string): readonly string[] {
     const known = this.#networksOfAddress.get(address);
@@ -189,10 +189,7 @@ export class Zone {
     return this.#stackOfAddress.get(address);
   }
 
-  /**
-   * Returns true if the zone knows this container ID, which it does as soon as the node's program includes the
-   * container.
-   */
+  /** Returns true if the zone knows this container ID. It knows only the IDs of the local program's endpoints. */
   knows(asker: string): boolean {
     return this.#networksOfAddress.has(asker);
   }

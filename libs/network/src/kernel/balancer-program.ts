@@ -131,7 +131,7 @@ export function servicePortsOf({ balance, self }: NetworkProgram): ServicePort[]
   });
 }
 
-/** Returns undefined if the port is published only on addresses of the other family. */
+/** Returns undefined if the container has no address of this family, or the port is published only on the other. */
 function localPort(family: 'ipv4' | 'ipv6', local: LocalPort): PublishedPort | undefined {
   const { protocol, hostAddress, hostPort, port } = local;
   const address = family === 'ipv4' ? local.address : local.ipv6Address;

@@ -13,7 +13,10 @@ export interface CommandResult {
   stderr: string;
 }
 
-/** Runs a program to its end with `input` on its standard input. Rejects only when it cannot run or runs too long. */
+/**
+ * Runs a program to its end with `input` on its standard input. Rejects only if it cannot run or is killed, as it is
+ * when it runs too long or prints too much.
+ */
 export function runCommand(program: string, args: readonly string[], input = ''): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, {

@@ -140,9 +140,9 @@ export interface CountQuery {
 }
 
 /**
- * Counts the connections whose server has one of the addresses, translated or not. A connection is active if it carried
- * a packet within `idleMs`. The kernel counts whole seconds, so it may count as active for up to a second too long. The
- * activity of connections in the flow table is unknown.
+ * Counts the connections whose server has one of the addresses, translated or not, except the nodes' probes. A
+ * connection is active if it carried a packet within `idleMs`. The kernel counts whole seconds, so it may count as
+ * active for up to a second too long. The activity of connections in the flow table is unknown.
  */
 export function countConnections(
   table: string,

@@ -241,7 +241,7 @@ export function widestNetwork(networks: readonly NetworkItem[], mtu: number): Ne
 export function desiredKernelState(program: NetworkProgram, options: DesiredStateOptions): KernelState {
   const { markBase, overlapping = new Set<string>() } = options;
   const state = desiredLocalState(options.local, markBase, overlapping);
-  // Many containers look for their node at 172.17.0.1, whatever the bridge's subnet is.
+  // Many containers look for their node at the bridge's gateway address, which is usually 172.17.0.1.
   if (options.bridgeAddress !== undefined)
     state.routes.set(ownAddressKey(options.bridgeAddress), ownAddressRoute(options.markBase));
   if (options.bridgeIpv6 !== undefined) {

@@ -91,8 +91,8 @@ export class EncryptedLinks implements LinkKeys {
   }
 
   /**
-   * Makes the next `reconcile` use the other key. Returns false, and changes nothing, if there is only one key or if
-   * traffic is arriving from other nodes.
+   * Makes the next `reconcile` use the other key. Returns false, and keeps the key, if there is only one key or no
+   * device, or if traffic is arriving from other nodes.
    */
   async turnToOtherKey(): Promise<boolean> {
     if (this.#keys.length < 2 || !hasDevice(this.#device)) return false;

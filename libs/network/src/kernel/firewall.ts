@@ -1,6 +1,6 @@
 /**
  * Keeps the machine's firewall open for containers. Reloading a firewall (`ufw reload`, `systemctl restart nftables`)
- * silently removes our rules, so they are checked with one short `nft` call every few seconds.
+ * silently removes our rules, so they are checked every few seconds.
  */
 import { readFileSync } from 'node:fs';
 import { runCommand } from './command.js';
@@ -194,8 +194,8 @@ export class Firewall {
   }
 
   /**
-   * Warns of ports that the machine's firewall closes to other nodes, or to IPv6 clients of published ports, and names the
-   * chain.
+   * Warns of ports that the machine's firewall closes to other nodes, and names the chain. With firewalld, also warns
+   * of ports that are closed to the gateway's clients or to IPv6 clients of published ports.
    */
   warnings(needed: readonly NodePort[], published: readonly NodePort[]): string[] {
     const ofIptables = this.#seen.iptables

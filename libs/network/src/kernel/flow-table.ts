@@ -26,7 +26,8 @@ interface LinkJson {
 }
 
 /**
- * Returns the devices to register, skipping bridge ports (their bridge covers them) and other clusters' devices. Pure.
+ * Returns the Ethernet devices to register, skipping bridge ports (their bridge covers them) and other clusters'
+ * devices. Pure.
  */
 export function flowDevices(links: readonly LinkJson[], tag: string): string[] {
   const own = [containerPrefix(tag), overlayPrefix(tag)];

@@ -14,7 +14,7 @@ export function overlayDevice(tag: string, vni: number): string {
   return `${overlayPrefix(tag)}${vni.toString(36)}`;
 }
 
-/** The WireGuard device that carries the overlay devices of encrypted networks. */
+/** The WireGuard device that carries all encrypted traffic between nodes. */
 export function encryptedDevice(tag: string): string {
   return `w${tag}`;
 }

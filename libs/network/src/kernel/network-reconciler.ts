@@ -267,7 +267,7 @@ export class NetworkReconciler {
     return { subnets: new Set(subnets), key: `${hostRoutesKey(host)}|${subnets.join()}` };
   }
 
-  /** Whether the machine's routes or its servers' addresses have changed since the kernel was last programmed. */
+  /** Whether the machine's routes or the overlapping subnets have changed since the kernel was last programmed. */
   get isSiteChanged(): boolean {
     const { program } = this.#options.wanted;
     return (

@@ -1,4 +1,4 @@
-/** Coalesces requests into single runs, which take at most half of the time. */
+/** Coalesces requests into single runs, with pauses between them. */
 
 /** The longest pause between runs, during which requests accumulate. */
 const restMsMax = 100;
@@ -9,8 +9,8 @@ interface Waiter {
 }
 
 /**
- * Starting a hundred tasks produces a hundred programs. Applying them takes at most half of the time, which leaves the
- * other half to the tasks. An isolated or urgent request does not wait.
+ * Starting a hundred tasks produces a hundred programs. Each run is followed by a pause as long as the run, up to
+ * `restMsMax`, which leaves time for the tasks. An isolated or urgent request does not wait.
  */
 export class PacedWork {
   readonly #run: () => Promise<void>;

@@ -1,6 +1,7 @@
 /**
- * Finds the nodes whose tasks this node cannot reach, without a leader. Only nodes with endpoints are probed, and at most
- * `checksPerRoundMax` in a round. If there are more, they take turns, and a node that leaves a client's SYN unanswered goes first.
+ * Finds the nodes whose tasks this node cannot reach, without a leader. Only nodes with endpoints are probed. If there
+ * are more than `checksPerRoundMax`, they take turns, and a node that leaves a client's SYN unanswered is also probed
+ * out of turn.
  */
 import { setImmediate as afterPendingInput } from 'node:timers/promises';
 import type { NetworkProgram } from '../contract.js';

@@ -42,7 +42,7 @@ export class SharedPorts {
   readonly #file: string;
   #published = new Map<string, ServicePort>();
   #reserved = new Set<string>();
-  /** Programs on reserved ports. */
+  /** The listening programs on all ports, as last read. */
   #listeners: PortHolder[] = [];
   /** Reserved ports that the IPv6 relay must not open, and when a program last held each. */
   readonly #withoutRelay = new Map<string, number>();

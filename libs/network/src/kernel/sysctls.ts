@@ -47,7 +47,7 @@ async function relaxReversePathFilter(): Promise<void> {
   await write('conf/all/rp_filter', '0');
 }
 
-/** Turns on forwarding and translation of 127.0.0.1, and remembers what was set before. */
+/** Turns on forwarding and translation of 127.0.0.1, and saves their earlier values. Also relaxes `rp_filter`. */
 export async function applySysctls(stateDir: string): Promise<void> {
   await setAll(stateDir, 'ipv4', { ip_forward: '1', 'conf/all/route_localnet': '1' });
   await relaxReversePathFilter();
@@ -135,7 +135,7 @@ export async function repairDeviceSysctls(tag: string, bridges: readonly string[
   await acceptAnySource(...own, encryptedDevice(tag), ...bridges);
 }
 
-/** Restores the settings that this node changed. */
+/** Restores the settings that `setAll` saved. The changes to `rp_filter` stay. */
 export async function restoreSysctls(stateDir: string): Promise<void> {
   for (const family of ['ipv4', 'ipv6'] as const) {
     const file = join(stateDir, savedFiles[family]);

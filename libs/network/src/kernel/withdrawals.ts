@@ -1,4 +1,7 @@
-/** Endpoints that this node does not use although the leader still lists them: dead tasks, and tasks on unreachable nodes. */
+/**
+ * Endpoints that this node does not use although the leader still lists them: dead tasks, tasks on unreachable nodes,
+ * and its own tasks while it shuts down.
+ */
 import type { BalanceItem } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 

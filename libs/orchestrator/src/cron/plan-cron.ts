@@ -35,7 +35,10 @@ import { formatInstant, latestTime, nextTime } from './times.js';
 
 const reasonLengthMax = 300;
 
-/** Returns false for a service without a schedule, whose tasks the other planners handle. */
+/**
+ * Returns false if the other planners must handle the service's tasks: it has no schedule, and does not stay stopped
+ * after losing one.
+ */
 export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[]): boolean {
   const { input, service } = board;
   const { job } = readCron(input.view, service.spec);

@@ -16,7 +16,8 @@ export function failureOf({ id, status }: Readonly<Task>): Failure {
 }
 
 /**
- * Rolls back if the service's failure action says so and the cluster admits the old spec. Otherwise pauses the rollout.
+ * Rolls back if the version is on trial or the failure action says so, provided that the cluster admits the old spec.
+ * Otherwise pauses the rollout.
  */
 export function failUpdate(board: ServiceBoard, failure: Failure): void {
   const { service, input } = board;

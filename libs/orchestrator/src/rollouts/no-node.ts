@@ -14,8 +14,8 @@ export function nodesMeantFor(view: ClusterView, { spec, revisionId }: Readonly<
 }
 
 /**
- * Returns the outcome of a rollout for which no node qualifies. If it replaces a proven version, it has stopped a
- * working service (usually by a mistyped constraint), so it counts as failed.
+ * Returns the outcome of a rollout for which no node qualifies. If it replaces a proven version and is not a rollback,
+ * it has stopped a working service (usually by a mistyped constraint), so it counts as failed.
  */
 export function endingWithoutNode(service: Readonly<Service>): Partial<Rollout> {
   const { kind, to } = latestOf(service);

@@ -17,7 +17,7 @@ export interface Evidence {
   waiting: number;
   /** One task of each slot that has failed. */
   failed: Readonly<Task>[];
-  /** Whether the failures exceed the service's `MaxFailureRatio`. */
+  /** Whether the failures exceed the service's `MaxFailureRatio`, or every slot that is not empty has failed. */
   hasFailed: boolean;
 }
 

@@ -36,7 +36,10 @@ function hasHadItsTurn(board: ServiceBoard, slot: Slot): boolean {
   return slot.tasks.some((task) => isOfRollout(board, task) && !isWanted(task) && endedByItself(task));
 }
 
-/** True for the tasks that count against the parallelism. Replicas that are added during a rollout do not. */
+/**
+ * True for the tasks that count against the parallelism. Replicas that are added during a rollout do not, except those
+ * of a global service and the first replica of a service that may have slept.
+ */
 function takesTurn(board: ServiceBoard, task: Readonly<Task>): boolean {
   if (!isOfRollout(board, task)) return false;
   const { cause, slot } = task;

@@ -102,7 +102,10 @@ function excludesByName(constraints: readonly string[], node: NodeReference): bo
   });
 }
 
-/** Records the node of each service's oldest prepared task. That also adopts tasks from before the label or the upgrade. */
+/**
+ * Records the node of each service's oldest prepared task that is live, or else of its latest completed job task. That
+ * also adopts tasks from before the label or the upgrade.
+ */
 export function planHostPaths(view: ClusterView, services: Iterable<ServiceId>): Change[] {
   const changes = new Map<string, Change>();
   for (const serviceId of services) {

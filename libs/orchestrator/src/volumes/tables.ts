@@ -89,7 +89,7 @@ export interface VolumeHome extends ObjectMeta {
 
 export const volumeHomes = new FeatureTable<VolumeHome>({ name: `${homesFeature}/home` });
 
-/** Undefined for a volume that is not pinned. */
+/** Undefined for a volume that is not pinned, or that is on shared storage. */
 export function homeOf(view: ClusterView, volume: string): Readonly<VolumeHome> | undefined {
   const home = volumeHomes.rows(view).get(volume);
   return home?.isShared ? undefined : home;
