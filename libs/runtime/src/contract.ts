@@ -214,7 +214,9 @@ export interface ContainerSecurity {
   privileged: boolean;
   /** The container may change its own cgroups. By default only a privileged container may. */
   writableCgroups?: boolean;
-  /** If absent, the default profile is used. Ignored if the kernel has no AppArmor. */
+  /**
+   * If absent, `create` sets the default profile, or `unconfined` if privileged. Dropped on a node without AppArmor.
+   */
   appArmorProfile?: string;
   /** If absent, the default paths are used. */
   maskedPaths?: string[];
@@ -276,7 +278,7 @@ export interface ContainerExit {
   finishedAtMs: number;
   /** Set if the process's exit was not observed. */
   lostBy?: 'shim killed' | 'machine restarted';
-  /** The process never ran: exec failed, mount refused, ... */
+  /** Why the process never ran (exec failed, mount refused, ...), or why its real exit is unknown. */
   error?: string;
 }
 
@@ -505,7 +507,10 @@ export interface ContainerRuntime {
   /** Takes effect at once on a container that runs. */
   update(id: ContainerId, change: ContainerChange): Promise<void>;
   wait(id: ContainerId): Promise<ContainerExit>;
-  /** Removes an exited or created container with its disk, cgroup and namespaces. `conflict` when it runs. */
+  /**
+   * Removes an exited or created container with its disk, cgroup and namespaces. `conflict` when it runs or is about to
+   * restart.
+   */
   remove(id: ContainerId): Promise<void>;
   get(id: ContainerId): ContainerState | undefined;
   list(): readonly ContainerState[];

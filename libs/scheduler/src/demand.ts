@@ -64,7 +64,7 @@ function isOnEncrypted(view: ClusterView, service: Service, { taskTemplate }: Re
     ({ Target = '' }) => view.networks.get(Target) ?? view.networkByName(Target) ?? [],
   );
   const isPublished = (service.spec.EndpointSpec?.Ports?.length ?? 0) > 0;
-  // Tasks without a cluster network are on the ingress network, as are tasks with published ports.
+  // Count the ingress network if the service names no network, or publishes ports and is on a node-local network.
   if (named.length === 0 || (isPublished && networks.some(({ spec }) => isNodeLocal(spec))))
     networks.push(...view.networksOfKind('ingress'));
   return networks.some(({ spec }) => isWhollyEncrypted(view.cluster, spec));

@@ -1,9 +1,9 @@
 /**
  * Ranks the nodes that passed the filters. Nodes on which this revision keeps failing come last. The others are ordered
- * by fewest tasks of the service, then by most free CPU and memory. A service that packs prefers the fullest node
- * instead. Spread preferences take precedence over all this: the nodes form a tree by label values, and each step
- * descends into the branch with the fewest tasks of the service.
- * Source: SwarmKit `manager/scheduler/nodeset.go`, `decision_tree.go`.
+ * by fewest tasks of the service, then by the lowest share of CPU and memory in use. A service that packs prefers the
+ * fullest node instead. Spread preferences take precedence over all this: the nodes form a tree by label values, and
+ * each step descends into the branch with the fewest tasks of the service. Source: SwarmKit
+ * `manager/scheduler/nodeset.go`, `decision_tree.go`.
  */
 import type { Node } from '#libs/model';
 import type { Demand } from './demand.js';

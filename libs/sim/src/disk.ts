@@ -118,7 +118,7 @@ export class SimDisk implements Disk {
   failingSyncs = 0;
   /** The machine or process crashes after this many more operations. */
   crashAfterOperations = Number.POSITIVE_INFINITY;
-  /** While true, every operation fails. `crash` or `revive` resets it. */
+  /** While true, every operation that calls `begin` fails. `crash` or `revive` resets it. */
   isDead = false;
   operations = 0;
   readonly #random: SeededRandom;
@@ -258,7 +258,7 @@ export class SimDisk implements Disk {
     this.#pendingNames = others;
   }
 
-  /** Called at the start of every operation, so that any operation can be the one that crashes. */
+  /** Called at the start of every open, change and sync, so that any of them can be the one that crashes. */
   begin(operation: string): void {
     this.operations++;
     if (!this.isDead && this.crashAfterOperations-- <= 0) this.isDead = true;

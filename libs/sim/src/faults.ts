@@ -1,4 +1,6 @@
-/** The faults that can be injected. Each hits one member, and those with a duration end by themselves. */
+/**
+ * The faults that can be injected. Most hit the one member they are given, and those with a duration end by themselves.
+ */
 import { emptyMembership, isJoint, type MemberId, membersOf } from '#libs/raft';
 import type { Member } from './member.js';
 import type { FaultWeights } from './options.js';

@@ -17,7 +17,7 @@ import {
 } from '#libs/raft';
 import type { Rules } from '#libs/raft/testing';
 
-/** Why a change or a transfer was not done, or 'done'. */
+/** 'done' for a change that was made, 'stepped-down' for a transfer, or else why it was not made. */
 export type ChangeOutcome = string;
 
 type Done = (outcome: ChangeOutcome) => void;

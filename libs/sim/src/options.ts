@@ -13,7 +13,7 @@ export interface FaultWeights {
   /** A crash right after a message is sent. What the message promised must still hold. */
   crashAfterSend: number;
   partition: number;
-  /** The next elected leader is cut off at once. */
+  /** The next elected leader, or each of the next four, is cut off at or soon after its election. */
   cutNewLeader: number;
   /** Cuts only one direction of a connection. */
   cutOneWay: number;

@@ -13,8 +13,7 @@ export interface ClientRequest {
 export type ClientOutcome =
   | { kind: 'done'; output: KeyValueOutput }
   /**
-   * The client should retry with the same sequence number: there was no leader, it was overloaded, or the request was
-   * lost.
+   * The client should retry with the same sequence number: a read failed, or a write was refused because of overload.
    */
   | { kind: 'again' }
   /** The operation may or may not have been applied, and may still be applied later. */

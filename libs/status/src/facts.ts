@@ -24,10 +24,10 @@ export interface ClusterFacts {
   services: ServiceFacts[];
   /** The lists that the manager failed to return, such as `services`. The absence of those facts proves nothing. */
   unread?: string[];
-  /** Absent if the manager runs an earlier version. */
+  /** Absent without a leader, if the list was not read, or if the manager runs an earlier version. */
   volumeLocations?: VolumeLocations['locations'];
   volumeHomes?: VolumeHomes['homes'];
-  /** The routes that have errors. Absent if the manager runs an earlier version. */
+  /** The routes that have errors. Absent in the same cases as `volumeLocations`. */
   routes?: Routes;
   /** Why the cluster cannot be changed now. While this is set, the nodes' states may be stale. */
   leaderFault?: string;
@@ -37,12 +37,12 @@ export interface ClusterFacts {
   targetBackup?: TargetBackupHealth;
   /** Why the leader's Redis is not storing events and stats. */
   redisProblem?: string;
-  /** Findings that only the leader has, such as failing requests. Absent if the leader runs an earlier version. */
+  /** Findings that only the leader has, such as failing requests. Absent in the same cases as `volumeLocations`. */
   observed?: Identified[];
   blocked: BlockedPath[];
   /** The setting for encrypting traffic between nodes. */
   encryption: TrafficEncryption;
-  /** Warnings of the node that was asked, as `docker info` shows them. */
+  /** Warnings of the node that was asked, as `docker info` shows them, except those that have their own check. */
   warnings: string[];
 }
 
@@ -55,7 +55,7 @@ export interface NodeFacts {
   updatedAtMs?: number;
   address: string;
   role: 'leader' | 'manager' | 'worker';
-  /** Docker's words: ready, down, unknown, disconnected. */
+  /** Docker's words: ready, down, unknown, disconnected. Without a leader: reachable or unreachable. */
   state: string;
   message?: string;
   availability: string;

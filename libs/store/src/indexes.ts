@@ -51,7 +51,7 @@ interface GroupIndexes {
  */
 interface IdIndexes {
   tasksByNode: GroupedMap<string>;
-  /** Grouped by network, and keyed by address. */
+  /** Grouped by network, and keyed by `addressKey` followed by the holder's id. */
   addressHolders: GroupedMap<string>;
 }
 

@@ -31,7 +31,7 @@ export interface Telemetry {
   recordUsage(atMs: number, subjects: Iterable<readonly [subject: string, usage: Readonly<Usage>]>): void;
   /**
    * Yields the stored events in `[sinceNano, untilNano]`, oldest first. If `follow` is true, then yields live events
-   * until `signal` aborts.
+   * until `signal` aborts or one is later than `untilNano`. With `follow` and no range, yields only live events.
    */
   events(options: {
     sinceNano?: bigint;

@@ -43,7 +43,7 @@ export function typeOf(value: Value): string {
   return isMap(value) ? 'map[string]string' : 'struct';
 }
 
-/** As `%v` prints it. */
+/** As a template prints it: like `%v`, except that nil is `<no value>`. */
 export function textOf(value: Value): string {
   if (value === null) return '<no value>';
   if (typeof value === 'number') return floatText(value);

@@ -26,7 +26,7 @@ export interface ContainerRecord {
   exit?: ContainerExit;
   /** When the previous run ended. */
   lastFinishedAtMs?: number;
-  /** Absent if the container has not been started since it got a restart policy. */
+  /** The restart policy's state. Absent until the container is first started, or stopped while it has a policy. */
   restart?: { count: number; stoppedByUser: boolean };
   health: HealthState;
 }

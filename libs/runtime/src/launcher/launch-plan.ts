@@ -7,11 +7,13 @@
  *   parent, before the container exists   cgroup-directory, cgroup-write, device-program, cgroup-join, namespaces,
  *                                         join-namespace, stdio, log, oom-file
  *   parent, once its namespaces exist     interface, host-sysctl, resolver
- *   inside, before pivot-root             everything from root-propagation to pivot-root (targets resolve inside the root)
- *   inside, after pivot-root              rlimit ... exec; user, capabilities and seccomp in the order Linux needs
+ *   inside, before pivot-root             root-propagation to pivot-root (targets resolve inside the root)
+ *   inside, after pivot-root              mounted-propagation, hostname, sysctl, loopback, oom-score, rlimit
  *
- * With `id-maps` the parent also does the steps that a user namespace has no privileges for: stdio's owner, the root, binds, devices and the
- * tmpfs that holds them, rlimit and oom-score (native/src/user_namespace.h).
+ * The last steps, such as workdir, init, user, capabilities, seccomp and exec, run in the fixed order that Linux needs.
+ *
+ * With `id-maps` the parent also does the steps that a user namespace has no privileges for: stdio's owner, the root,
+ * binds, image mounts, devices and the tmpfs that holds them, rlimit and oom-score (native/src/user_namespace.h).
  */
 import type { KernelLink } from '#libs/model';
 import type { MountFlag } from './mount-flags.js';
@@ -116,8 +118,8 @@ export interface DeviceProgram {
 }
 
 /**
- * A launch plan creates these namespaces, and an exec plan enters them. `mount` must be true in a launch plan.
- * `network: false` uses the node's network.
+ * A launch plan creates these namespaces, and an exec plan enters them. A launch plan must create or join a mount
+ * namespace. `network: false` uses the node's network.
  */
 export interface Namespaces {
   kind: 'namespaces';

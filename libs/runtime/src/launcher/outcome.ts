@@ -14,7 +14,7 @@ export interface LaunchFailure {
   ok: false;
   /** The operation that failed, in words: `mount proc on /proc`, `exec "nginx"`. */
   step: string;
-  /** 0 when the step was refused by the launcher itself. */
+  /** 0 if the failure has no error number, as when a hook fails or the plan cannot be built. */
   errno: number;
   /** One line for users: step and reason. */
   message: string;

@@ -19,7 +19,7 @@ const inverses: Readonly<Record<string, MountFlag>> = {
   symfollow: 'nosymfollow',
 };
 const propagations = ['private', 'rprivate', 'slave', 'rslave', 'shared', 'rshared'] as const;
-/** Options without effect: defaults, and some that kernels have long ignored. */
+/** Options that this runtime accepts and ignores: defaults, and rarely used ones such as `mand` and `nodiratime`. */
 const idle = new Set([
   'defaults',
   'async',

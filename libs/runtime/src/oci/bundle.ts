@@ -1,6 +1,7 @@
 /**
  * Translates a bundle's `config.json` (OCI runtime specification 1.0 to 1.3) into a launch plan. Pure. Anything that a
- * plan cannot express is rejected with the name of its field, never ignored.
+ * plan cannot express is rejected with the name of its field. The exceptions are a few mount options, and devices when
+ * /dev is a bind mount, which are ignored.
  */
 import { isAbsolute, join } from 'node:path';
 import type { CgroupPlan } from '../cgroup/cgroup-plan.js';
@@ -205,7 +206,7 @@ function planRoot(
   ];
 }
 
-/** Every container gets these devices, unless its /dev is a bind mount. */
+/** Plans the default devices and symlinks, and those of `linux.devices`. Plans nothing if /dev is a bind mount. */
 function planDevices(
   root: Field,
   namespaces: NamespaceSet,

@@ -295,7 +295,7 @@ function deviceRules(rules: readonly string[] | 'all'): unknown[] {
 }
 
 function seccompOf(operations: readonly LaunchOperation[], { seccomp, target }: ExternalExtras): object {
-  // Privileged containers have no filter, whatever the profile.
+  // A privileged container's plan has no filter unless its profile is a custom one.
   if (seccomp === undefined || all(operations, 'seccomp').length === 0) return {};
   const capabilities = capabilityNames(finderOf(operations)('capabilities')?.bounding ?? 0n);
   return {

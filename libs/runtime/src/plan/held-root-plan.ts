@@ -69,7 +69,7 @@ export function planRunningRoot(input: {
   ];
 }
 
-/** Plans an overlay root from these directories, with the namespaces that containers have. */
+/** Plans an overlay root from these directories, in new PID, network, IPC, mount and UTS namespaces. */
 export function planProbe(folders: {
   lowerDirs: readonly string[];
   upperDir: string;

@@ -219,7 +219,7 @@ function tmpfs(mount: Extract<ContainerMount, { type: 'tmpfs' }>): FilesystemMou
   };
 }
 
-/** Mounts that the node adds later are visible in a container only if a bind asks for (r)slave. */
+/** Returns `slave` if a bind asks for (r)slave, so that mounts that the node adds later can reach that bind. */
 export function rootPropagationOf(mounts: readonly ContainerMount[]): 'private' | 'slave' {
   const slave = mounts.some(
     (mount) => mount.type === 'bind' && propagationOf(mount.propagation).endsWith('slave'),

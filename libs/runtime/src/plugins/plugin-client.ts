@@ -78,7 +78,7 @@ export class PluginClient {
     return (await ask(plugin, place, `${this.#kind}.${method}`, body)) as Answer;
   }
 
-  /** Returns the sorted names of the plugins of this kind that respond. */
+  /** Returns the sorted names of this kind's plugins: the enabled managed ones, and the others that have responded. */
   async names(): Promise<string[]> {
     const names = new Set<string>();
     for (const folder of [...this.#sockets, ...this.#addresses]) {
@@ -110,7 +110,7 @@ export class PluginClient {
     }
   }
 
-  /** Whether a plugin of any kind exists under this name. */
+  /** Whether a plugin of any kind exists under this name. A disabled managed plugin does not count. */
   isThere(plugin: string): boolean {
     return this.#managed.find(plugin)?.isEnabled ?? this.#find(plugin) !== undefined;
   }

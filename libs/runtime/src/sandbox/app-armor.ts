@@ -1,5 +1,6 @@
 /**
- * AppArmor, if the kernel has it. Every container gets the profile named `docker-default` unless it asks for another.
+ * AppArmor, if the kernel has it. A container gets the profile named `docker-default` unless it is privileged or asks
+ * for another.
  */
 import { EnxameError } from '#libs/model';
 import { execFile } from 'node:child_process';

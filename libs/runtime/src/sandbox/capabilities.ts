@@ -69,9 +69,9 @@ export const allCapabilities: readonly string[] = [...numbers.keys()];
 export const sysResourceCapabilityNumber = names.indexOf('SYS_RESOURCE');
 
 /**
- * Returns a container's capabilities, sorted by number. `ALL` in either list stands for every capability. A name in
- * both lists is dropped, but if `drop` has `ALL`, everything in `add` is kept. Throws `invalid-argument` for a name
- * that Linux does not have.
+ * Returns a container's capabilities, sorted by number. A privileged container gets all, whatever the lists say. `ALL`
+ * in either list stands for every capability. A name in both lists is dropped, but if `drop` has `ALL`, everything in
+ * `add` is kept. Throws `invalid-argument` for a name that Linux does not have.
  */
 export function resolveCapabilities(options: {
   add: readonly string[];

@@ -27,7 +27,8 @@ const defaultRange: IdRange = { first: 2 ** 31, count: 2 ** 31 - 65_536 };
 export const defaultUserPool: UserNamespace = { uids: [defaultRange], gids: [defaultRange] };
 
 /**
- * Throws `resource-exhausted` if no contiguous range of that size is free, and `invalid-argument` for invalid mappings.
+ * Throws `resource-exhausted` if no contiguous range of that size is free, `invalid-argument` for mappings that overlap
+ * or exceed `count`, and `failed-precondition` for one whose range of the node's IDs is invalid.
  */
 export function ownUsers(
   asked: OwnUsers,

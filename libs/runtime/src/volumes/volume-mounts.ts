@@ -40,8 +40,8 @@ export class VolumeMounts {
   }
 
   /**
-   * Mounts the volumes for `user`. If one fails, releases them all and throws `failed-precondition` with the kernel's
-   * message.
+   * Mounts the volumes for `user`. If one fails, releases them all and throws the plugin's error, or
+   * `failed-precondition` with the reason.
    */
   async take(user: string, mounts: readonly ContainerMount[]): Promise<void> {
     try {

@@ -79,7 +79,9 @@ export interface LocalVolume {
   createdAtMs: number;
   /** Created without a user-chosen name, for one container. */
   anonymous: boolean;
-  /** `type`, `o` and `device` of the file system to mount. If absent, the directory itself is the volume. */
+  /**
+   * A plugin's options, or `type`, `o` and `device` of what to mount. A local volume without any is just its directory.
+   */
   options?: Record<string, string>;
   /** The volume's plugin, and whether all nodes see the same volume. Absent for a local volume. */
   driver?: string;

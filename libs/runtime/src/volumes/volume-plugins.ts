@@ -26,7 +26,7 @@ export class VolumePlugins {
     this.#client = new PluginClient('VolumeDriver', { managed, ...folders });
   }
 
-  /** Returns the names of the node's volume plugins that respond. */
+  /** Returns the names of the node's volume plugins: the enabled managed ones, and the others that have responded. */
   names(): Promise<string[]> {
     return this.#client.names();
   }
@@ -56,7 +56,7 @@ export class VolumePlugins {
     await this.#call(plugin, 'Unmount', { Name: name, ID: user });
   }
 
-  /** Returns undefined if the plugin does not know the volume. */
+  /** Returns undefined if the reply has no volume. Throws if the plugin replies with an error. */
   async get(plugin: string, name: string): Promise<PluginVolume | undefined> {
     const { Volume: volume } = await this.#call(plugin, 'Get', { Name: name });
     if (!volume?.Mountpoint) return volume;

@@ -12,7 +12,7 @@ import {
   type Identified,
 } from './finding.js';
 
-/** One finding for each blocked port, however many nodes it affects. */
+/** One finding for each node, port and kind of failure, however many nodes cannot reach that port. */
 export function blockedPorts({ blocked }: Pick<ClusterFacts, 'blocked'>): Identified[] {
   const groups = new Map<string, BlockedPath[]>();
   for (const way of blocked) {
