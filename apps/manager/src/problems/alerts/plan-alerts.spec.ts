@@ -1,4 +1,5 @@
 import type { Change } from '#libs/model';
+import { stateBackupOf, stateBackups, targetId } from '#libs/restic';
 import type { Problem } from '#libs/status';
 import { viewOf, withChanges } from '#libs/store';
 import { expect } from 'chai';
@@ -177,6 +178,16 @@ describe('planning alerts', () => {
       '200 ops problem db',
     ]);
     expect(mutes.rows(story.view).size).to.equal(0);
+  });
+
+  it('reports no recovery while the cluster is being restored', () => {
+    const story = new Story();
+    expect(story.pass(100, broken('web'))).to.deep.equal(['60 ops problem web']);
+    story.apply([stateBackups.put({ id: targetId, requested: 0, answered: 0, isRestoring: true })]);
+    expect(story.pass(900)).to.deep.equal([]);
+    const ended = { isRestoring: undefined, restoreEndedAtMs: story.nowMs };
+    story.apply([stateBackups.patch(stateBackupOf(story.view)!, ended)]);
+    expect(story.pass(600)).to.deep.equal(['1240 ops resolved web']);
   });
 
   it('sends a rollback or failed job once, and none from before the destination was added', () => {

@@ -1,5 +1,6 @@
 /** Decides which messages the current problems call for. Pure. */
 import type { Change, ClusterView } from '#libs/model';
+import { restoreQuietUntilMs } from '#libs/restic';
 import type { Problem } from '#libs/status';
 import { isDeepStrictEqual } from 'node:util';
 import type { Incident } from '../events/event-history.js';
@@ -53,7 +54,9 @@ export class AlertPlanner {
 
     pass.sendIncidents();
     for (const [key, group] of causes) pass.raise(group, this.#seenAtMs.get(key)!, this.#trends.get(key)!);
-    for (const alert of gone) pass.resolve(alert, this.#goneAtMs.get(alert.id)!);
+    // During a restore nothing runs yet, so a problem's absence says nothing.
+    if (restoreQuietUntilMs(view) > nowMs) this.#goneAtMs.clear();
+    else for (const alert of gone) pass.resolve(alert, this.#goneAtMs.get(alert.id)!);
     // Drop the unsent alert of a problem that another problem now explains. Its delay starts again when that cause is
     // gone.
     for (const { id, sentAtMs } of others)
