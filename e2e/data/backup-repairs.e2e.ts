@@ -2,6 +2,7 @@
  * The leader's daily check, and the node's backups and drills, with real restic and a real bucket. No cluster is needed:
  * the store is in memory, and a directory stands in for the volume's snapshot.
  */
+import { createApiServer } from '#libs/docker-api';
 import { supportedFeatures, writerOf, type BackupJob, type DrillResult } from '#libs/model';
 import { backupRecords, volumeLocations } from '#libs/orchestrator';
 import {
@@ -20,12 +21,25 @@ import {
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
+import { PassThrough, Readable } from 'node:stream';
+import { finished } from 'node:stream/promises';
 import { backUp, type BackupDependencies } from '../../apps/agent/src/engine/volume-backups/back-up.js';
 import { drill, type RestoreDependencies } from '../../apps/agent/src/engine/volume-backups/restore.js';
+import { singleBackupRoutes } from '../../apps/agent/src/engine/volume-backups/single-backup-routes.js';
 import type { SelfNode } from '../../apps/manager/src/api/edge/self-node.js';
 import {
   MemoryStore,
@@ -44,8 +58,9 @@ import {
 } from '../../apps/manager/src/data/backup/repository-records.js';
 import { repositoryAccess } from '../../apps/manager/src/data/backup/target-table.js';
 import { NodeJobs } from '../../apps/manager/src/data/volume-backups/node-jobs.js';
+import { SingleBackupController } from '../../apps/manager/src/data/volume-backups/single-backup.controller.js';
 import type { BackupOperation } from '../../apps/manager/src/data/volume-backups/tables.js';
-import type { NodeVolumes } from '../../apps/manager/src/data/volumes/node-volumes.js';
+import { NodeVolumes } from '../../apps/manager/src/data/volumes/node-volumes.js';
 import { makeLoopDisk } from '../../libs/images/src/testing/loop-disk.js';
 import { restrictS3, s3Policies, startS3 } from '../harness/backup-targets.js';
 import { eventually } from '../harness/cluster.js';
@@ -120,12 +135,14 @@ describe('checks and repairs of a repository', function () {
     await open(parseTarget(directory), 'full');
   }
 
-  function spoilLargestFile(): void {
+  function spoilLargestFile(offset = 0): void {
     const packs = join(directory, name, 'data');
     const [largest = ''] = readdirSync(packs, { recursive: true, encoding: 'utf8' })
       .map((each) => join(packs, each))
       .sort((a, b) => statSync(b).size - statSync(a).size);
-    writeFileSync(largest, randomBytes(1_000), { flag: 'r+' });
+    writeFileSync(largest, Buffer.concat([readFileSync(largest).subarray(0, offset), randomBytes(1_000)]), {
+      flag: 'r+',
+    });
   }
 
   beforeEach(() => {
@@ -160,6 +177,58 @@ describe('checks and repairs of a repository', function () {
     expect(problems()).to.equal('[]');
     await readLatest();
   });
+
+  itForRelease(
+    'notices damage in the middle of a download, and repairs it with the next backup',
+    async () => {
+      await openDirectory();
+      symlinkSync('file', join(directory, 'volume/link'));
+      // Larger than restic's largest chunk, so that the download begins before it fails.
+      const content = randomBytes(12e6);
+      await backUpFile(content);
+      const [api, server] = [createApiServer({ routes: singleBackupRoutes() }), createServer()];
+      const path = join(directory, 'node.sock');
+      api.attach(server);
+      await once(server.listen(path), 'listening');
+      cleanUps.push(() => api.close());
+      const nodes = new NodeVolumes({ target: () => ({ socketPath: path }) } as never);
+      const [jobs, self] = [
+        { list: async () => backupsIn(await repository().snapshots()) },
+        { idIn: () => workerId },
+      ];
+      const controller = new SingleBackupController(
+        store,
+        jobs as never,
+        nodes,
+        {} as never,
+        self as never,
+        clock,
+      );
+      const get = async (file: string): Promise<string> => {
+        let bytes = 0;
+        const output = new PassThrough({ autoDestroy: false }).on(
+          'data',
+          (chunk: Buffer) => (bytes += chunk.length),
+        );
+        const request = { params: { name: 'data' }, query: new URLSearchParams({ path: file }), signal };
+        await controller.getBackupFile(
+          request as never,
+          { stream: () => output } as never,
+          { role: 'admin', audit: {} } as never,
+        );
+        if (output.destroyed) return 'cut';
+        await finished(output);
+        return `${bytes} bytes`;
+      };
+      expect(await get('link').catch(String)).to.contain('/link is a symbolic link in the backup');
+      expect([await get('file'), problems()]).to.deep.equal(['12000000 bytes', '[]']);
+      spoilLargestFile(11e6);
+      expect(await get('file')).to.equal('cut');
+      expect(problems()).to.contain('The backups of volume data are damaged: a backup could not be read');
+      expect((await backUpFile(content)).notice).to.contain('uploaded again');
+      expect([await get('file'), problems()]).to.deep.equal(['12000000 bytes', '[]']);
+    },
+  );
 
   itForRelease('does not pass a repository that has lost its snapshots', async () => {
     await openDirectory();

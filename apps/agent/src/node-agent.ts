@@ -107,6 +107,7 @@ export class NodeAgent {
       telemetry,
       nowMs: () => options.nowMs(),
     });
+    this.#cluster.isAlone = () => this.#swarm.status().state === 'inactive';
     this.#engine = createEngine({
       ...options,
       node: config,

@@ -149,7 +149,9 @@ export async function explainFailedRead(repository: Repository, error: unknown):
   const isDamaged =
     /ciphertext verification failed|invalid data returned/.test(error.message) ||
     (await findDamage(repository).catch(() => undefined)) !== undefined;
-  const advice = 'An older backup may be whole. The next backup uploads again what the volume still has';
+  // The reader may be outside the cluster, which then does not know of the damage.
+  const volume = /\/volumes\/([^/]+)$/.exec(repository.location)?.[1];
+  const advice = `An older backup may be whole. To upload the damaged data again, run "enxame backup check --all${volume ? ` ${volume}` : ''}" in the cluster that makes the backups, and then back up`;
   return isDamaged
     ? new ResticError('damaged', repository.location, `this backup cannot be read. ${advice}`)
     : error;

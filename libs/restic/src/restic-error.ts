@@ -22,7 +22,8 @@ export class ResticError extends EnxameError {
 
   constructor(kind: ResticFailure, location: string, detail = '') {
     // Not `unavailable`, which clients take for a manager that is down.
-    super('failed-precondition', `${summaries[kind]} ${location}${detail && `: ${detail}`}`);
+    const code = kind === 'damaged' ? 'data-damaged' : 'failed-precondition';
+    super(code, `${summaries[kind]} ${location}${detail && `: ${detail}`}`);
     this.kind = kind;
   }
 }

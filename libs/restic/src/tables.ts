@@ -62,7 +62,7 @@ export interface RepositoryRecord extends ObjectMeta {
   /** When the last check ended. `checkError` is set if the check could not be carried out. */
   checkedAtMs?: number | undefined;
   checkError?: string | undefined;
-  /** Set by a check until the next backup has uploaded the missing data. */
+  /** Set by a check or a failed read, until the next backup has uploaded the missing data. */
   damage?: string | undefined;
   /** Set by a backup: the older backups that remain damaged, because their data exists nowhere else. */
   lostBackups?: string[] | undefined;

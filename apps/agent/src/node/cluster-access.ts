@@ -51,6 +51,8 @@ export class ClusterAccess
   session: LeaderSession | undefined;
   /** Set and cleared together with `session`. */
   builtImages?: { isNeeded(image: Image): boolean; copiesWanted(reference: string): number } | undefined;
+  /** True only if the node is in no cluster. A member also lacks a session while it starts or is locked. */
+  isAlone = (): boolean => false;
   /** The credentials that this node presents when it calls another node. */
   identity?: Record<'keyPem' | 'certificatePem' | 'rootCertificatePem', string>;
 

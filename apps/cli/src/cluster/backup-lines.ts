@@ -48,11 +48,13 @@ export async function removeBackups(
   console.log('Deleted. The space is freed by the daily cleanup that follows a backup.');
 }
 
-export async function checkBackups(volume: string | undefined): Promise<void> {
-  const { damage } = await apiClient(undefined, answerWaitMs).call('checkBackups', { body: { volume } });
+export async function checkBackups(volume: string | undefined, { all }: { all: boolean }): Promise<void> {
+  const { damage } = await apiClient(undefined, answerWaitMs).call('checkBackups', {
+    body: { volume, readsAll: all },
+  });
   if (damage !== undefined)
     throw new UserError(`the backups of ${subjectOf(volume)} are damaged: ${damage}. See: enxame status`);
   console.log(
-    `The target has all files of the backups of ${subjectOf(volume)}, and a sample of their contents is right.`,
+    `The target has all files of the backups of ${subjectOf(volume)}, and ${all ? 'their contents are' : 'a sample of their contents is'} right.`,
   );
 }

@@ -5,6 +5,7 @@ import {
   backupsIn,
   clusterRepository,
   clusterSnapshotsOf,
+  explainFailedRead,
   latestOfEachLine,
   parseRecoveryKey,
   parseTarget,
@@ -117,10 +118,14 @@ export async function findVolumeBackup(
 
 export async function readState(repository: Repository, { id }: StateSnapshot): Promise<Buffer> {
   const chunks: Buffer[] = [];
-  await repository.dump(
-    id,
-    stateFile,
-    new PassThrough().on('data', (chunk: Buffer) => chunks.push(chunk)),
-  );
+  await repository
+    .dump(
+      id,
+      stateFile,
+      new PassThrough().on('data', (chunk: Buffer) => chunks.push(chunk)),
+    )
+    .catch(async (error: unknown) => {
+      throw await explainFailedRead(repository, error);
+    });
   return Buffer.concat(chunks);
 }

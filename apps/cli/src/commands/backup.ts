@@ -102,6 +102,7 @@ function addTargetCommands(parent: CliCommand): void {
     .command('check')
     .description('Check backups for missing or damaged files now. The cluster does this daily')
     .argument('[volume]', "Volume name. Without one, check the cluster's state and images")
+    .option('--all', 'Download and verify everything, instead of a sample', false)
     .example('enxame backup check shop_db')
     .action(checkBackups);
   parent

@@ -46,7 +46,7 @@ export function addVolumeCommands(program: CliCommand): void {
     .action(promoteVolume);
   volume
     .command('cancel')
-    .description('Cancel the move, backup, drill or restore of a volume')
+    .description('Cancel the promotion, move, backup, drill or restore of a volume')
     .argument('<volume>', 'Volume name')
     .example('enxame volume cancel shop_db')
     .action(cancelMove);

@@ -66,6 +66,18 @@ function planLines({
   ];
 }
 
+/** Returns false if there is no promotion that the caller may cancel. A drain's promotion is refused. */
+export async function cancelPromotion(name: string): Promise<boolean> {
+  try {
+    await apiClient().call('cancelVolumePromotion', { params: { name } });
+  } catch (error) {
+    if (error instanceof ApiError && (error.status === 404 || error.status === 403)) return false;
+    throw error;
+  }
+  console.log(`Cancelled the promotion of volume ${name}.`);
+  return true;
+}
+
 export async function promoteVolume(name: string, { yes }: { yes: boolean }): Promise<void> {
   const [client, params] = [apiClient(), { name }];
   const plan = await client.call('planVolumePromotion', { params });

@@ -52,6 +52,14 @@ export function backupLines({ backup, targetError }: VolumeData, nowMs: number):
   ];
 }
 
+export function standbyLines(name: string, { standby }: VolumeData): string[] {
+  if (standby === undefined) return [];
+  return [
+    `To use its standby on ${standby.node} instead: ${standby.command}`,
+    `Otherwise the standby ends, and its data stays there as volume ${name}-standby-TIME.`,
+  ];
+}
+
 export function waitingLine(operation: string): string {
   return `Waiting for the ${operation === 'backup' ? 'backup or drill' : operation} of the volume to end`;
 }

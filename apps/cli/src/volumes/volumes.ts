@@ -7,9 +7,16 @@ import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
-import { readStandbys, standbyCell } from './standbys.js';
+import { cancelPromotion, readStandbys, standbyCell } from './standbys.js';
 import { cancelOperations } from './volume-backups.js';
-import { askOnTerminal, backupLines, describeCopy, readVolumeData, waitingLine } from './volume-data.js';
+import {
+  askOnTerminal,
+  backupLines,
+  describeCopy,
+  readVolumeData,
+  standbyLines,
+  waitingLine,
+} from './volume-data.js';
 
 type Move = Operations['getVolumeMove']['response'];
 
@@ -90,7 +97,12 @@ async function startTogether(
 }
 
 export async function cancelMove(name: string): Promise<void> {
-  if (await cancelOperations(name)) return;
+  // The promotion comes first, because cancelling the backup that it waits for would start it.
+  const isCancelled = await cancelPromotion(name).catch(async (error: unknown) => {
+    if (error instanceof ApiError && error.status === 409 && (await cancelOperations(name))) return true;
+    throw error;
+  });
+  if (isCancelled || (await cancelOperations(name))) return;
   await apiClient().call('cancelVolumeMove', { params: { name } });
   console.log(`Cancelled the move of volume ${name}.`);
 }
@@ -117,12 +129,12 @@ export async function forgetVolume(name: string, { yes }: { yes: boolean }): Pro
   const client = apiClient();
   const data = await readVolumeData(client, name);
   const copies = data?.copies.filter(({ role }) => role === 'current') ?? [];
-  if (data !== undefined && (copies.length > 0 || data.backup !== undefined)) {
+  if (data !== undefined && (copies.length > 0 || (data.backup ?? data.standby) !== undefined)) {
     console.log(`Tasks may then start with an empty volume ${name}${copies.length > 0 ? ', without:' : '.'}`);
     for (const copy of copies) console.log(`  ${describeCopy(copy)}`);
     for (const copy of data.copies)
       if (copy.role === 'snapshot') console.log(`There is also ${describeCopy(copy)}.`);
-    console.log(backupLines(data, Date.now()).join('\n'));
+    console.log([...standbyLines(name, data), ...backupLines(data, Date.now())].join('\n'));
     await askOnTerminal(yes);
   }
   await client.call('forgetVolumeLocation', { params: { name } });

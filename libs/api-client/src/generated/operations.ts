@@ -260,6 +260,13 @@ export interface ChangeBatch {
   reset?: boolean;
 }
 
+export interface CheckBackups {
+  /** Default: the cluster's state and images */
+  volume?: string;
+  /** Download and verify everything, instead of a sample */
+  readsAll?: boolean;
+}
+
 export interface CreateLoginLink {
   role: 'viewer' | 'operator' | 'deployer' | 'admin';
 }
@@ -1033,11 +1040,6 @@ export interface RemovedBackup {
 export interface RemovedBackupList {
   backups: Array<RemovedBackup>;
   warnings?: Array<string>;
-}
-
-export interface Repository {
-  /** Default: the cluster's state and images */
-  volume?: string;
 }
 
 export interface RepositoryCheck {
@@ -2010,7 +2012,7 @@ export interface Operations {
   /** Check the repository of the cluster's state, or of a volume, for damage now */
   checkBackups: {
     request: {
-      body: Repository;
+      body: CheckBackups;
     };
     response: RepositoryCheck;
   };
@@ -2915,6 +2917,15 @@ export interface Operations {
     };
     response: PromotionPlan;
   };
+  /** Cancel the promotion of a volume's standby. The volume keeps its home */
+  cancelVolumePromotion: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: void;
+  };
   /** Get the progress of a volume's latest promotion */
   getVolumePromotion: {
     request: {
@@ -3057,6 +3068,7 @@ export const routes = {
   moveVolume: ['POST', '/enxame/v1/volumes/{name}/move'],
   cancelVolumeOperations: ['DELETE', '/enxame/v1/volumes/{name}/operations'],
   planVolumePromotion: ['GET', '/enxame/v1/volumes/{name}/promotion-plan'],
+  cancelVolumePromotion: ['DELETE', '/enxame/v1/volumes/{name}/promotion'],
   getVolumePromotion: ['GET', '/enxame/v1/volumes/{name}/promotion'],
   promoteVolume: ['POST', '/enxame/v1/volumes/{name}/promotion'],
   listVolumes: ['GET', '/enxame/v1/volumes'],

@@ -45,6 +45,8 @@ export interface BackupRecord extends ObjectMeta {
   doubt?: Doubt;
   /** The backup that the next one is compared with, if that is not the latest: after a restore, the restored one. */
   baseline?: KnownBackup;
+  /** When an import, a stack's undo or a failover last replaced the data. */
+  replacedAtMs?: number;
   /** The data from before the last restore is `replacedVolume` on `node`, or else still on `formerNode`. */
   lastRestore?: {
     atMs: number;

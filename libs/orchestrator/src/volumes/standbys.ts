@@ -44,6 +44,8 @@ export interface Standby extends ObjectMeta {
   takesOver?: true | undefined;
   /** The row stays until the node has deleted the copy. */
   isDiscarded?: true | undefined;
+  /** The copy may be the only one, so the node makes ordinary volumes of it instead of deleting it. */
+  isKept?: true;
 }
 
 export const standbys = new FeatureTable<Standby>({ name: `${standbysFeature}/standby`, isStatus: true });
@@ -102,6 +104,13 @@ export function completeStandbysOf(
       node && copy && !row.isDiscarded && Object.hasOwn(copy.volumes, volume) ? { ...row, node, copy } : [],
     )
     .sort((a, b) => b.copy.atMs - a.copy.atMs);
+}
+
+/** Ends the volume's standbys without deleting their data, for a user who gives up a home that cannot send it any more. */
+export function planStandbysKept(view: ClusterView, volume: string): Change[] {
+  return completeStandbysOf(view, volume).map((row) =>
+    standbys.patch(row, { isDiscarded: true, isKept: true, takesOver: undefined, failure: undefined }),
+  );
 }
 
 /** True if a task on a drained node keeps running until a standby has caught up with its volumes. */

@@ -20,7 +20,7 @@ export interface ContainerRouteDependencies extends EnginePlaces {
   /** Connects containers to networks. If absent, only the networks `none` and `host` are available. */
   networks?: ContainerNetworks;
   /** Tells prunes what the cluster's services still need. */
-  cluster?: Pick<ClusterAccess, 'runs' | 'neededVolumes'>;
+  cluster?: Pick<ClusterAccess, 'runs' | 'neededVolumes' | 'isAlone'>;
   notify: Notify;
   /** See `AutoRemover`. */
   logSent?(id: ContainerId): Promise<void>;

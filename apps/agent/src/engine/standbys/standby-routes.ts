@@ -13,7 +13,7 @@ import {
   type RoundResult,
   type SlowAnswer,
 } from '#libs/model';
-import { IsArray, IsBoolean, IsInt, IsObject, IsOptional, IsString } from 'class-validator';
+import { IsArray, IsBoolean, IsInt, IsObject, IsOptional, IsString, Matches } from 'class-validator';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
@@ -52,6 +52,10 @@ class PromoteDto {
   @IsString({ each: true }) volumes!: string[];
 }
 
+class KeepDto {
+  @Matches(/^[\w-]{1,40}$/) suffix!: string;
+}
+
 class TakeOverDto {
   @IsArray() volumes!: Pick<CopiedVolume, 'name' | 'createdAtMs'>[];
 }
@@ -85,6 +89,10 @@ export function standbyRoutes({ source, store, cluster }: StandbyDependencies): 
     }),
     slowRoute('POST', '/:name/standby/promote', async (id, request) => {
       await store.promote(id, validateBody(PromoteDto, await request.json()).volumes);
+      return null;
+    }),
+    slowRoute('POST', '/:name/standby/keep', async (id, request) => {
+      await store.keep(id, validateBody(KeepDto, await request.json()).suffix);
       return null;
     }),
     slowRoute('POST', '/:name/standby/take-over', async (id, request) => {

@@ -127,16 +127,43 @@ export class StandbyStore {
       });
       const left = copies.filter(({ name }) => volumes.get(name)?.moveId !== id);
       for (const { name } of left) if (volumes.get(name) !== undefined) requireIdle(this.#deps, name);
-      await writeState(folder, { ...state, isPromoted: true });
-      await removeVolumeTree(join(folder, 'numbered'));
-      for (const { name, labels } of left) {
-        const staged = join(folder, 'promoted', name);
-        makeFolderSync(staged);
-        if (!existsSync(join(staged, '_data')))
-          await rename(join(folder, '_data', name), join(staged, '_data'));
-        await volumes.adoptStaged({ name, labels, moveId: id }, staged);
-      }
+      await this.#makeVolumes(id, folder, state, left, '');
     });
+  }
+
+  /** Turns the copy into ordinary volumes, whose names end with `suffix`. It can be repeated. */
+  keep(id: string, suffix: string): Promise<void> {
+    return this.#inTurn(id, async (folder) => {
+      this.#received.delete(id);
+      const state = await settle(folder);
+      // Without their labels, the volumes do not look like a stack's own.
+      const left = (state.volumes ?? [])
+        .filter(({ name }) =>
+          [join('_data', name), join('promoted', name, '_data')].some((path) =>
+            existsSync(join(folder, path)),
+          ),
+        )
+        .map(({ name }) => ({ name, labels: {} }));
+      if (left.length > 0) await this.#makeVolumes(id, folder, state, left, suffix);
+    });
+  }
+
+  async #makeVolumes(
+    id: string,
+    folder: string,
+    state: State,
+    copies: readonly Pick<CopiedVolume, 'name' | 'labels'>[],
+    suffix: string,
+  ): Promise<void> {
+    await writeState(folder, { ...state, isPromoted: true });
+    await removeVolumeTree(join(folder, 'numbered'));
+    for (const { name, labels } of copies) {
+      const staged = join(folder, 'promoted', name);
+      makeFolderSync(staged);
+      if (!existsSync(join(staged, '_data')))
+        await rename(join(folder, '_data', name), join(staged, '_data'));
+      await this.#deps.volumes.adoptStaged({ name: name + suffix, labels, moveId: id }, staged);
+    }
   }
 
   /** After a switchover, turns this node's former volumes into the first copy of the new standby. Safe to repeat. */

@@ -13,6 +13,7 @@ import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { treeDigest } from '../volumes/tree-digest.js';
+import { volumeRoutes } from '../volumes/volume-routes.js';
 import { StandbySource } from './standby-source.js';
 import { StandbyStore } from './standby-store.js';
 
@@ -220,6 +221,33 @@ describe('a standby', function () {
     connect();
     await store.promote('one', names);
     expect(await digests((name) => there.sourceOf(name))).to.deep.equal(before);
+  });
+
+  it('can be kept as ordinary volumes, which outlast its removal', async () => {
+    await round();
+    for (let attempt = 0; attempt < 2; attempt++) await store.keep('one', '-old');
+    await store.discard('one');
+    await store.keep('one', '-old');
+    expect(there.list().map(({ name }) => name)).to.deep.equal(['data-old', 'files-old']);
+    expect(await digests((name) => there.sourceOf(`${name}-old`))).to.deep.equal(await original());
+  });
+
+  it('is pruned only on a node that has left its cluster, and only with all named volumes', async () => {
+    await round();
+    const isLeftAfter = async (isAlone: boolean, filters: object): Promise<boolean> => {
+      const cluster = { neededVolumes: async () => [], isAlone: () => isAlone };
+      const deps = { volumes: there, runtime, cluster, notify: () => undefined };
+      const request = { query: new URLSearchParams({ filters: JSON.stringify(filters) }), version: [1, 52] };
+      await volumeRoutes({ ...deps, removeContainer: async () => undefined })
+        .find(({ path }) => path === '/volumes/prune')!
+        .handler(request as never, { json: () => undefined } as never);
+      return readdirSync(join(folder(), '../..')).length > 0;
+    };
+    const all = { all: ['true'] };
+    expect(await isLeftAfter(false, all)).to.equal(true);
+    expect(await isLeftAfter(true, {})).to.equal(true);
+    expect(await isLeftAfter(true, { ...all, 'label!': ['keep'] })).to.equal(true);
+    expect(await isLeftAfter(true, all)).to.equal(false);
   });
 
   it('finishes a committed round before it is promoted', async () => {

@@ -2,8 +2,16 @@
  * Routes that read a file from a backup, and that mark a backup to be kept permanently. Only managers may call them.
  */
 import type { Route } from '#libs/docker-api';
-import { EnxameError, nodeVolumes, type FileJob, type KeepJob, type VolumeBackup } from '#libs/model';
-import { backupsIn, keepTag, Repository, type RepositoryAccess } from '#libs/restic';
+import {
+  describeError,
+  EnxameError,
+  errorCodeOf,
+  nodeVolumes,
+  type FileJob,
+  type KeepJob,
+  type VolumeBackup,
+} from '#libs/model';
+import { backupsIn, explainFailedRead, keepTag, Repository, type RepositoryAccess } from '#libs/restic';
 import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -15,24 +23,50 @@ export function singleBackupRoutes(): Route[] {
       method: 'POST',
       path: `${nodeVolumes}/:name/backup-file`,
       async handler(request, response) {
-        const { repository, backupId, path } = (await request.json()) as FileJob<RepositoryAccess>;
+        const { repository: access, backupId, path } = (await request.json()) as FileJob<RepositoryAccess>;
         const content = new PassThrough();
-        const dumped = new Repository(repository, { signal: request.signal }).dump(backupId, path, content);
-        // Wait for the first byte before responding, so that a wrong path gets an error instead of an empty file.
-        await Promise.race([dumped, once(content, 'readable')]).catch((error: unknown) => {
-          const isMissing = error instanceof Error && error.message.includes('not found in snapshot');
-          throw isMissing
-            ? new EnxameError('not-found', `the backup has no file or directory ${path}`)
-            : error;
+        const repository = new Repository(access, { signal: request.signal });
+        const dumped = repository.dump(backupId, path, content).catch(async (error: unknown) => {
+          throw refusalOfPath(path, error) ?? (await explainFailedRead(repository, error));
         });
-        const output = response.stream(200, { 'Content-Type': 'application/octet-stream' });
-        await Promise.all([dumped, pipeline(content, output)]).catch(() => output.destroy());
+        // Wait for the first byte before responding, so that a wrong path gets an error instead of an empty file.
+        await Promise.race([dumped, once(content, 'readable')]);
+        const output = response.stream(200, {
+          'Content-Type': 'application/octet-stream',
+          Trailer: 'Failure',
+        });
+        const sent = pipeline(content, output, { end: false }).then(
+          () => true,
+          () => false,
+        );
+        try {
+          await dumped;
+          if (!(await sent)) return void output.destroy();
+        } catch (error) {
+          // The manager cuts its client's connection, and needs the cause to record damage.
+          const failure = { error: describeError(error), code: errorCodeOf(error) };
+          output.addTrailers({ Failure: encodeURIComponent(JSON.stringify(failure)) });
+        }
+        output.end();
       },
     },
     slowRoute('POST', '/:name/keep', async (_name, request) =>
       keep((await request.json()) as KeepJob<RepositoryAccess>, request.signal),
     ),
   ];
+}
+
+function refusalOfPath(path: string, error: unknown): EnxameError | undefined {
+  const message = describeError(error);
+  const [, wanted, found] = /should be a (file|dir), but is a "(\w+)"/.exec(message) ?? [];
+  if (wanted === 'file')
+    return new EnxameError(
+      'invalid-argument',
+      `${path} is ${found === 'symlink' ? 'a symbolic link' : 'a special file'} in the backup. Get its directory instead${found === 'symlink' ? ', or the file that it points to' : ''}`,
+    );
+  if (wanted === undefined && !message.includes('not found in snapshot')) return undefined;
+  const note = found === 'symlink' ? '. Symbolic links are not followed' : '';
+  return new EnxameError('not-found', `the backup has no file or directory ${path}${note}`);
 }
 
 /**

@@ -20,7 +20,7 @@ async function pruneAll(needed: string[] | undefined): Promise<string[]> {
       remove: async (name: string) => void outcome.push(name),
     },
     runtime: { list: () => [] },
-    cluster: { neededVolumes: async () => needed },
+    cluster: { neededVolumes: async () => needed, isAlone: () => false },
     notify: () => undefined,
   } as unknown as VolumeRouteDependencies;
   const request = { query: new URLSearchParams({ filters: '{"all":["true"]}' }), version: [1, 52] };

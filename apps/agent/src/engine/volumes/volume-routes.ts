@@ -17,6 +17,7 @@ import { randomBytes } from 'node:crypto';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import type { Notify } from '../events/notices.js';
 import { flagOf } from '../images/index.js';
+import { removeAllStandbys } from './left-standbys.js';
 import { presentVolume, volumeLabels } from './volume-view.js';
 
 export class VolumeCreateDto {
@@ -30,7 +31,7 @@ export class VolumeCreateDto {
 export interface VolumeRouteDependencies {
   volumes: VolumeStore;
   runtime: Pick<ContainerRuntime, 'list'>;
-  cluster?: Pick<ClusterAccess, 'neededVolumes'>;
+  cluster?: Pick<ClusterAccess, 'neededVolumes' | 'isAlone'>;
   removeContainer(id: ContainerId): Promise<void>;
   notify: Notify;
 }
@@ -208,6 +209,9 @@ async function prune(
     deleted.push(volume.name);
     reclaimed += bytes;
   }
+  // The labels of standbys are not known here, so any filter by label spares them.
+  if (all && deps.cluster?.isAlone() && !filters.has('label') && !filters.has('label!'))
+    reclaimed += await removeAllStandbys(volumes);
   notify({ type: 'volume', action: 'prune', id: '', attributes: { reclaimed: String(reclaimed) } });
   return { VolumesDeleted: deleted, SpaceReclaimed: reclaimed };
 }

@@ -13,6 +13,7 @@ import { repositoryNameOf, repositoryRecordOf, updateRepository } from './reposi
 import { repositoryAccess, requireWritable } from './target-table.js';
 import {
   BackupLineListDto,
+  CheckBackupsDto,
   RemoveBackupsDto,
   RemovedBackupListDto,
   RepositoryCheckDto,
@@ -112,8 +113,12 @@ export class RepositoriesController {
     summary: "Check the repository of the cluster's state, or of a volume, for damage now",
     response: RepositoryCheckDto,
   })
-  async checkBackups(@Body() body: RepositoryDto): Promise<RepositoryCheckDto> {
-    return { damage: await checkRepository(this.store, nameOf(body), this.clock) };
+  async checkBackups(@Body() body: CheckBackupsDto): Promise<RepositoryCheckDto> {
+    return {
+      damage: await checkRepository(this.store, nameOf(body), this.clock, {
+        readsAll: body.readsAll === true,
+      }),
+    };
   }
 }
 

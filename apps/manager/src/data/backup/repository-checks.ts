@@ -45,7 +45,7 @@ export async function checkRepository(
   store: ClusterStore,
   name: string,
   clock: Clock,
-  signal?: AbortSignal,
+  { signal, readsAll = false }: { signal?: AbortSignal; readsAll?: boolean } = {},
 ): Promise<string | undefined> {
   const view = store.view();
   const repository = new Repository(repositoryAccess(view, name), { signal });
@@ -53,7 +53,7 @@ export async function checkRepository(
   try {
     // If damage is known, read everything: a new sample could miss it.
     const found = await sharingConnections(() =>
-      findDamage(repository, known === undefined ? readBytesMax : Infinity),
+      findDamage(repository, known === undefined && !readsAll ? readBytesMax : Infinity),
     );
     const isReported =
       lostBackups !== undefined &&
@@ -151,7 +151,7 @@ export class RepositoryCheckLoop extends LeaderLoop {
   protected async run(): Promise<void> {
     const name = dueRepository(this.store.view(), this.clock.nowMs());
     if (name === undefined) return;
-    await checkRepository(this.store, name, this.clock, this.#term.signal);
+    await checkRepository(this.store, name, this.clock, { signal: this.#term.signal });
     this.reconciler.kick('a check ended');
   }
 }

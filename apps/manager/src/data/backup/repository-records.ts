@@ -1,6 +1,8 @@
 /** Reads and writes the cluster's records of the repositories at its backup target, and reports their problems. */
 import {
   backupLinesFeature,
+  describeError,
+  errorCodeOf,
   managersWithout,
   type Change,
   type ClusterStore,
@@ -55,6 +57,25 @@ export async function updateRepository(
     const view = store.view();
     return targetOf(view)?.address === targetOf(began)?.address ? changeRepository(view, id, fields) : [];
   });
+}
+
+/**
+ * Records the damage if a restore, a drill or a download has failed on it. Otherwise the next backup would refer to the
+ * same broken files, because only a repository that is known to be damaged is read completely.
+ */
+export async function noteFailedRead(
+  store: ClusterStore,
+  began: ClusterView,
+  { volume, backupId = '' }: { volume: string; backupId?: string },
+  error: unknown,
+): Promise<void> {
+  const name = repositoryNameOf(volume);
+  // A drill reads several repositories, and an image.
+  if (errorCodeOf(error) !== 'data-damaged' || !describeError(error).includes(`/${name}:`)) return;
+  const { damage, lostBackups = [] } = repositoryRecordOf(store.view(), name) ?? {};
+  if (damage !== undefined || lostBackups.some((start) => backupId.startsWith(start))) return;
+  // The caller reports the failed read, which matters more than a failure to record it.
+  await updateRepository(store, began, name, { damage: 'a backup could not be read' }).catch(() => undefined);
 }
 
 /**

@@ -104,6 +104,11 @@ export class RemovedBackupListDto {
   @Field(['string'], { optional: true }) warnings?: string[];
 }
 
+export class CheckBackupsDto extends RepositoryDto {
+  @Field('boolean', { optional: true, description: 'Download and verify everything, instead of a sample' })
+  readsAll?: boolean;
+}
+
 export class RepositoryCheckDto {
   @Field('string', { optional: true, description: 'Absent if the repository is sound' }) damage?: string;
 }

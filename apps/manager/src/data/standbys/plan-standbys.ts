@@ -83,6 +83,13 @@ export function nextRoundAtMs(
 export function mayGoOn(running: Job, wanted: Job | undefined): boolean {
   const isSameKind =
     wanted?.kind === running.kind || (running.kind === 'round' && wanted?.kind === 'handover');
+  // A handover locks its volumes at the start, and would leave behind one that a service has got since.
+  if (
+    running.kind === 'handover' &&
+    wanted?.kind === 'handover' &&
+    running.group.volumes.join() !== wanted.group.volumes.join()
+  )
+    return false;
   return isSameKind && wanted?.from?.id === running.from?.id;
 }
 
@@ -153,6 +160,8 @@ function planRunning(
     return void plan.jobs.push({ ...job, kind: 'failover' });
   if (source.state !== 'usable') return fail(source.reason);
   // The old node is usable, so do a handover, which loses no data, even if a failover was requested.
+  // That node writes again, so the user's confirmation that it is off must not count if it disappears once more.
+  if (cause === 'failover') return void plan.changes.push(promotions.patch(promotion, { cause: 'request' }));
   const group = groups.find((each) => overlap(each, promotion));
   if (group === undefined) return fail('no service asks for a standby any longer');
   if (cause === 'drain' && source.node.spec.Availability !== 'drain')

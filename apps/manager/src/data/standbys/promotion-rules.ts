@@ -18,12 +18,15 @@ import {
   referenceTo,
   resolveNode,
   standbys,
+  usesAnonymousVolumes,
+  volumeDataOf,
   volumeMoves,
   type NodeReference,
   type Promotion,
   type StandbyCopy,
 } from '#libs/orchestrator';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
+import { planReplaced } from '../volume-backups/replaced-data.js';
 import { relocate, storeMove } from '../volumes/move-rules.js';
 import { takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { groupsOf, isUp, overlap, sourceOf, usersOf } from './volume-groups.js';
@@ -50,7 +53,11 @@ export function planPromotion(view: ClusterView, volume: string): PromotionPlan 
   );
   const row = complete.find(({ node }) => isUp(resolveNode(view, node))) ?? complete[0];
   const group = groupsOf(view).find(({ volumes }) => volumes.includes(volume));
-  if (row === undefined && group !== undefined) throw refuse('it has no complete copy yet');
+  if (row === undefined && group !== undefined) {
+    const isPromoted = home !== undefined && latestPromotionOf(view, volume)?.state === 'done';
+    const note = isPromoted ? `. The last promotion has succeeded, and the home is ${home.hostname}` : '';
+    throw refuse(`it has no complete copy yet${note}`);
+  }
   if (row === undefined)
     throw new EnxameError(
       'not-found',
@@ -71,9 +78,20 @@ export function planPromotion(view: ClusterView, volume: string): PromotionPlan 
   const cannotRun = `the services cannot run on ${row.node.hostname}: ${obstacle}`;
   const request = { id: row.id, volumes, from: source.home, to: referenceTo(node) };
   const plan = { services, copiedAtMs: row.copy.atMs };
+  const leftBehind = services
+    .filter(({ id }) => usesAnonymousVolumes(view, id))
+    .map(
+      ({ spec }) =>
+        `the anonymous volumes of ${spec.Name} are not copied, and stay on ${source.home.hostname}`,
+    );
   if (source.state === 'usable') {
     if (obstacle !== undefined) throw refuse(cannotRun);
-    return { ...plan, request: { ...request, cause: 'request' }, needsOldNodeOff: false, warnings: [] };
+    return {
+      ...plan,
+      request: { ...request, cause: 'request' },
+      needsOldNodeOff: false,
+      warnings: leftBehind,
+    };
   }
   const uncopied = group?.volumes.filter((name) => !volumes.includes(name)) ?? [];
   return {
@@ -82,10 +100,17 @@ export function planPromotion(view: ClusterView, volume: string): PromotionPlan 
     lossReason: source.reason,
     needsOldNodeOff: source.state === 'down' && !hasStoppedWriting(view, source.home, volumes),
     warnings: [
+      ...leftBehind,
       ...(obstacle === undefined ? [] : [cannotRun]),
       ...uncopied.map(
         (name) => `the standby has no copy of volume ${name}, so the tasks that mount it will wait`,
       ),
+      ...volumes.flatMap((name) => {
+        const { backup } = volumeDataOf(view, name);
+        return backup !== undefined && backup.atMs > row.copy.atMs
+          ? `volume ${name} has a backup that is newer than this copy. To use that instead: ${backup.command}`
+          : [];
+      }),
       ...(row.imageError === undefined ? [] : [`${row.node.hostname} lacks an image: ${row.imageError}`]),
     ],
   };
@@ -128,6 +153,29 @@ export function planRequest(
   return [storePromotion(view, request)];
 }
 
+/** The tasks start again on the old node, as after any failed promotion. */
+export function planCancel(view: ClusterView, volume: string): Change[] {
+  const promotion = latestPromotionOf(view, volume);
+  if (promotion?.state !== 'running')
+    throw new EnxameError('not-found', `the standby of volume ${volume} is not being promoted`);
+  // The leader would start it again at once.
+  if (promotion.cause === 'drain')
+    throw new EnxameError(
+      'conflict',
+      `the standby of volume ${volume} is taking over from a drained node. To end that, run "docker node update --availability active ${promotion.from.hostname}"`,
+    );
+  return [promotions.patch(promotion, { state: 'failed', error: 'it was cancelled' })];
+}
+
+export function latestPromotionOf(view: ClusterView, volume: string): Readonly<Promotion> | undefined {
+  // The row of a failover still changes when its old node returns, which may be after later promotions.
+  const endOf = ({ state, loss, updatedAtMs }: Readonly<Promotion>): number =>
+    state === 'running' ? Number.MAX_SAFE_INTEGER : (loss?.untilMs ?? updatedAtMs);
+  return [...promotions.rows(view).all()]
+    .filter(({ volumes }) => volumes.includes(volume))
+    .sort((a, b) => endOf(b) - endOf(a) || b.version - a.version)[0];
+}
+
 export function storePromotion(view: ClusterView, request: PromotionRequest): Change {
   const last = promotions.rows(view).get(request.id);
   const row = { ...request, state: 'running' } as const;
@@ -135,6 +183,9 @@ export function storePromotion(view: ClusterView, request: PromotionRequest): Ch
     ? promotions.put(row)
     : promotions.patch(last, { isDataMissing: undefined, ...row, error: undefined });
 }
+
+export const timeInName = (atMs: number): string =>
+  new Date(atMs).toISOString().replace(/\D/g, '').slice(0, 14);
 
 export interface Promoted {
   standbyId: string;
@@ -152,12 +203,16 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
   const [promotion, row] = [promotions.rows(view).get(standbyId), standbys.rows(view).get(standbyId)];
   if (promotion?.state !== 'running' || row?.copy === undefined)
     throw new EnxameError('conflict', 'the promotion was given up');
+  if (lastRound === undefined && promotion.cause !== 'failover')
+    throw new EnxameError('conflict', `node ${from.hostname} is back. Try again`);
   const volumes = lastRound === undefined ? promotion.volumes : Object.keys(lastRound.volumes);
   const next = { id: nextStandbyId, volumes, epoch: row.epoch + 1 };
   const changes = [
-    // Every other copy is older than the promoted one, or has writes that it lacks.
+    // Every other copy is older than the promoted one, or has writes that it lacks. But a standby that has not had
+    // a round with these volumes yet may hold the only copy of others.
     ...[...standbys.rows(view).all()]
       .filter((each) => !each.isDiscarded && overlap(each, next))
+      .filter(({ copy }) => copy === undefined || volumes.some((name) => Object.hasOwn(copy.volumes, name)))
       .map((each) => standbys.patch(each, { isDiscarded: true, takesOver: undefined, failure: undefined })),
     standbys.put(lastRound === undefined ? next : { ...next, node: from, handedOver: lastRound }),
   ];
@@ -175,11 +230,11 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
       changes.push(volumeMoves.delete(id, last.version));
   }
   if (lastRound !== undefined) return [...changes, promotions.patch(promotion, { state: 'done', volumes })];
-  const time = new Date(nowMs).toISOString().replace(/\D/g, '').slice(0, 14);
   const diverged = {
     createdByMs: Math.max(nowMs, ...Object.values(row.copy.volumes)),
-    volumes: volumes.map((name) => ({ name, keptAs: `${name}-diverged-${time}` })),
+    volumes: volumes.map((name) => ({ name, keptAs: `${name}-diverged-${timeInName(nowMs)}` })),
   };
   const loss = { sinceMs: row.copy.atMs, untilMs: nowMs };
+  changes.push(...volumes.flatMap((name) => planReplaced(view, name, nowMs)));
   return [...changes, promotions.patch(promotion, { state: 'done', loss, diverged })];
 }

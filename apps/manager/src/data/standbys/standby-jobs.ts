@@ -27,7 +27,7 @@ import { checkOnlyTasksUse } from '../volumes/move-rules.js';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
-import { planPromoted } from './promotion-rules.js';
+import { planPromoted, timeInName } from './promotion-rules.js';
 import { candidatesOf } from './standby-nodes.js';
 import { overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
 
@@ -299,6 +299,11 @@ export class StandbyJobs {
   async #discard(job: NodeJob, signal: AbortSignal): Promise<void> {
     const { store, nodes } = this.#deps;
     const call = { method: 'DELETE', path: `/${job.standbyId}/standby`, signal };
+    const { isKept, copy } = this.#rowOf(job);
+    if (isKept && copy !== undefined) {
+      const body = { suffix: `-standby-${timeInName(copy.atMs)}` };
+      await nodes.ask({ node: job.to, method: 'POST', path: `${call.path}/keep`, body, signal });
+    }
     await nodes.ask({ ...call, node: job.to });
     const source = sourceOf(store.view(), this.#rowOf(job).volumes);
     // Tell the source node too. Otherwise it would keep its hashes of the sent data until they expire.

@@ -44,7 +44,10 @@ export function* standbyRule({ view, spec, before }: RuleInput): Objections {
   for (const { Type, Source = '', Target, ReadOnly } of container?.Mounts ?? [])
     if (Type === 'bind' && !ReadOnly && !Source.endsWith('.sock'))
       yield `the standby of ${spec.Name} leaves out the host path at ${Target}, which may tie the service to its node. Use a named volume, or mount it read-only`;
-  if (before !== undefined && !isJob(spec) && usesAnonymousVolumes(view, before.id))
+  const hasAnonymous =
+    container?.Mounts?.some(({ Type, Source }) => Type === 'volume' && !Source) ||
+    (before !== undefined && usesAnonymousVolumes(view, before.id));
+  if (hasAnonymous && !isJob(spec))
     yield `the standby of ${spec.Name} leaves out its anonymous volumes, such as the image's VOLUME. Mount a named volume there if it holds data`;
   if ([...view.nodes.all()].filter((node) => satisfiesConstraints(node, placement?.Constraints)).length < 2)
     yield `service ${spec.Name} gets no standby until a second node can run it`;

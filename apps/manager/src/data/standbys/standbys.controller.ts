@@ -1,6 +1,6 @@
 import { EnxameError, isJob, isWanted, taskNameOf, type ClusterStore, type ClusterView } from '#libs/model';
-import { lostSecondsOf, operationOn, promotions } from '#libs/orchestrator';
-import { Body, Controller, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
+import { lostSecondsOf, operationOn } from '#libs/orchestrator';
+import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
 import { Caller, inScope, Operation, Permission, type Access } from '../../api/routing/index.js';
@@ -8,7 +8,7 @@ import type { Clock } from '../../timing/clock.js';
 import { checkName } from '../volumes/volume-access.js';
 import { obstacleOf } from '../volumes/volumes.presenter.js';
 import { stretchedIntervalMs } from './plan-standbys.js';
-import { planPromotion, planRequest } from './promotion-rules.js';
+import { latestPromotionOf, planCancel, planPromotion, planRequest } from './promotion-rules.js';
 import { standbyStates, type StandbyState } from './standby-states.js';
 import {
   PromotionDto,
@@ -81,6 +81,14 @@ export class StandbysController {
     return presentPromotion(this.store.view(), name);
   }
 
+  @Delete('volumes/:name/promotion')
+  @HttpCode(204)
+  @Permission('admin')
+  @Operation({ summary: "Cancel the promotion of a volume's standby. The volume keeps its home" })
+  cancelVolumePromotion(@Param('name') name: string): Promise<void> {
+    return proposeInSequence(this.store, () => planCancel(this.store.view(), checkName(name)));
+  }
+
   @Get('volumes/:name/promotion')
   @Permission('viewer')
   @Operation({ summary: "Get the progress of a volume's latest promotion", response: PromotionDto })
@@ -116,9 +124,7 @@ function presentStandby(
 }
 
 function presentPromotion(view: ClusterView, volume: string): PromotionDto {
-  const [promotion] = [...promotions.rows(view).all()]
-    .filter(({ volumes }) => volumes.includes(volume))
-    .sort((a, b) => Number(b.state === 'running') - Number(a.state === 'running') || b.version - a.version);
+  const promotion = latestPromotionOf(view, volume);
   if (promotion === undefined)
     throw new EnxameError('not-found', `no promotion is recorded for volume ${volume}`);
   const { volumes, from, to, state, error, loss, diverged } = promotion;

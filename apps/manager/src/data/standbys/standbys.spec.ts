@@ -1,9 +1,11 @@
 import { EnxameError, type NodeId, type ServiceId, type ServiceSpec, type Task } from '#libs/model';
-import { promotions, standbys, volumeDataOf } from '#libs/orchestrator';
+import { backupRecords, heldServices, promotions, standbys, volumeDataOf } from '#libs/orchestrator';
+import { backupTargets, targetId } from '#libs/restic';
 import { expect } from 'chai';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
-import { planForgetting } from '../volumes/home-changes.js';
-import { planPromotion } from './promotion-rules.js';
+import { planForgetting, planNewHome } from '../volumes/home-changes.js';
+import { mayGoOn, planStandbys } from './plan-standbys.js';
+import { latestPromotionOf, planCancel, planPromotion } from './promotion-rules.js';
 import { standbyRule } from './standby-rule.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
@@ -111,6 +113,100 @@ describe('the standby of a database on n1', () => {
     expect([...promotions.rows(view()).all()].map(({ loss }) => loss)).to.deep.equal([undefined]);
   });
 
+  it('needs a new confirmation if the old node was back while the failover waited', async () => {
+    cluster.kill('n1');
+    cluster.promote(consent);
+    cluster.revive('n1');
+    cluster.disturb = (step) => step === 'before facts' && (cluster.kill('n1'), failAt('nothing'));
+    await cluster.runFor(30_000);
+    expect([cluster.home, latestPromotionOf(view(), 'rows')?.error]).to.deep.equal(['n1', 'node n1 is down']);
+  });
+
+  for (const step of ['before a write', 'before promote', 'after promote'])
+    it(`keeps the home and the copy if a failover is cancelled ${step}`, async () => {
+      cluster.kill('n1');
+      cluster.promote(consent);
+      cluster.disturb = (now) =>
+        now === step && (failAt('nothing'), cluster.commit(planCancel(view(), 'uploads')));
+      await cluster.runFor(30_000);
+      expect([cluster.home, cluster.standby, latestPromotionOf(view(), 'rows')?.error]).to.deep.equal([
+        'n1',
+        'n2',
+        'it was cancelled',
+      ]);
+      expect(() => planCancel(view(), 'rows')).to.throw('is not being promoted');
+      cluster.promote(consent);
+      await cluster.runFor(30_000);
+      expect(cluster.places).to.deep.equal(['n2', 'n2']);
+    });
+
+  it('names a backup that is newer than the copy, and makes the next one due', async () => {
+    const lastBackup = {
+      atMs: cluster.world.nowMs,
+      kind: 'files',
+      sizeBytes: 1,
+      addedBytes: 1,
+      pauseMs: 0,
+      durationMs: 1,
+    } as const;
+    cluster.commit([
+      backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' }),
+      backupRecords.put({ id: 'rows', target: '/backups', lastBackup }),
+    ]);
+    cluster.kill('n1');
+    expect(planPromotion(view(), 'rows').warnings).to.deep.equal([
+      'volume rows has a backup that is newer than this copy. To use that instead: enxame volume restore rows',
+    ]);
+    cluster.promote(consent);
+    await cluster.runFor(30_000);
+    expect(backupRecords.rows(view()).get('rows')!.replacedAtMs).to.be.above(lastBackup.atMs);
+  });
+
+  it('reports the latest promotion, although the old node of an earlier one returns later', async () => {
+    cluster.kill('n1');
+    cluster.promote(consent);
+    await cluster.runFor(30_000);
+    cluster.promote();
+    await cluster.runFor(30_000);
+    cluster.revive('n1');
+    await cluster.runFor(10_000);
+    expect(latestPromotionOf(view(), 'rows')?.to.hostname).to.equal('n3');
+  });
+
+  it('keeps the only copy of a volume that has just joined the promoted ones', async () => {
+    cluster.kill('n1');
+    const [row] = standbys.rows(view()).all();
+    const { copy, volumes } = row!;
+    const only = (name: string) => ({ ...copy!, volumes: { [name]: copy!.volumes[name]! } });
+    const node = { id: 'n3' as NodeId, hostname: 'n3' };
+    cluster.commit([
+      standbys.patch(row!, { copy: only('rows') }),
+      standbys.put({ id: 'other', volumes, epoch: 1, node, copy: only('uploads') }),
+    ]);
+    cluster.promote(consent);
+    await cluster.runFor(30_000);
+    expect([cluster.home, planPromotion(view(), 'uploads').request.to.hostname]).to.deep.equal(['n2', 'n3']);
+  });
+
+  it('starts a handover again if the services have got another volume', () => {
+    cluster.promote();
+    const [job] = planStandbys({ view: view(), newId: cluster.world.newId, nowMs: cluster.world.nowMs }).jobs;
+    if (job?.kind !== 'handover') return expect.fail('no handover');
+    const earlier = { ...job, group: { ...job.group, volumes: ['rows'] } };
+    expect([mayGoOn(job, job), mayGoOn(earlier, job)]).to.deep.equal([true, false]);
+  });
+
+  it("takes no round while an undo replaces the stack's volumes, also between two leaders", async () => {
+    const copiedAtMs = () => volumeDataOf(view(), 'rows').standby!.atMs;
+    const before = copiedAtMs();
+    cluster.commit([heldServices.put({ id: 'web', stack: 'shop', allowsCurrent: false })]);
+    await cluster.runFor(100_000);
+    expect(copiedAtMs()).to.equal(before);
+    cluster.commit([heldServices.delete('web')]);
+    await cluster.runFor(10_000);
+    expect(copiedAtMs()).to.be.above(before);
+  });
+
   it('is not overwritten, and takes over, if the node is up but has lost the data', async () => {
     const [{ id, status }] = view().tasksOfService('db' as ServiceId) as [Task];
     const fields = { status: { ...status, state: 'preparing', volumeFault: { volume: 'rows' } } } as const;
@@ -201,6 +297,24 @@ describe('the standby of a database on n1', () => {
     expect([holders(), epochs()]).to.deep.equal([[], []]);
   });
 
+  const waysToGiveUp = {
+    'forgets the home': () => planForgetting(view(), 'rows'),
+    'chooses another copy': () => planNewHome(view(), 'rows', { id: 'n3' as NodeId, hostname: 'n3' }),
+  };
+  for (const [title, plan] of Object.entries(waysToGiveUp))
+    it(`stays as ordinary volumes if the user ${title} while the node is down`, async () => {
+      cluster.kill('n1');
+      cluster.world.commit(
+        ['db', 'web'].map((id) => ({ op: 'delete', table: 'services', id: id as ServiceId })),
+      );
+      cluster.world.commit(plan());
+      await cluster.runFor(30_000);
+      expect([...cluster.machines.get('n2')!.volumes.keys()].join()).to.match(
+        /^rows-standby-\d{14},uploads-standby-\d{14}$/,
+      );
+      expect([holders(), epochs()]).to.deep.equal([[], []]);
+    });
+
   it('is refused for a service without one directory to copy', () => {
     const objections = (Source: string, more: Partial<ServiceSpec> = {}): string => {
       const Mounts = [{ Type: Source.startsWith('/') ? 'bind' : 'volume', Source, Target: '/data' } as const];
@@ -213,6 +327,13 @@ describe('the standby of a database on n1', () => {
       return Array.from(standbyRule({ view: view(), spec } as never), String).join();
     };
     expect(objections('data')).to.equal('');
+    const Mounts = [
+      { Type: 'volume', Source: 'data', Target: '/a' },
+      { Type: 'volume', Target: '/b' },
+    ] as const;
+    expect(
+      objections('data', { TaskTemplate: { ContainerSpec: { Image: 'demo:1', Mounts: [...Mounts] } } }),
+    ).to.contain('leaves out its anonymous volumes');
     expect(objections('/srv')).to.contain('no named local volume');
     expect(objections('data-{{.Task.Slot}}')).to.contain('a template');
     expect(objections('data', { Mode: { Global: {} } })).to.contain('a global or per-node service');

@@ -12,6 +12,7 @@ import {
   dataNodesOf,
   distinctNodes,
   fixedVolumesOf,
+  heldServices,
   isLostVolume,
   isPerNode,
   resolveNode,
@@ -111,6 +112,9 @@ export function sourceOf(view: ClusterView, volumes: readonly string[]): Source 
     if (lock?.stopsTasksOn !== undefined && lock.operation !== 'promotion')
       return { state: 'busy', home, reason: `volume ${name} is being ${volumeOperations[lock.operation]}` };
   }
+  // A stack's undo gives up its locks when the leader changes, perhaps with only some volumes replaced.
+  if (usersOf(view, volumes).some(({ id }) => heldServices.rows(view).get(id)?.allowsCurrent === false))
+    return { state: 'busy', home, reason: "an undo is replacing its stack's data" };
   const faults = usersOf(view, volumes)
     .flatMap(({ id }) => view.tasksOfService(id))
     .flatMap((task) => (isWanted(task) && task.nodeId === node.id ? (task.status.volumeFault ?? []) : []));

@@ -114,8 +114,8 @@ function* ofScheduled(
     yield [
       'backup-pending',
       advice(
-        record?.lastRestore && record.lastBackup
-          ? `Volume ${volume} has not been backed up since its restore. A backup is due or running.`
+        record?.lastBackup && (record.lastRestore ?? record.replacedAtMs)
+          ? `Volume ${volume} has not been backed up since its data was replaced. A backup is due or running.`
           : `Volume ${volume} has no backup yet. The first one is due or running.`,
         `enxame volume backups ${volume}`,
       ),

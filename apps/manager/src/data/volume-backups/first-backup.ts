@@ -34,7 +34,7 @@ export function unprotectedSinceMs(
   // that the user has just replaced.
   const { atMs: restoredAtMs = 0, isOfLatest } = record?.lastRestore ?? {};
   const times = [
-    Math.max(firstUsedAtMs(view, volume), isOfLatest ? 0 : restoredAtMs),
+    Math.max(firstUsedAtMs(view, volume), isOfLatest ? 0 : restoredAtMs, record?.replacedAtMs ?? 0),
     sinceMs,
     targetOf(view)?.updatedAtMs ?? 0,
   ];

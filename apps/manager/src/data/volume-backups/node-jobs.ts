@@ -24,6 +24,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { SelfNode } from '../../api/edge/self-node.js';
 import { storeToken } from '../../api/edge/providers.js';
 import {
+  noteFailedRead,
   repairedFields,
   stagedFields,
   repositoryRecordOf,
@@ -153,7 +154,13 @@ export class NodeJobs {
       isJob: user !== undefined && (isJob(user.spec) || isScheduled(view, user)),
       payloads: revision === undefined ? [] : payloadsOf(view, revision),
     };
-    return this.#post(referenceTo(chooseNode(view, volumes)), `/${volumes[0]}/drill`, job, signal);
+    const node = referenceTo(chooseNode(view, volumes));
+    return this.#post<DrillResult>(node, `/${volumes[0]}/drill`, job, signal).catch(
+      async (error: unknown) => {
+        for (const volume of volumes) await noteFailedRead(this.store, view, { volume }, error);
+        throw error;
+      },
+    );
   }
 
   /** Returns the node's copy of each volume, or undefined where it has none. */
@@ -172,7 +179,12 @@ export class NodeJobs {
       backupId,
       mustBeNew: into !== volume,
     };
-    const staged = await this.#post<StagedRestore>(node, `/${into}/restore`, job, signal);
+    const staged = await this.#post<StagedRestore>(node, `/${into}/restore`, job, signal).catch(
+      async (error: unknown) => {
+        await noteFailedRead(this.store, view, { volume, backupId }, error);
+        throw error;
+      },
+    );
     // Recording the restore now is safe. If the swap fails, the node ignores the record at its next backup, because the
     // volume is still the copy that it last backed up.
     if (into === volume)

@@ -1,9 +1,11 @@
 import { eventually } from '#libs/concurrency/testing';
-import { supportedFeatures, type VolumeUser } from '#libs/model';
+import { EnxameError, supportedFeatures, type VolumeUser } from '#libs/model';
 import { lostVolumes } from '#libs/orchestrator';
+import { ResticError } from '#libs/restic';
 import { expect } from 'chai';
 import type { SelfNode } from '../../api/edge/self-node.js';
 import { countingIds, MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
+import { changeRepository, repositoryRecordOf } from '../backup/repository-records.js';
 import { backupTargets, targetId } from '../backup/target-table.js';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
@@ -104,6 +106,24 @@ describe('a restore of two volumes', () => {
 
   it('swaps both', async () => {
     expect(await restore()).to.deep.equal({ swapped: ['one', 'two'], lost: [], error: undefined });
+  });
+
+  it('records the damage that a download meets, unless the backup is known to be lost', async () => {
+    const damageAfter = async (error: Error): Promise<unknown[]> => {
+      node.afterDownload = () => {
+        throw error;
+      };
+      await restore();
+      return ['one', 'two'].map((name) => repositoryRecordOf(store.view(), `volumes/${name}`)?.damage);
+    };
+    const damaged = new ResticError('damaged', '/backups/volumes/one', 'this backup cannot be read');
+    const none = [undefined, undefined];
+    expect(await damageAfter(new ResticError('denied', '/backups/volumes/one', 'no'))).to.deep.equal(none);
+    expect(await damageAfter(new EnxameError('data-damaged', 'an image is corrupt'))).to.deep.equal(none);
+    await store.propose(changeRepository(store.view(), 'volumes/one', { lostBackups: ['one-back'] }));
+    expect(await damageAfter(damaged)).to.deep.equal(none);
+    await store.propose(changeRepository(store.view(), 'volumes/one', { lostBackups: undefined }));
+    expect(await damageAfter(damaged)).to.deep.equal(['a backup could not be read', undefined]);
   });
 
   it('swaps neither if a container has begun to use the second', async () => {

@@ -30,9 +30,10 @@ import {
   Raw,
   type Access,
 } from '../../api/routing/index.js';
+import { noteFailedRead } from '../backup/repository-records.js';
 import { repositoryAccess } from '../backup/target-table.js';
 import type { Clock } from '../../timing/clock.js';
-import { NodeVolumes } from '../volumes/node-volumes.js';
+import { NodeVolumes, refusalOf } from '../volumes/node-volumes.js';
 import { requireVolumeAccess } from '../volumes/volume-access.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
 import { refusal } from './backup-sources.js';
@@ -110,11 +111,26 @@ export class SingleBackupController {
       path: posix.resolve('/', path),
     };
     const call = { node: this.#ownNode(view), method: 'POST', path: `/${name}/backup-file`, body, signal };
-    const content = await this.nodes.open({ ...call, startsSilently: true });
+    const note = (error: unknown): Promise<void> =>
+      noteFailedRead(this.store, view, { volume: name, backupId: backup.id }, error);
+    const content = await this.nodes.open({ ...call, startsSilently: true }).catch(async (error: unknown) => {
+      await note(error);
+      throw error;
+    });
     // The client may read slowly, as a pager does. The node ends a download that has stalled.
     content.socket.setTimeout(0);
     const output = response.stream(200, { 'Content-Type': 'application/octet-stream' });
-    await pipeline(content, output).catch(() => output.destroy());
+    try {
+      await pipeline(content, output, { end: false });
+      const { failure } = content.trailers;
+      if (failure === undefined) return void output.end();
+      const { error, code } = JSON.parse(decodeURIComponent(failure)) as { error: string; code: string };
+      throw refusalOf(error, code);
+    } catch (error) {
+      await note(error);
+      content.destroy();
+      output.destroy();
+    }
   }
 
   @Put(':name/backups/:id/keep')

@@ -54,6 +54,7 @@ export function changeRecord(view: ClusterView, { id, ...all }: Draft<BackupReco
     doubt: undefined,
     baseline: undefined,
     lastRestore: undefined,
+    replacedAtMs: undefined,
   };
   // Clear the fields of `sinceProtection` while a manager runs 0.6.0: as leader, it would not keep them up to date.
   const fields = canJudge(view) ? all : { ...all, ...sinceProtection };

@@ -29,9 +29,10 @@ import {
   restorePlanAtStart,
   withIds,
 } from './restore-rules.js';
+import { planReplaced } from './replaced-data.js';
 import { retentionOf } from './retention-rule.js';
 import { planForgottenRecords } from './forgotten-records.js';
-import { changeRepository } from '../backup/repository-records.js';
+import { changeRepository, repositoryRecordOf } from '../backup/repository-records.js';
 import { roomAdvice } from './room-advice.js';
 import { planSchedule } from './schedule.js';
 import { activeOperations, backupOperations, backupSchedules, changeRecord, recordOf } from './tables.js';
@@ -365,6 +366,20 @@ describe('volume backups on the leader', () => {
     expect(dueAfter({ backup: { ...latest, atMs: 1 } })).to.deep.equal(['backup data']);
     finish();
     expect(dueAfter({ fromVolume: 'data-replaced-1' })).to.deep.equal(['backup data']);
+    finish();
+    pass(hourMs);
+    expect([requested(), findings()]).to.deep.equal([[], []]);
+  });
+
+  it('backs up at once, in a new line, after the data was replaced in another way', () => {
+    deploy({ 'enxame.backup': '@every 24h', 'enxame.backup.drill': 'off' });
+    finish();
+    pass(60_000);
+    expect(planReplaced(world.view, 'other', world.nowMs)).to.deep.equal([]);
+    world.commit(planReplaced(world.view, 'data', world.nowMs));
+    pass(60_000);
+    expect([requested(), protection()]).to.deep.equal([['backup data'], 'pending']);
+    expect(repositoryRecordOf(world.view, 'volumes/data')?.restoredFrom).to.equal('');
     finish();
     pass(hourMs);
     expect([requested(), findings()]).to.deep.equal([[], []]);

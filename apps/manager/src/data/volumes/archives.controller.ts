@@ -17,9 +17,10 @@ import { Caller, Operation, parseQuery, Permission, Raw, type Access } from '../
 import { ArchiveNodes, checkNotLeft } from './archive-nodes.js';
 import { ExportQueryDto, ImportPlanDto, ImportProgressDto, ImportQueryDto } from './archives.dto.js';
 import { recordedNodesOf } from './move-rules.js';
+import { planReplaced } from '../volume-backups/replaced-data.js';
 import { NodeVolumes } from './node-volumes.js';
 import { requireVolumeAccess } from './volume-access.js';
-import { VolumeLocks, type HeldLock } from './volume-locks.js';
+import { VolumeLocks, type HeldLock, type Swap } from './volume-locks.js';
 import { operationAhead } from './volume-queue.js';
 
 const keepAliveMs = 5_000;
@@ -174,7 +175,8 @@ export class ArchivesController {
       // A container may have begun to use the volume during the upload.
       await this.#checkImport(name, { ...query, node: node.id });
       const labels = query.stack === undefined ? undefined : { [stackLabel]: query.stack };
-      return (await lock.swapIn({ volume: name, node, digest, labels })).replacedVolume;
+      const alongside: Swap['alongside'] = (view, nowMs) => planReplaced(view, name, nowMs);
+      return (await lock.swapIn({ volume: name, node, digest, labels, alongside })).replacedVolume;
     } catch (error) {
       await this.nodes.discardCopy(node, name, new AbortController().signal).catch(() => undefined);
       throw error;

@@ -9,6 +9,8 @@ import {
   locationsOfVolume,
   operationOn,
   planFound,
+  planStandbysKept,
+  resolveNode,
   servicesMounting,
   volumeHomes,
   volumeLocations,
@@ -39,6 +41,7 @@ export function planForgetting(view: ClusterView, volume: string): Change[] {
   const changes = [
     ...forgetMove(view, volume),
     ...planFound(view, volume),
+    ...planStandbysKept(view, volume),
     ...locations.map(({ id, version }) => volumeLocations.delete(id, version)),
   ];
   if (home === undefined) return changes;
@@ -60,9 +63,14 @@ export function planNewHome(view: ClusterView, volume: string, node: NodeReferen
       'conflict',
       `volume ${volume} is not pinned. First add the label ${serviceLabels.volumes.policy.name}=pinned to a service that mounts it`,
     );
+  // The next round would overwrite the standby with the chosen copy, which may be far older.
+  const former = home?.node && resolveNode(view, home.node);
+  const isAbandoned =
+    former?.id !== node.id && (former?.status.state !== 'ready' || isLostVolume(view, volume));
   return [
     ...forgetMove(view, volume),
     ...planFound(view, volume),
+    ...(isAbandoned ? planStandbysKept(view, volume) : []),
     ...(home === undefined ? [] : [volumeHomes.patch(home, { node, hasData: true })]),
     ...locations
       .filter(({ service }) => home === undefined || !isPerNode(view.serviceByName(service)?.spec))

@@ -11,6 +11,7 @@ import {
   managersWithout,
   type Change,
   type ClusterStore,
+  type ClusterView,
   type IdSource,
 } from '#libs/model';
 import {
@@ -65,6 +66,8 @@ export interface Swap {
   digest: string;
   /** Added to the labels of the volume that the node has. */
   labels?: Record<string, string>;
+  /** More changes for the transaction that records the swap. */
+  alongside?: (view: ClusterView, nowMs: number) => Change[];
 }
 
 export interface HeldLock {
@@ -212,7 +215,7 @@ export class VolumeLocks {
   }
 
   async #swapIn(
-    { volume, node, digest, labels = {} }: Swap,
+    { volume, node, digest, labels = {}, alongside }: Swap,
     signal: AbortSignal,
   ): ReturnType<HeldLock['swapIn']> {
     const recorded = recordedNodesOf(this.store.view(), volume);
@@ -256,6 +259,7 @@ export class VolumeLocks {
         ...relocate(view, move),
         ...planFound(view, volume),
         ...(from.id === node.id ? [] : [storeMove(view, done)]),
+        ...(alongside?.(view, this.clock.nowMs()) ?? []),
       ];
     });
     return { replacedVolume };

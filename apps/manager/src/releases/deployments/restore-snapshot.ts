@@ -7,6 +7,7 @@ import { EnxameError, formatBytes, isTerminal, serviceLabels, type ClusterView }
 import { holdOn, planFound, stackSnapshots, type NodeReference, type SnapshotCopy } from '#libs/orchestrator';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
+import { planReplaced } from '../../data/volume-backups/replaced-data.js';
 import { checkOnlyTasksUse } from '../../data/volumes/move-rules.js';
 import type { HeldLock } from '../../data/volumes/volume-locks.js';
 import type { DataRun } from './data-run.js';
@@ -57,7 +58,10 @@ export async function restoreSnapshot(run: DataRun, lock: HeldLock): Promise<voi
   }
   await write((now, { data: step }) => ({
     data: { state: 'done' },
-    changes: step!.volumes.flatMap(({ name }) => planFound(now, name)),
+    changes: step!.volumes.flatMap(({ name }) => [
+      ...planFound(now, name),
+      ...planReplaced(now, name, run.clock.nowMs()),
+    ]),
     notes: step!.volumes.flatMap(({ name, replaced }) =>
       replaced
         ? `The replaced data of ${name} is kept as volume ${replaced.name} on ${replaced.node.hostname}.`

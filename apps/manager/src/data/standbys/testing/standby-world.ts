@@ -112,8 +112,9 @@ export class StandbyWorld {
     }
   }
 
+  /** Empty once the home is forgotten. */
   get home(): string {
-    return homeOf(this.world.view, 'rows')!.node!.id;
+    return homeOf(this.world.view, 'rows')?.node?.id ?? '';
   }
 
   get standby(): string | undefined {
@@ -277,7 +278,7 @@ export class StandbyWorld {
     const [, id = '', , step = 'discard'] = path.split('/');
     if (id === 'standby') return null;
     const { volumes, copies, freeBytes } = this.machines.get(node.id)!;
-    const request = body as { volumes: never[]; sourceId: NodeId };
+    const request = body as { volumes: never[]; sourceId: NodeId; suffix: string };
     if (step === 'offer')
       return {
         ticket: '',
@@ -298,6 +299,10 @@ export class StandbyWorld {
     if (step === 'commit') {
       if (copy.received === undefined) throw new EnxameError('conflict', 'the copy was interrupted');
       return (copy.complete = copy.received);
+    }
+    if (step === 'keep') {
+      for (const [name, volume] of copy.complete ?? []) volumes.set(name + request.suffix, volume);
+      return null;
     }
     if (step === 'take-over') {
       if (node.id === this.home) this.#violations.push(new Error('the volumes in use were made a standby'));
