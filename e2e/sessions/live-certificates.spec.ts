@@ -1,6 +1,7 @@
 /** Replaces the certificates of running managers and agents without interrupting their sessions. */
 import { eventually } from '#libs/concurrency/testing';
 import type { Change, Cluster } from '#libs/model';
+import { promotions } from '#libs/orchestrator';
 import {
   caHashOf,
   createRootCa,
@@ -24,6 +25,7 @@ import { createServer as createHttpServer } from 'node:http';
 import { createServer, type AddressInfo } from 'node:net';
 import { CertificateRenewer } from '../../apps/agent/src/node/certificate-renewer.js';
 import { obtainIdentity } from '../../apps/agent/src/node/identity.js';
+import { killReplacedTasks } from '../../apps/agent/src/tasks/diverged-volumes.js';
 import { LiveCluster, type LiveAgent } from './live-cluster.js';
 import {
   requestedRoot,
@@ -281,6 +283,38 @@ describe('certificates of a running cluster', function () {
       const options = { ...live.identityOptions('worker'), expired: resolve };
       void new CertificateRenewer(options, identity, () => undefined).renewNow();
     });
+  });
+
+  it('of a removed node are refused in a way that kills the tasks whose standby was promoted, and no others', async () => {
+    const from = { id: second.id, hostname: 'old' };
+    await live.store.propose([{ op: 'delete', table: 'nodes', id: from.id }]);
+    const killedAfter = async (words: string): Promise<string[]> => {
+      await eventually('the refusal', 25_000, () => second.lastRefusal.includes(words));
+      const task = { 'com.docker.swarm.task.id': 't' };
+      const containers = (
+        [
+          ['db', 'rows', task],
+          ['other', 'files', task],
+          ['shell', 'rows', {}],
+        ] as const
+      ).map(([id, name, labels]) => ({
+        phase: 'running',
+        config: { id, labels, mounts: [{ type: 'volume', name }] },
+      }));
+      const killed: string[] = [];
+      await killReplacedTasks(
+        { list: () => containers, stop: (id: string) => killed.push(id) } as never,
+        second.lastRefusal,
+      );
+      return killed;
+    };
+    expect(await killedAfter('not part of this cluster')).to.deep.equal([]);
+    const volumes = ['logs', 'rows'];
+    const diverged = { createdByMs: 1, volumes: volumes.map((name) => ({ name, keptAs: `${name}-old` })) };
+    await live.store.propose([
+      promotions.put({ id: 'p', volumes, from, to: from, cause: 'failover', state: 'done', diverged }),
+    ]);
+    expect(await killedAfter('standbys')).to.deep.equal(['db']);
   });
 
   it('of a manager that was removed while it was off are not replaced by its old token', async () => {

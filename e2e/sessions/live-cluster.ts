@@ -44,6 +44,7 @@ export class LiveAgent {
   begun = 0;
   ended = 0;
   renewals = 0;
+  lastRefusal = '';
 
   constructor(options: IdentityOptions, identity: NodeIdentity, port: number) {
     this.renewer = new CertificateRenewer(options, identity, () => {
@@ -74,6 +75,7 @@ export class LiveAgent {
       },
       onUnknownTasks: () => undefined,
       onConnection: (connected) => (connected ? this.begun++ : this.ended++),
+      onRefusal: (message) => (this.lastRefusal = message),
       nowMs: () => options.nowMs(),
       fraction: () => 0.5,
       log,

@@ -9,6 +9,9 @@ export const standbysFeature = 'volume-standbys';
 /** The error with which a node refuses a round after its standby copy has been promoted. */
 export const promotedAlready = 'the standby has been promoted already';
 
+/** A removed node gets no assignments, so the leader's refusal of it ends with this and the volumes that it must stop writing to. */
+export const replacedVolumesNotice = '; standbys have replaced its volumes ';
+
 export interface CopiedVolume {
   name: string;
   labels: Record<string, string>;

@@ -36,7 +36,7 @@ import type { KnownManagers } from './known-managers.js';
 import { PluginWatch } from '../node/plugin-watch.js';
 import { StartHealth } from '../node/start-health.js';
 import type { TaskDependencies } from '../tasks/dependencies.js';
-import { setDivergedAside } from '../tasks/diverged-volumes.js';
+import { killReplacedTasks, setDivergedAside } from '../tasks/diverged-volumes.js';
 import { ServiceVolumes } from '../tasks/service-volumes.js';
 import { TaskRecords } from '../tasks/task-records.js';
 import { TaskWorker } from '../tasks/task-worker.js';
@@ -181,6 +181,10 @@ export class ClusterConnection {
       onAssignment: (delta) => this.#consumers.update(this.#set.apply(delta)),
       onDirectives: (directives) => options.onDirectives(directives),
       onUnknownTasks: (taskIds) => taskIds.forEach((taskId) => this.#worker.forget(taskId)),
+      onRefusal: (message) =>
+        void killReplacedTasks(runtime, message).catch((error: unknown) =>
+          log('warn', 'cannot stop a task whose standby was promoted', { error }),
+        ),
       onConnection: (connected) => {
         log('info', connected ? 'connected to the leader' : 'disconnected from the leader');
         if (connected) options.sessionBegun();

@@ -53,6 +53,8 @@ export interface SessionClientOptions {
   /** Called with this node's directives, after `managers` has been updated from them. */
   onDirectives(directives: NodeDirectives): void;
   onConnection(connected: boolean): void;
+  /** Called each time that a manager refuses this node. */
+  onRefusal?(message: string): void;
   nowMs(): number;
   /** A random number in [0, 1). */
   fraction(): number;

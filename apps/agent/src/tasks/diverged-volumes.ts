@@ -1,6 +1,6 @@
 /** A node that returns after its volumes were promoted elsewhere must stop writing to them, and keep them under another name. */
 import type { Log } from '#libs/log';
-import type { DivergedItem, NodeId } from '#libs/model';
+import { replacedVolumesNotice, type DivergedItem, type NodeId } from '#libs/model';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
 
 export interface DivergedDependencies {
@@ -43,4 +43,23 @@ export async function setDivergedAside(
         volume: name,
         keptAs,
       });
+}
+
+/**
+ * For a node that was removed from the cluster. Its volumes are renamed only if it joins again. Other tasks keep running,
+ * because a restored cluster also refuses the healthy nodes that joined after its backup.
+ */
+export async function killReplacedTasks(
+  runtime: DivergedDependencies['runtime'],
+  refusal: string,
+): Promise<void> {
+  const names = refusal.split(replacedVolumesNotice)[1]?.split(', ');
+  if (names === undefined) return;
+  const users = runtime
+    .list()
+    .filter(({ phase, config }) => phase === 'running' && 'com.docker.swarm.task.id' in config.labels)
+    .filter(({ config }) =>
+      config.mounts.some((mount) => mount.type === 'volume' && names.includes(mount.name)),
+    );
+  await Promise.all(users.map(({ config }) => runtime.stop(config.id, { signal: 'SIGKILL', graceMs: 0 })));
 }

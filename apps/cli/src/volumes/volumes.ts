@@ -112,11 +112,13 @@ export async function useVolume(
   { on: node, yes }: { on: string; yes: boolean },
 ): Promise<void> {
   const client = apiClient();
-  const copies = (await readVolumeData(client, name))?.copies ?? [];
-  const left = copies.filter((copy) => copy.node !== node && copy.role === 'current');
-  if (left.length > 0) {
+  const data = await readVolumeData(client, name);
+  const left = data?.copies.filter((copy) => copy.node !== node && copy.role === 'current') ?? [];
+  if (data !== undefined && left.length > 0) {
     console.log(`Tasks will no longer see what was written only to:`);
     for (const copy of left) console.log(`  ${describeCopy(copy)}`);
+    if (left.some(({ isReachable }) => !isReachable))
+      for (const line of standbyLines(name, data)) console.log(line);
     await askOnTerminal(yes);
   }
   await client.call('setVolumeHome', { params: { name }, body: { node } });

@@ -46,6 +46,8 @@ export interface Standby extends ObjectMeta {
   isDiscarded?: true | undefined;
   /** The copy may be the only one, so the node makes ordinary volumes of it instead of deleting it. */
   isKept?: true;
+  /** No newer copy replaces this one, so it is kept too unless the home still has the volumes. */
+  isLast?: true;
 }
 
 export const standbys = new FeatureTable<Standby>({ name: `${standbysFeature}/standby`, isStatus: true });

@@ -16,7 +16,9 @@ import {
   type Node,
   type NodeConfig,
   type NodeId,
+  replacedVolumesNotice,
 } from '#libs/model';
+import { promotions } from '#libs/orchestrator';
 import {
   certifyNode,
   checkCertificateRequest,
@@ -253,8 +255,12 @@ export class Membership {
   requireMember(caller: CertifiedIdentity): Readonly<Node> {
     const view = this.#options.store.view();
     const node = caller.clusterId === view.cluster?.id ? view.nodes.get(caller.nodeId) : undefined;
-    if (!node) throw new EnxameError('forbidden', `node ${caller.nodeId} is not part of this cluster`);
-    return node;
+    if (node) return node;
+    const replaced = [...promotions.rows(view).all()].flatMap(({ from, diverged }) =>
+      from.id === caller.nodeId ? (diverged?.volumes.map(({ name }) => name) ?? []) : [],
+    );
+    const notice = replaced.length === 0 ? '' : replacedVolumesNotice + replaced.join(', ');
+    throw new EnxameError('forbidden', `node ${caller.nodeId} is not part of this cluster${notice}`);
   }
 
   async #bootstrap(): Promise<void> {

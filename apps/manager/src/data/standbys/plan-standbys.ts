@@ -112,7 +112,7 @@ export function planStandbys(input: Input): StandbyPlan {
   for (const row of left) {
     const { state } = sourceOf(view, row.volumes);
     const isNeeded = row.copy !== undefined && state !== 'usable' && state !== 'unclear';
-    if (!isNeeded) plan.changes.push(discard(row));
+    if (!isNeeded) plan.changes.push(discard(row, { isLast: true }));
     else if (row.takesOver) plan.changes.push(standbys.patch(row, { takesOver: undefined }));
   }
   for (const { id, from, diverged, isSetAside } of promotions.rows(view).all()) {
@@ -125,8 +125,8 @@ export function planStandbys(input: Input): StandbyPlan {
   return plan;
 }
 
-export const discard = (row: Readonly<Standby>): Change =>
-  standbys.patch(row, { isDiscarded: true, takesOver: undefined, failure: undefined });
+export const discard = (row: Readonly<Standby>, fields: Pick<Standby, 'isLast'> = {}): Change =>
+  standbys.patch(row, { ...fields, isDiscarded: true, takesOver: undefined, failure: undefined });
 
 const afterFailure = ({ failure }: Readonly<Standby>): number => (failure ? failure.atMs + retryMs : 0);
 

@@ -299,8 +299,8 @@ export class StandbyJobs {
   async #discard(job: NodeJob, signal: AbortSignal): Promise<void> {
     const { store, nodes } = this.#deps;
     const call = { method: 'DELETE', path: `/${job.standbyId}/standby`, signal };
-    const { isKept, copy } = this.#rowOf(job);
-    if (isKept && copy !== undefined) {
+    const { isKept, isLast, copy } = this.#rowOf(job);
+    if (copy !== undefined && (isKept || (isLast && !(await this.#hasOriginals(copy, signal))))) {
       const body = { suffix: `-standby-${timeInName(copy.atMs)}` };
       await nodes.ask({ node: job.to, method: 'POST', path: `${call.path}/keep`, body, signal });
     }
@@ -310,6 +310,20 @@ export class StandbyJobs {
     if (source.state === 'usable') await nodes.ask({ ...call, node: source.home }).catch(() => undefined);
     this.#pulls.delete(job.standbyId);
     await this.#write(job, signal, ({ id }) => [standbys.delete(id)]);
+  }
+
+  /** Asks the home, because without a task the cluster does not notice that a volume is gone. */
+  async #hasOriginals({ volumes }: StandbyCopy, signal: AbortSignal): Promise<boolean> {
+    const { store, nodes } = this.#deps;
+    const source = sourceOf(store.view(), Object.keys(volumes));
+    if (source.state === 'busy') throw new EnxameError('unavailable', source.reason);
+    if (source.state !== 'usable') return false;
+    for (const [name, createdAtMs] of Object.entries(volumes)) {
+      const { volume } = await nodes.facts(source.home, name, signal);
+      // A volume from a move, a restore or a promotion is newer than the original, but came with its data.
+      if (volume?.createdAtMs !== createdAtMs && volume?.moveId === undefined) return false;
+    }
+    return true;
   }
 
   /**

@@ -297,6 +297,18 @@ describe('the standby of a database on n1', () => {
     expect([holders(), epochs()]).to.deep.equal([[], []]);
   });
 
+  for (const [title, kept] of [
+    ['has', 0],
+    ['has lost', 2],
+  ] as const)
+    it(`leaves ${kept} volumes when the services are removed and the home ${title} the data`, async () => {
+      cluster.commit(['db', 'web'].map((id) => ({ op: 'delete', table: 'services', id: id as ServiceId })));
+      cluster.world.runFor(5_000);
+      if (kept > 0) cluster.machines.get('n1')!.volumes.delete('uploads');
+      await cluster.runFor(30_000);
+      expect([holders(), cluster.machines.get('n2')!.volumes.size]).to.deep.equal([[], kept]);
+    });
+
   const waysToGiveUp = {
     'forgets the home': () => planForgetting(view(), 'rows'),
     'chooses another copy': () => planNewHome(view(), 'rows', { id: 'n3' as NodeId, hostname: 'n3' }),

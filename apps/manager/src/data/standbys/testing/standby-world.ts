@@ -73,11 +73,11 @@ export class StandbyWorld {
       facts: (node, name, signal) =>
         this.#call(node, 'facts', signal, () => {
           const { volumes, freeBytes } = this.machines.get(node.id)!;
-          const createdAtMs = volumes.get(name)?.createdAtMs;
+          const { createdAtMs, promotedFrom: moveId } = volumes.get(name) ?? {};
           const facts = { name, driver: 'local', isLocal: true, users: [], labels: {}, isEmpty: false };
           return {
             freeBytes,
-            ...(createdAtMs && { volume: { ...facts, diskBytes: volumeBytes, createdAtMs } }),
+            ...(createdAtMs && { volume: { ...facts, diskBytes: volumeBytes, createdAtMs, moveId } }),
           };
         }),
     };
