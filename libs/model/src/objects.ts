@@ -261,8 +261,8 @@ export interface Service extends ObjectMeta {
   /** Writer: updater. The last version that was proven. Read it with `stableVersion`. */
   stableRevisionId?: RevisionId;
   /**
-   * Writer: a deployment that abandons a job. While this is the job's revision, no further task starts, but running
-   * tasks continue.
+   * Writer: a deployment that gives the service up. While this is its revision, no further task starts. A job's running
+   * tasks go on, and those of other services stop. Any update ends the halt.
    */
   haltedRevisionId?: RevisionId;
   /** Derived from the latest rollout and written with it, for Docker's clients and for managers before 0.7.0. */
@@ -358,6 +358,8 @@ export interface Task extends ObjectMeta {
   startGate?: { notBeforeMs?: number; waited?: Waited; afterTask?: TaskId };
   /** Writer: orchestrator. For a task that never started: how much of the restart delay has passed since it ended. */
   waited?: Waited;
+  /** Writer: orchestrator. The task is from before its service was halted, so its slot starts afresh, however it ended. */
+  isHalted?: true;
   /** Writer: orchestrator. Explains a wait for a dependency, or for an earlier writer that is taking unusually long. */
   waitsFor?: string | undefined;
   /**

@@ -6,6 +6,7 @@
 import type { ClusterView, Service, ServiceId } from '#libs/model';
 import { forgetRuns, planCron } from './cron/plan-cron.js';
 import { planGlobal } from './global.js';
+import { planHaltedService } from './halted-service.js';
 import { planHandovers } from './handover.js';
 import { isHalted, planHaltedJob, planJob } from './job.js';
 import { planMoves } from './moves.js';
@@ -77,6 +78,10 @@ function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefine
   const board = new ServiceBoard(input, withRollouts(input.view, service), own);
   if (planCron(board, tasks)) {
     leaveUntried(board);
+    return board;
+  }
+  if (isHalted(service) && !board.isJob) {
+    planHaltedService(board);
     return board;
   }
   wakeForUpdate(board);

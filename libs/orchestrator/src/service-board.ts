@@ -265,6 +265,7 @@ export class ServiceBoard {
     const newest = this.lastTask(slot);
     return (
       newest !== undefined &&
+      !newest.isHalted &&
       newest.desiredState === 'shutdown' &&
       (newest.status.state === 'complete' ||
         newest.status.state === 'failed' ||
@@ -341,7 +342,14 @@ export class ServiceBoard {
     fields: Partial<
       Pick<
         Task,
-        'desiredState' | 'rolloutId' | 'reportAfterMs' | 'runningAtMs' | 'waitsFor' | 'startGate' | 'waited'
+        | 'desiredState'
+        | 'rolloutId'
+        | 'reportAfterMs'
+        | 'runningAtMs'
+        | 'waitsFor'
+        | 'startGate'
+        | 'waited'
+        | 'isHalted'
       >
     >,
   ): void {

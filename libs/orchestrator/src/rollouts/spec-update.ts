@@ -85,8 +85,13 @@ function patchOf(
   const { id, version: ifVersion } = service;
   const all = fields.rollouts!;
   const { rollouts, rows } = archives ? archiveOldest(view, service, all) : { rollouts: all, rows: [] };
+  // A halted job runs again only with a new revision.
+  const resumed = service.haltedRevisionId && !isJob(service.spec) && { haltedRevisionId: undefined };
   return {
-    changes: [{ op: 'patch', table: 'services', id, ifVersion, fields: { ...fields, rollouts } }, ...rows],
+    changes: [
+      { op: 'patch', table: 'services', id, ifVersion, fields: { ...fields, ...resumed, rollouts } },
+      ...rows,
+    ],
     rolloutId: all.at(-1)!.id,
   };
 }

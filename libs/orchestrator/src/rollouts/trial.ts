@@ -109,7 +109,7 @@ function begin(board: ServiceBoard): RolloutProgress | undefined {
 
 /** Also true if all the old tasks have ended, because the update must still be tried. */
 function hasOnlyOldTasks(board: ServiceBoard): boolean {
-  const tasks = board.tasks().filter(({ desiredState }) => desiredState !== 'remove');
+  const tasks = board.tasks().filter(({ desiredState, isHalted }) => desiredState !== 'remove' && !isHalted);
   const templates = new TemplateComparison(board.input.view);
   const isOld = (task: Readonly<Task>): boolean =>
     !templates.sameButForConstraints(task.revisionId, board.service.revisionId);

@@ -104,6 +104,8 @@ function slotsOf(view: ClusterView, service: Readonly<Service>): Slot[] {
     // Each run of a job has its own revision, and only the current run counts.
     if (task.desiredState === 'remove' || (isJob(service.spec) && task.revisionId !== service.revisionId))
       continue;
+    // The tasks that a halt has stopped would hide the failure that led to it.
+    if (task.isHalted && !hasExited(task)) continue;
     const key = isGlobal(service) ? task.nodeId : task.slot;
     const slot = slots.get(key);
     if (slot === undefined) slots.set(key, [task]);
@@ -113,7 +115,7 @@ function slotsOf(view: ClusterView, service: Readonly<Service>): Slot[] {
 }
 
 function isAbandoned(view: ClusterView, service: Readonly<Service>, last: Readonly<Task>): boolean {
-  const isMissed = hasFailed(last) || (hasExited(last) && takesRequests(view, service));
+  const isMissed = hasFailed(last) || (hasExited(last) && (takesRequests(view, service) || last.isHalted));
   if (!isMissed || last.revisionId !== service.revisionId) return false;
   if (service.spec.Mode?.Global === undefined) return true;
   // A global service is not meant to run on a node that is down, drained or excluded by a constraint.

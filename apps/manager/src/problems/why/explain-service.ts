@@ -9,7 +9,7 @@ import {
   type Task,
   stackLabel,
 } from '#libs/model';
-import { readCron } from '#libs/orchestrator';
+import { isHalted, readCron } from '#libs/orchestrator';
 import { composeAdvice } from '#libs/status';
 import { whyTaskIsMisplaced } from '#libs/scheduler';
 import { assessService, hasExited } from '../health/service-health.js';
@@ -57,11 +57,14 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
   const { RunningTasks: running, DesiredTasks: desired } = serviceStatus(view, service);
   const causes = [
     ...suspects.map((suspect) => taskCause(view, service, suspect)),
+    ...haltCauses(service),
     ...portCauses(view, service, portConflicts),
     ...(health.rolloutWait
       ? [rolloutWaitCause(name, health.rolloutWait)]
       : rolloutCauses(service, suspects.length > 0)),
-    ...(desired === 0 && health.abandoned === 0 && !health.isScheduled ? globalCauses(view, service) : []),
+    ...(desired === 0 && health.abandoned === 0 && !health.isScheduled && !isHalted(service)
+      ? globalCauses(view, service)
+      : []),
     ...scheduleCauses(view, service, health.scheduleNotes),
     ...placementCauses(view, service),
   ];
@@ -87,6 +90,16 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
         ? ' and keeps restarting'
         : '';
   return { service: name, asDeclared: causes.length === 0, summary: `${count}${outlook}.`, causes };
+}
+
+function haltCauses(service: Readonly<Service>): CauseDto[] {
+  if (!isHalted(service) || isJob(service.spec)) return [];
+  const suggestions = [
+    suggest('Deploy again, or start it as it is', `docker service update --force ${service.spec.Name}`),
+  ];
+  return [
+    cause('rollout', 'The service was stopped, because its deployment did not succeed.', { suggestions }),
+  ];
 }
 
 function rolloutCauses(

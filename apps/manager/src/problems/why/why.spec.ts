@@ -180,6 +180,18 @@ describe('why a service is not as declared', () => {
       },
       ['requests: shop_web fails.'],
     ],
+    [
+      'a service that its deployment has stopped',
+      [
+        { ...exit(1), isHalted: true },
+        task('shutdown', undefined, { desiredState: 'shutdown', isHalted: true }),
+      ],
+      { service: { haltedRevisionId: 'r' } },
+      [
+        'exit: Task shop_web.1 exited with code 1 on node-1 2 seconds ago.',
+        'rollout: The service was stopped, because its deployment did not succeed.',
+      ],
+    ],
     ['a rollback on request', [task('running')], { service: rolledBack }, []],
   ];
   for (const [what, tasks, scene, expected] of cases) {

@@ -69,6 +69,8 @@ export interface Step {
   after?: Dependency[];
   /** The service runs once to completion, as a migration does. */
   isJob?: true;
+  /** No version of the service ran before this step. Cleared once the step has failed and the service is dealt with. */
+  isNew?: true;
   objectId?: string;
   /** The fingerprint of the service's spec when the step was planned. */
   fingerprint?: string;

@@ -230,9 +230,9 @@ export function hasNeverStarted(view: ClusterView, { id, revisionId }: Readonly<
     );
 }
 
-/** A paused update or a failed job is retried only if its spec is written again. */
+/** A paused update, a halted service or a failed job is retried only if its spec is written again. */
 export function needsAnotherTry(view: ClusterView, service: Readonly<Service>): boolean {
-  if (!runsOnce(view, service.spec)) return isPaused(service);
+  if (!runsOnce(view, service.spec)) return isPaused(service) || isHalted(service);
   const run = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
   const slotOf = ({ slot, nodeId }: Readonly<Task>) => (service.spec.Mode?.GlobalJob ? nodeId : slot);
   const completed = new Set(run.filter(({ status }) => status.state === 'complete').map(slotOf));

@@ -14,7 +14,15 @@ import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { planUndo } from './plan-undo.js';
 import { plainly } from './service-steps.js';
-import { checkAfterCrash, checkAgain, haltJob, startStep, stopAwaitedJob, withdraw } from './step-writes.js';
+import {
+  checkAfterCrash,
+  checkAgain,
+  haltJob,
+  startStep,
+  stopAwaitedJob,
+  stopIfGivenUp,
+  withdraw,
+} from './step-writes.js';
 import { Transaction } from './transaction.js';
 
 /** The time since which each blocked step has been blocked. Kept only in the current leader's memory. */
@@ -60,9 +68,11 @@ export function planDeployment(
       ...(isOverdue && { state: 'failing' }),
     });
   });
-  const steps = deployment.cancel
-    ? cancel(transaction, deployment, judged)
-    : advance(transaction, deployment, judged);
+  const advanced = (deployment.cancel ? cancel : advance)(transaction, deployment, judged);
+  const steps =
+    transaction.changes.length > 0
+      ? advanced
+      : advanced.map((step) => stopIfGivenUp(transaction, advanced, step) ?? step);
   const fields: Fields = {
     steps,
     state: 'running',

@@ -75,10 +75,9 @@ export function planSnapshot(
   { stack, snapshot, specs, steps }: Wish,
 ): Pick<Deployment, 'data' | 'notes'> {
   const { view } = context;
-  // A job that has failed runs again, although its spec stays.
+  // A job or service that has failed runs again, although its spec stays.
   const mayChangeData = steps.some(
-    ({ action, isJob, name }) =>
-      action !== 'keep' || (isJob && needsAnotherTry(view, view.serviceByName(name)!)),
+    ({ action, name }) => action !== 'keep' || needsAnotherTry(view, view.serviceByName(name)!),
   );
   if (!(snapshot ?? (mayChangeData && specs.some((spec) => settingsOf(spec).volumes.takesSnapshot))))
     return { notes: [] };

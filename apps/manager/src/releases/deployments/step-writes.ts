@@ -1,6 +1,6 @@
 /** The leader's writes to start, retry and withdraw a step. Each function returns the updated step. Pure. */
-import { EnxameError, isEnxameError, type Change, type Service } from '#libs/model';
-import { findRollout, isHalted } from '#libs/orchestrator';
+import { EnxameError, isEnxameError, isWanted, type Change, type Service } from '#libs/model';
+import { findRollout, isHalted, stableVersion } from '#libs/orchestrator';
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import { userOf } from '../../objects/networks/network-users.js';
 import { abortTarget } from '../rollouts/rollout-commands.js';
@@ -79,6 +79,7 @@ function startService(
   if (live && step.action === 'keep' && !isChanged && !needsAnotherTry(transaction.view, live))
     return { ...step, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
   const service = content.services.find(({ spec }) => spec.Name === step.name)!;
+  const isNew = live === undefined || step.action === 'recreate' || isHalted(live);
   const { spec, warnings, rolloutId } = writeService(transaction, kind, service);
   return {
     ...step,
@@ -87,6 +88,7 @@ function startService(
     objectId: transaction.view.serviceByName(step.name)!.id,
     rolloutId,
     hasWritten: true,
+    ...(isNew && kind === 'deploy' && !step.isJob && { isNew }),
     warnings: [...warnings, ...routeWarnings(spec, transaction.view)],
   };
 }
@@ -136,9 +138,50 @@ export function haltJob(transaction: Transaction, step: Step): Step {
   const job = transaction.view.services.get(step.objectId ?? '');
   const rollout = findRollout(transaction.view, step.rolloutId ?? '');
   if (job === undefined || isHalted(job) || rollout?.to.revisionId !== job.revisionId) return step;
-  const fields = { haltedRevisionId: job.revisionId };
-  transaction.add([{ op: 'patch', table: 'services', id: job.id, ifVersion: job.version, fields }]);
+  transaction.add([halt(job)]);
   return step;
+}
+
+export function halt({ id, version, revisionId }: Readonly<Service>): Change {
+  return { op: 'patch', table: 'services', id, ifVersion: version, fields: { haltedRevisionId: revisionId } };
+}
+
+/**
+ * Stops a new service whose step has failed or was cancelled, so that it cannot go live later. There is no earlier
+ * version to return to, and removing the service would delete its logs.
+ */
+export function stopIfGivenUp(
+  transaction: Transaction,
+  steps: readonly Step[],
+  { isNew, ...step }: Step,
+): Step | undefined {
+  const { view } = transaction;
+  if (!isNew || step.isOverridden || (step.state !== 'failed' && step.state !== 'cancelled'))
+    return undefined;
+  const service = view.services.get(step.objectId ?? '');
+  if (service === undefined || findRollout(view, step.rolloutId ?? '')?.to.revisionId !== service.revisionId)
+    return step;
+  // It may have taken the place of another service, or an updated one may use it.
+  const mayBeNeeded = steps.some(({ name, hasWritten, isJob, action }) =>
+    name === step.name ? action === 'recreate' : hasWritten && !isJob && action !== 'create',
+  );
+  const isServing = view
+    .tasksOfService(service.id)
+    .some(
+      (task) =>
+        isWanted(task) &&
+        task.status.state === 'running' &&
+        (task.cause !== 'restart' ||
+          step.state === 'cancelled' ||
+          stableVersion(view, service) !== undefined),
+    );
+  if (mayBeNeeded && isServing)
+    return {
+      ...step,
+      text: `${step.text}; it is running and stays, because the stack may need it now. To remove it, run: docker service rm ${step.name}`,
+    };
+  transaction.add([halt(service)]);
+  return { ...step, text: `${step.text}; it is stopped until the next deployment` };
 }
 
 function remove(transaction: Transaction, step: Step): Step {
@@ -182,7 +225,7 @@ export function stopAwaitedJob(transaction: Transaction, step: Step): Step {
 /** Ends a step whose rollout is still open, so that its version does not go live later with nobody watching. */
 export function withdraw(
   transaction: Transaction,
-  { kind, cancel, onFailure }: Readonly<Deployment>,
+  { kind, cancel }: Readonly<Deployment>,
   step: Step,
   state: 'failed' | 'cancelled',
 ): Step {
@@ -199,30 +242,22 @@ export function withdraw(
   // A version that has no node yet (`no-node`) must be withdrawn too, or it would start as soon as a node accepts it.
   const isOpenJob = step.isJob && rollout?.to.revisionId === service.revisionId && mayRunAgain(view, service);
   if (rollout === undefined) return ended();
-  if (rollout.state !== 'running' && rollout.code !== 'no-node' && !isOpenJob) {
-    // There is no earlier version to return to, and removing the service would delete its logs.
-    const warning = `it is still being restarted, and goes live if it stops crashing. To prevent that, run: docker service rm ${step.name}`;
-    const keepsTrying =
-      onFailure === 'stop' && !step.isJob && rollout.kind === 'create' && rollout.state === 'failed';
-    return { ...ended(), ...(keepsTrying && { warnings: [...(step.warnings ?? []), warning] }) };
-  }
+  if (rollout.state !== 'running' && rollout.code !== 'no-node' && !isOpenJob) return ended();
   return attempt(
     transaction,
     (draft) => {
-      const isNew = step.hasWritten && (step.isJob || rollout.kind === 'create');
+      const isFirstRun = step.hasWritten && (step.isJob || rollout.kind === 'create');
       const isStopped = cancel?.stopsJobs && isRunningJob(view, service);
       if (
         isStopped ||
-        (isNew && (rollout.state === 'running' || !isOpenJob) && hasNeverStarted(view, service))
+        (isFirstRun && (rollout.state === 'running' || !isOpenJob) && hasNeverStarted(view, service))
       ) {
         draft.add(planRemoval(draft.context, service));
         return ended(isStopped ? 'the job was stopped and removed' : 'it never started, and was removed');
       }
       // The step stays open until the job's last task has ended.
       if (isOpenJob) return haltJob(draft, step);
-      if (isNew && !step.isJob)
-        return ended(`it has started, and stays. To remove it, run: docker service rm ${step.name}`);
-      if (step.isJob || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
+      if (step.isJob || step.isNew || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
       const target = (rollout.state === 'running' ? abortTarget : rollbackTarget)(view, service);
       accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled' }));
       return { ...ended('the update is rolled back'), ...(state === 'failed' && { state: 'rolled-back' }) };

@@ -62,7 +62,7 @@ export class TrueOutcomes {
       if (isBad(spec, { countsDelay: stage === 'replaced' })) broken('a bad version succeeded', rollout);
       this.#hasSucceeded.add(id.split('.')[0]!);
     }
-    const isByUser = / by root$|^scaling to 0/.test(reason);
+    const isByUser = / by root$|^scaling to 0|^its deployment stopped it$/.test(reason);
     // A job that may not restart fails with its machine, and one that no node takes is stopped by its deployment.
     const isByNode = isJob(spec) && (failedTask?.error === machineRestarted || reason.includes('stopped it'));
     if ((state === 'failed' || state === 'rolled-back') && !isByUser && !isByNode && neverCrashes(spec))
