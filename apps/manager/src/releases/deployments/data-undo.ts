@@ -1,12 +1,16 @@
 /** Plans the part of an undo that restores a snapshot, and keeps services stopped meanwhile. Pure. */
-import { formatSpan, type Change, type ClusterView, type Service } from '#libs/model';
+import { mountedDataOf } from '#libs/compose/changes';
+import { formatSpan, isJob, isWanted, type Change, type ClusterView, type Service } from '#libs/model';
 import {
   dataNodesOf,
   heldServices,
+  holdOn,
+  isScheduled,
   isLostVolume,
   keptSnapshots,
   lostVolumes,
   servicesMounting,
+  type HeldService,
   type NodeReference,
   type SnapshotCopy,
   type StackSnapshot,
@@ -14,8 +18,16 @@ import {
 import type { WriteContext } from '../../objects/services/service-changes.js';
 import { historyOf, type DataStep, type DataVolume, type Deployment, type Step } from './deployment-table.js';
 import { isRunningJob, isUp } from './judge-service.js';
-import { refusal, requireVolumes, snapshotFor, usableNode, writtenBy } from './snapshot-rules.js';
-import { isSameSpec, runsOnce, servicesOf } from './stack-content.js';
+import {
+  beforeFailures,
+  refusal,
+  requireVolumes,
+  snapshotFor,
+  usableNode,
+  writtenBy,
+} from './snapshot-rules.js';
+import { differencesOf, isSameSpec, runsOnce, servicesOf } from './stack-content.js';
+import { halt } from './step-writes.js';
 
 export interface DataUndo {
   snapshot: Readonly<StackSnapshot>;
@@ -26,8 +38,12 @@ export interface DataUndo {
   notes: string[];
 }
 
-/** Throws unless a snapshot has the data of `target` and can be restored now. */
-export function planDataUndo(context: WriteContext, target: Readonly<Deployment>): DataUndo {
+/** Throws unless a snapshot has the data of `target` and can be restored now. `isNamed`: the user chose the target. */
+export function planDataUndo(
+  context: WriteContext,
+  target: Readonly<Deployment>,
+  isNamed: boolean,
+): DataUndo {
   const { view, nowMs } = context;
   const { stack } = target;
   const history = historyOf(view, stack);
@@ -52,10 +68,16 @@ export function planDataUndo(context: WriteContext, target: Readonly<Deployment>
   const earlier = history
     .slice(lastChange + 1)
     .findLast(({ data }) => data?.snapshotId === snapshot.id && data.volumes.some(isTouched));
-  if (earlier?.data?.state === 'done') {
-    const note = `Deployment ${earlier.number} has already restored the data, so the data stays as it is.`;
+  if (earlier?.data?.state === 'done' && !isChangedByHand(view, earlier)) {
+    const note = `Deployment ${earlier.number} has already restored the data, so the data stays as it is. To restore it once more, export and import ${copies.map(({ name }) => name).join(', ')}.`;
     return { snapshot, volumes: [], jobs, notes: [note, ...notes] };
   }
+
+  const migrated = earlierMigration(view, target);
+  if (migrated !== undefined && !isNamed)
+    throw refusal(
+      `two snapshots may be meant. ${migrated}. For the data from just before deployment ${takenBy}, use --to ${target.number}`,
+    );
 
   requireVolumes(
     context,
@@ -69,6 +91,13 @@ export function planDataUndo(context: WriteContext, target: Readonly<Deployment>
     placesOf(view, copy);
     return { name: copy.volume };
   });
+  const left = new Set(
+    target.content.services
+      .flatMap(({ spec }) => mountedDataOf(spec))
+      .flatMap(({ name, isWritable }) =>
+        isWritable && !copies.some(({ volume }) => volume === name) ? name : [],
+      ),
+  );
   const time = new Date(snapshot.takenAtMs).toISOString().slice(0, 19).replace('T', ' ');
   const span = formatSpan(Math.max(0, nowMs - snapshot.takenAtMs));
   const doubt = `A deployment that did not succeed had changed ${changed.join(', ')} before the snapshot was taken, so the data may not fit deployment ${target.number}.`;
@@ -79,9 +108,38 @@ export function planDataUndo(context: WriteContext, target: Readonly<Deployment>
     notes: [
       `The data returns to ${time} UTC, just before deployment ${takenBy}. That sets aside ${span} of writes.`,
       ...(changed.length > 0 ? [doubt] : []),
+      ...(migrated === undefined ? [] : [`${migrated}.`]),
+      ...(left.size > 0
+        ? [`The snapshot leaves out ${[...left].join(', ')}, where the data stays as it is.`]
+        : []),
       ...notes,
     ],
   };
+}
+
+/** Names a failed deployment's migration that is older than `target`, and that only an undo without data has followed. */
+export function earlierMigration(
+  view: ClusterView,
+  { stack, number }: Readonly<Deployment>,
+): string | undefined {
+  const found = beforeFailures(historyOf(view, stack), keptSnapshots(view, stack));
+  if (found === undefined || found.number > number || found.jobs.length === 0) return undefined;
+  const command = finishCommand({ stack, restores: found.snapshot.dataOf });
+  return `The data of deployment ${number} still has what job ${found.jobs.join(', ')} did in deployment ${found.number}. For the data from before that, run "${command}"`;
+}
+
+/** True if a service has had another version since this undo succeeded. That version may have migrated the data again. */
+function isChangedByHand(view: ClusterView, { state, content }: Readonly<Deployment>): boolean {
+  return (
+    state === 'succeeded' &&
+    content.services.some(({ spec, isUnproven }) => {
+      const live = view.serviceByName(spec.Name)?.spec;
+      if (live === undefined || isUnproven || runsOnce(view, spec)) return false;
+      return differencesOf(view, live, spec).some(
+        ({ field }) => field !== 'replicas' && field !== 'force_update',
+      );
+    })
+  );
 }
 
 const isTouched = ({ swapId }: DataVolume): boolean => swapId !== undefined;
@@ -159,7 +217,9 @@ export function planHolds(
     if (service !== undefined) wanted.set(service.id, data.state === 'done' && isBack);
   }
   const held = heldServices.where(view, 'stack', stack);
+  const isCutShort = data.state === 'done' && (state === 'failed' || state === 'cancelled');
   return [
+    ...(isCutShort ? held.flatMap((row) => keepNewerStopped(view, row, steps)) : []),
     ...held.flatMap((row) => {
       const allowsCurrent = wanted.get(row.id);
       if (allowsCurrent === undefined) return heldServices.delete(row.id, row.version);
@@ -169,6 +229,22 @@ export function planHolds(
       heldServices.rows(view).get(id) ? [] : heldServices.put({ id, stack, allowsCurrent }),
     ),
   ];
+}
+
+/** An undo that ends early releases its holds, and the versions that it has not replaced must still not see the old data. */
+function keepNewerStopped(
+  view: ClusterView,
+  { id, allowsCurrent }: Readonly<HeldService>,
+  steps: readonly Step[],
+): Change[] {
+  const service = view.services.get(id);
+  if (service === undefined || isJob(service.spec) || isScheduled(view, service)) return [];
+  if (!steps.some(({ kind, name }) => kind === 'service' && name === service.spec.Name)) return [];
+  if (!allowsCurrent) return [halt(service)];
+  return view
+    .tasksOfService(service.id)
+    .filter((task) => isWanted(task) && holdOn(view, task) !== undefined)
+    .map((task) => ({ op: 'patch', table: 'tasks', id: task.id, fields: { desiredState: 'shutdown' } }));
 }
 
 /** True from the first swap until every service has its old spec. A stop in between would run new code on old data. */

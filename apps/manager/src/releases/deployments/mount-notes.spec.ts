@@ -1,5 +1,5 @@
 import type { Mount, NodeId, ServiceSpec } from '#libs/model';
-import { replicaNodes } from '#libs/orchestrator';
+import { replicaNodes, volumeHomes } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
 import { rootAccess } from '../../api/routing/index.js';
@@ -26,6 +26,14 @@ describe("an undo's notes about mounts", () => {
       lifeMs: () => 0,
     });
     const transaction = new Transaction({ view, nowMs, newId, access: rootAccess() });
+    transaction.add([
+      volumeHomes.put({
+        id: 'old',
+        node: { id: 'n1' as NodeId, hostname: 'n1' },
+        hasData: true,
+        pinnedBy: [],
+      }),
+    ]);
     if (live) writeService(transaction, 'deploy', { spec: live, after: [] });
     const serviceId = transaction.view.serviceByName('db')?.id;
     if (serviceId && hasAnonymous)
@@ -51,6 +59,9 @@ describe("an undo's notes about mounts", () => {
     expect(notes('update', specOf('new'), specOf('old'))).to.deep.equal([
       'Service db no longer mounts new. Its data stays where it is.',
       'Service db mounts old again, with whatever it holds now.',
+    ]);
+    expect(notes('create', undefined, specOf('removed'))).to.deep.equal([
+      'Service db mounts removed again. No node is known to have that volume, so expect it to start empty.',
     ]);
   });
 });

@@ -1,7 +1,7 @@
 /** Tells the user what an undo's changes of services mean for their data. Pure. */
 import { mountedDataOf } from '#libs/compose/changes';
 import type { ClusterView, ServiceSpec } from '#libs/model';
-import { usesAnonymousVolumes } from '#libs/orchestrator';
+import { dataNodesOf, isPerNode, usesAnonymousVolumes } from '#libs/orchestrator';
 import type { DeployedService, Step } from './deployment-table.js';
 
 export function mountNotes(
@@ -18,15 +18,18 @@ export function mountNotes(
     // Only the nodes know of an image's `VOLUME`.
     const losesData =
       live && usesAnonymousVolumes(view, live.id) && (action !== 'update' || dropped.some(isAnonymous));
-    const named = (all: typeof added): string[] =>
-      all.filter((data) => !isAnonymous(data)).map((data) => data.name);
+    const named = (all: typeof added): typeof added => all.filter((data) => !isAnonymous(data));
     return [
       ...(losesData ? [`Data is lost: the anonymous volumes that service ${name} has now are deleted.`] : []),
       ...(added.some(isAnonymous) ? [`Service ${name} starts with empty anonymous volumes.`] : []),
       ...named(dropped).map(
-        (data) => `Service ${name} no longer mounts ${data}. Its data stays where it is.`,
+        (data) => `Service ${name} no longer mounts ${data.name}. Its data stays where it is.`,
       ),
-      ...named(added).map((data) => `Service ${name} mounts ${data} again, with whatever it holds now.`),
+      ...named(added).map((data) =>
+        data.kind === 'volume' && !isPerNode(wanted!) && dataNodesOf(view, data.name).length === 0
+          ? `Service ${name} mounts ${data.name} again. No node is known to have that volume, so expect it to start empty.`
+          : `Service ${name} mounts ${data.name} again, with whatever it holds now.`,
+      ),
     ];
   });
 }

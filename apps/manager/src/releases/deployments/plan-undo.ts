@@ -21,7 +21,7 @@ import { checkedNetworkSpec } from '../../objects/networks/network-rules.js';
 import { newVersionChanges } from '../../objects/secrets-and-configs/payload-versions.js';
 import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
 import { planRemoval, type WriteContext } from '../../objects/services/service-changes.js';
-import { finishCommand, planDataUndo, restoreStep } from './data-undo.js';
+import { earlierMigration, finishCommand, planDataUndo, restoreStep } from './data-undo.js';
 import {
   historyOf,
   type DeployedService,
@@ -62,7 +62,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   // specs.
   const { content } = since.at(-1)?.restores === target.number ? since.at(-1)! : target;
   const transaction = new Transaction(context);
-  const dataUndo = request.withData ? planDataUndo(context, target) : undefined;
+  const dataUndo = request.withData ? planDataUndo(context, target, request.to !== undefined) : undefined;
   const staleJobs = dataUndo?.jobs ?? [];
   const notes = dataUndo ? [...dataUndo.notes] : migrationNotes(before, target, since);
   const networkIds = restoreNetworks(transaction, stack, content, notes);
@@ -93,9 +93,13 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   if (request.cause !== undefined) wanted.push(...releasedFromJobs(view, content, wanted, jobs));
   const removals = [
     ...staleJobs.map(({ id, spec }) => removalStep('service', spec.Name, id, true)),
-    ...surplus(withoutJobs.view, stack, content, networkIds, wanted).filter(({ kind, name }) =>
-      isCovered(kind, name),
-    ),
+    ...surplus(withoutJobs.view, stack, content, networkIds, wanted)
+      .filter(({ kind, name }) => isCovered(kind, name))
+      // A service that was added since stops for a restore. If the undo failed before pruning, it would start on the old data.
+      .map(
+        (step): Step =>
+          dataUndo?.volumes.length && step.kind === 'service' ? { ...step, stage: 'make-way' } : step,
+      ),
   ];
   const stepsFor = (services: readonly DeployedService[]): Step[] => [
     ...removals.filter(({ stage }) => stage === 'make-way'),
@@ -145,9 +149,10 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
 
 function migrationNotes(
   view: ClusterView,
-  { stack, number }: Readonly<Deployment>,
+  target: Readonly<Deployment>,
   since: readonly Readonly<Deployment>[],
 ): string[] {
+  const { stack, number } = target;
   const restored = since.findLastIndex(({ restores, data }) => restores === number && data?.state === 'done');
   const jobs = since
     .slice(restored + 1)
@@ -160,6 +165,15 @@ function migrationNotes(
   );
   if (notes.length > 0 && snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), number))
     notes.push(`To bring the data back too, run: ${finishCommand({ stack, restores: number })}`);
+  const migrated = earlierMigration(view, target);
+  if (migrated !== undefined) notes.push(`${migrated}.`);
+  const last = since.findLast(({ kind, state, data }) =>
+    kind === 'undo' ? data?.state === 'done' : state === 'succeeded',
+  );
+  if (last?.restores !== undefined && last.restores < number)
+    notes.push(
+      `Deployment ${last.number} set the data back to that of deployment ${last.restores}, and an undo runs no job. If deployment ${number} needs a migration, deploy it again instead.`,
+    );
   return notes;
 }
 

@@ -34,8 +34,6 @@ import { lastOtherSuccess } from './history.js';
 import { needsAnotherTry } from './judge-service.js';
 import { runsOnce, servicesOf } from './stack-content.js';
 
-const snapshotsMax = 2;
-
 type History = readonly Readonly<Deployment>[];
 type Snapshot = Readonly<Draft<StackSnapshot>>;
 
@@ -203,15 +201,43 @@ export function snapshotFor<T extends Snapshot>(
 }
 
 /**
- * Discards the snapshots that a new one makes surplus. The one that an undo needs is kept, so that repeating a failed
+ * Returns the snapshot from before the failed deployments that have followed the last good one, with the first of them
+ * that may have changed the data. An undo without data succeeds, but leaves what they did to the data.
+ */
+export function beforeFailures<T extends Snapshot>(
+  history: History,
+  snapshots: readonly T[],
+): { snapshot: T; number: number; jobs: string[] } | undefined {
+  const lastGood =
+    history.findLast(({ kind, state, data }) =>
+      kind === 'undo' ? data?.state === 'done' : kind === 'deploy' && state === 'succeeded',
+    )?.number ?? 0;
+  const candidates = snapshots.filter(
+    ({ takenBy = 0, dataOf }) => takenBy > lastGood && dataOf !== undefined,
+  );
+  const failed = history.filter(
+    ({ kind, number }) => kind === 'deploy' && number >= (candidates[0]?.takenBy ?? Infinity),
+  );
+  const jobsOf = ({ steps }: Readonly<Deployment>): string[] =>
+    steps.flatMap(({ isJob, hasWritten, name }) => (isJob && hasWritten ? name : []));
+  const first =
+    failed.find((row) => jobsOf(row).length > 0) ?? failed.find((row) => writtenBy([row]).length > 0);
+  if (first === undefined) return undefined;
+  const snapshot = candidates.findLast(({ takenBy }) => takenBy! <= first.number)!;
+  return { snapshot, number: first.number, jobs: jobsOf(first) };
+}
+
+/**
+ * Discards the snapshots that a new one makes surplus. Those that an undo needs are kept, so that repeating a failed
  * deployment never pushes out the data from before its migration.
  */
 export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>, added: Snapshot): Change[] {
   const [history, older] = [historyOf(view, added.stack), keptSnapshots(view, added.stack)];
   const target = lastOtherSuccess(view, history, deployment)?.number;
   const needed = target === undefined ? undefined : snapshotFor<Snapshot>(history, [...older, added], target);
+  const wanted = older.filter((row) => row === needed || row === beforeFailures(history, older)?.snapshot);
+  const kept = wanted.length > 0 ? wanted : older.slice(-1);
   return older
-    .toSorted((a, b) => Number(a === needed) - Number(b === needed))
-    .slice(0, -(snapshotsMax - 1))
+    .filter((row) => !kept.includes(row))
     .map((row) => stackSnapshots.patch(row, { state: 'discarded' }));
 }

@@ -56,6 +56,7 @@ function serviceOf(text: string): ServiceRequestDto {
       ContainerSpec: {
         Image: `demo:${tag}`,
         ...(has('volume') && { Mounts: [{ Type: 'volume', Source: `${stack}_data`, Target: '/data' }] }),
+        ...(has('bind') && { Mounts: [{ Type: 'bind', Source: '/srv/uploads', Target: '/data' }] }),
         Secrets: values('secret').map((name) => ({ SecretName: `${stack}_${name}`, File: { Name: name } })),
       },
       RestartPolicy:
@@ -164,6 +165,9 @@ export class Stage {
         spec.TaskTemplate.ContainerSpec!.Image = `demo:${first.split(':')[1]}`;
         return this.#commit(planUpdate(context, service(), spec, { version: service().version }).changes);
       }
+      case 'outsider':
+        world.createService(serviceOf(`outsider:${first}`).spec as ServiceSpec);
+        return this.#commit([]);
       case 'pause':
         return world.patchNode(first as NodeId, { spec: { Role: 'worker', Availability: 'pause' } });
       case 'drop':
@@ -255,7 +259,7 @@ export class Stage {
     if (open === undefined) return;
     if (open.content.services.some(({ spec }) => spec.EndpointSpec?.Ports?.length)) {
       const { changes } = planDeployment({ view, nowMs, newId: this.world.newId }, open, this.#watches);
-      expect(JSON.stringify(changes)).to.not.include('already in use');
+      expect(JSON.stringify(changes)).to.not.match(/already in use(?! by service 'shop_outsider')/);
     }
     for (const step of open.steps)
       if (step.isJob && step.state === 'running' && !step.hasWritten)
