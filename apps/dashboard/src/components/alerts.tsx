@@ -56,6 +56,16 @@ export function MuteAction({ target, name }: { target?: string; name?: string })
   );
 }
 
+export function AllMuted() {
+  const mute = useLive('listAlerts', {}).data?.mutes?.find(({ target }) => target === undefined);
+  if (mute === undefined) return null;
+  return (
+    <p class="card padded" role="status">
+      <strong>All alerts are muted</strong> by {mute.author}. The mute ends <Time at={mute.until} />.
+    </p>
+  );
+}
+
 export function OpenAlerts() {
   const alerts = useLive('listAlerts', {}).data?.alerts ?? [];
   if (alerts.length === 0) return null;

@@ -1,7 +1,7 @@
 /** The overview screen: the cluster's health and the causes of its problems. */
 import type { NodeSummary, ServiceSummary } from '#libs/api-client';
 import { seesWholeCluster, useNodes, useServices, useStatus } from '../api/cluster.js';
-import { OpenAlerts } from '../components/alerts.js';
+import { AllMuted, OpenAlerts } from '../components/alerts.js';
 import { RangeChoice, TrafficCharts, useHistory } from '../components/charts.js';
 import { Findings } from '../components/findings.js';
 import { Icon, type IconName } from '../components/icons.js';
@@ -28,6 +28,7 @@ export function OverviewScreen() {
   return (
     <Page title="Overview">
       <Verdict nodes={nodes.data} services={services} />
+      <AllMuted />
       {status && status.problems.length > 0 && (
         <Section title="Problems">
           <Findings findings={status.problems} tone="bad" hasLinks />

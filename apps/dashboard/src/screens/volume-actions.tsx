@@ -13,6 +13,8 @@ import { copiesOf } from './volume-copies.js';
 
 type Operation = Operations['getVolumeOperation']['response'];
 
+const undoChoice = 'undo';
+
 const described = ({ at, sizeBytes }: { at: string; sizeBytes: number }): string =>
   `${new Date(at).toLocaleString()} (${relativeTime(Date.parse(at), nowMs())}, ${bytes(sizeBytes)})`;
 
@@ -69,6 +71,7 @@ function BackupChoice({ volume }: { volume: string }) {
               {described(backup)}
             </option>
           ))}
+          {backups.length > 0 && <option value={undoChoice}>The data from before the last restore</option>}
         </select>
       </label>
       <Warnings of={[list instanceof Error && list.message]} />
@@ -96,7 +99,10 @@ function chooseBackup(volume: string): Question {
       </>
     ),
     confirm: 'Review',
-    run: (id, valueOf) => reviewRestore(volume, id, valueOf('as').trim() || undefined),
+    run: (id, valueOf) => {
+      const as = valueOf('as').trim() || undefined;
+      return id === undoChoice ? reviewUndo(volume, as) : reviewRestore(volume, id, as);
+    },
   };
 }
 
@@ -134,6 +140,28 @@ async function reviewRestore(volume: string, id: string, as: string | undefined)
     ),
     confirm: 'Restore',
     isDestructive: as === undefined,
+    run: () => api.call('restoreVolumes', { body }).then((started) => progressOf(started, node)),
+  };
+}
+
+async function reviewUndo(volume: string, as: string | undefined): Promise<Question> {
+  const body = { volumes: [volume], as, undo: true };
+  const { node, undoes = [], services, warnings } = await api.call('planVolumeRestore', { body });
+  return {
+    title: `Undo the last restore of ${volume}?`,
+    text: `The present data is kept on ${node}, under another name.`,
+    field: (
+      <>
+        {undoes.map((each) => (
+          <p key={each.volume}>
+            <strong>{each.volume}</strong> as it was before {new Date(each.restoredAt).toLocaleString()}
+          </p>
+        ))}
+        <Warnings of={[services.length > 0 && `${services.join(', ')} will restart.`, ...warnings]} />
+      </>
+    ),
+    confirm: 'Undo the restore',
+    isDestructive: true,
     run: () => api.call('restoreVolumes', { body }).then((started) => progressOf(started, node)),
   };
 }
@@ -178,7 +206,10 @@ function Progress({ started, node }: { started: Operation; node?: string }) {
         ]}
       />
       {replacedVolumes.length > 0 && (
-        <p>The previous data is kept. To remove it later, run on {operation.node ?? node}:</p>
+        <p>
+          The previous data is kept. To return to it, press Restore again and choose the last entry. To remove
+          it later, run on {operation.node ?? node}:
+        </p>
       )}
       {replacedVolumes.map((name) => (
         <Command key={name} text={`docker volume rm ${name}`} />

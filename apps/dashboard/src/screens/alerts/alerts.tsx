@@ -3,7 +3,7 @@ import type { AlertDestination, AlertMute } from '#libs/api-client';
 import { useLive } from '../../api/live.js';
 import { api } from '../../api/session.js';
 import { Action } from '../../components/action.js';
-import { MuteAction, OpenAlerts, scopeRefusal } from '../../components/alerts.js';
+import { AllMuted, MuteAction, OpenAlerts, scopeRefusal } from '../../components/alerts.js';
 import { ask, askWhenPlanned, notify, notifyFailure } from '../../components/dialog.js';
 import { Icon } from '../../components/icons.js';
 import { Empty, Missing, Page, Section, Time } from '../../components/parts.js';
@@ -22,6 +22,7 @@ export function AlertsScreen() {
   return (
     <Page title="Alerts" summary={alerts && counted(alerts.length, 'open alert')} actions={actions}>
       {alerts === undefined && <Missing {...live} />}
+      <AllMuted />
       {alerts && destinations.length === 0 && (
         <Empty
           icon="bell"

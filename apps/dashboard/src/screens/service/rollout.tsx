@@ -137,9 +137,14 @@ function Versions({
 }) {
   const { items } = useCurrentTasks({ service: service.id }, 100);
   const { updatedTasks, oldTasks, currentStep = rollout.steps.at(-1) } = rollout;
-  const share = rollout.percent ?? Math.round((100 * updatedTasks) / (updatedTasks + oldTasks || 1));
-  const unit = rollout.percent === undefined ? 'of the tasks' : 'of the traffic';
   const old = items.filter(({ outdated }) => outdated);
+  // If no task runs, the ones that are starting show how far the rollout is.
+  const [updated, all] =
+    updatedTasks + oldTasks > 0
+      ? [updatedTasks, updatedTasks + oldTasks]
+      : [items.length - old.length, items.length];
+  const share = rollout.percent ?? (all === 0 ? 100 : Math.round((100 * updated) / all));
+  const unit = rollout.percent === undefined ? 'of the tasks' : 'of the traffic';
   return (
     <>
       <div class="split" aria-hidden="true">
