@@ -90,7 +90,7 @@ export function historyLines(history: readonly Deployment[]): string[] {
 function summaryOf({ stack, kind, restores, message, steps }: Deployment): string[] {
   if (kind === 'existing') return ['the stack as it was found before the next deployment'];
   const changes = steps
-    .filter(({ action }) => action !== 'keep')
+    .filter((step) => step.action !== 'keep' || step.changes.length > 0)
     .map((step) => `${titleOf(stack, step)}: ${actionText(step)}`);
   const more = changes.splice(changesShownMax).length;
   return [
@@ -127,7 +127,7 @@ function titleOf(stack: string, { kind, name }: Step): string {
 function actionText({ action, changes }: Step): string {
   const fields = changes.map(({ field }) => field);
   if (fields.length > 5) fields.splice(4, Infinity, `${fields.length - 4} more`);
-  return fields.length === 0 ? action : `${action} (${fields.join(', ')})`;
+  return fields.length === 0 ? action : `${action === 'keep' ? 'update' : action} (${fields.join(', ')})`;
 }
 
 export function changeLine({ field, change, before, after, overwrites }: Step['changes'][number]): string {

@@ -170,7 +170,8 @@ function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: stri
 
 function Changes({ steps, notes }: { steps: readonly Step[]; notes: readonly string[] }) {
   const shown = steps.filter(
-    ({ action, state }) => action !== 'keep' || !['queued', 'skipped', 'done'].includes(state),
+    ({ action, state, changes }) =>
+      action !== 'keep' || changes.length > 0 || !['queued', 'skipped', 'done'].includes(state),
   );
   return (
     <>

@@ -47,7 +47,8 @@ export function suspectsOf(view: ClusterView, service: Readonly<Service>, nowMs:
     .filter((task) => task.revisionId !== service.revisionId && hasExited(task))
     .filter((task) => (view.revisions.get(task.revisionId)?.createdAtMs ?? 0) >= updatedAtMs)
     .sort((a, b) => b.createdAtMs - a.createdAtMs);
-  return culprit === undefined ? tasks : [culprit, ...tasks];
+  if (culprit === undefined) return tasks;
+  return [culprit, ...tasks.filter((task) => task.revisionId !== culprit.revisionId || !hasExited(task))];
 }
 
 export function explainService(facts: ServiceFacts): ExplanationDto {
@@ -103,7 +104,7 @@ function haltCauses(service: Readonly<Service>): CauseDto[] {
 }
 
 function rolloutCauses(
-  { updateStatus: status, spec: { Name: name } }: Readonly<Service>,
+  { updateStatus: status, rollouts, spec: { Name: name } }: Readonly<Service>,
   hasSuspects: boolean,
 ): CauseDto[] {
   if (status === undefined || status.state === 'completed') return [];
@@ -112,7 +113,12 @@ function rolloutCauses(
     case 'updating':
       return [cause('rollout', 'An update is in progress.', { details })];
     case 'rollback_started':
-      return [cause('rollout', 'The last update is being rolled back.', { details })];
+      // Docker's message calls every rollback but a service's own "manually requested", even a stack's automatic undo.
+      return [
+        cause('rollout', 'The last update is being rolled back.', {
+          details: [rollouts?.at(-1)?.cause ?? status.message],
+        }),
+      ];
     case 'rollback_completed':
       // A manual rollback leaves no reason and no failed task. The service is then as the user intended, so nothing is
       // reported.

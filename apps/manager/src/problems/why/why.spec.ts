@@ -192,6 +192,29 @@ describe('why a service is not as declared', () => {
         'rollout: The service was stopped, because its deployment did not succeed.',
       ],
     ],
+    [
+      'an undo that has yet to replace the version that crashes',
+      [{ ...exit(1), revisionId: 'abandoned' }, task('ready', undefined, { revisionId: 'abandoned' })],
+      {
+        service: {
+          updateStatus: { state: 'rollback_started', message: 'manually requested rollback' },
+          rollouts: [
+            {
+              id: 's.1',
+              kind: 'rollback',
+              state: 'running',
+              to: { revisionId: 'r' },
+              cause: 'undone by root',
+            },
+          ],
+        },
+      },
+      [
+        'exit: Task shop_web.1 exited with code 1 on node-1 2 seconds ago.',
+        'rollout: The last update is being rolled back.',
+        'undone by root',
+      ],
+    ],
     ['a rollback on request', [task('running')], { service: rolledBack }, []],
   ];
   for (const [what, tasks, scene, expected] of cases) {

@@ -32,6 +32,7 @@ import {
   type DeployedService,
   type Deployment,
   type NewDeployment,
+  type ServiceChanges,
   type Step,
 } from './deployment-table.js';
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
@@ -128,12 +129,21 @@ export function planSubmission(
       changes: services.flatMap(({ spec }) => {
         const live = view.serviceByName(spec.Name);
         const differences = live ? differencesOf(view, live.spec, spec) : [];
-        return differences.length === 0 ? [] : { name: spec.Name, differences };
+        return differences.length === 0
+          ? inheritedChanges(before, stack, spec.Name)
+          : { name: spec.Name, differences };
       }),
     },
     request,
   );
   return { record, changes: transaction.changes };
+}
+
+/** A deployment that replaces one that waits for promotion is the one that releases its changes. */
+function inheritedChanges(view: ClusterView, stack: string, service: string): ServiceChanges[] {
+  const replaced = historyOf(view, stack).find(isOpen);
+  const isWaiting = replaced?.steps.some(({ name, state }) => name === service && state === 'waiting');
+  return isWaiting ? replaced!.changes.filter(({ name }) => name === service) : [];
 }
 
 /**

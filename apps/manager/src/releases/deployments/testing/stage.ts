@@ -299,6 +299,9 @@ export class Stage {
       if (before && state !== before.steps[index]!.state)
         say(`${action} ${name} is ${state}${text && `: ${text}`}`);
     for (const { message } of describeDeployment({ before, after })) say(message);
+    for (const { name } of before ? [] : after.changes)
+      if (after.steps.some((step) => step.name === name && step.action === 'keep'))
+        say(`takes over the changes of ${name}`);
     for (const note of after.notes.slice(before?.notes.length)) say(note);
   }
 }
