@@ -159,10 +159,11 @@ async function newCluster(topicEntriesMax: number, featureKinds = [notes]) {
   for (const index of nodes.keys()) await store.propose(step(store.view(), [0, index, 0, 0]));
   let term = 0;
   const awayAgents = new Set<NodeId>();
+  const time = { nowMs: 1 };
   const lead = async (): Promise<Dispatcher> => {
     const options = {
       store,
-      clock: { nowMs: () => 1 },
+      clock: { nowMs: () => time.nowMs },
       log: () => undefined,
       isAgentAway: (id: NodeId) => awayAgents.has(id),
     };
@@ -171,7 +172,7 @@ async function newCluster(topicEntriesMax: number, featureKinds = [notes]) {
     await leader.start(++term, new AbortController().signal);
     return leader;
   };
-  return { store, lead, awayAgents };
+  return { store, lead, awayAgents, time };
 }
 
 describe('the dispatcher', () => {
@@ -334,6 +335,55 @@ describe('the dispatcher', () => {
       expect(has('network:back'), 'until the next task runs').to.equal(true);
       await store.propose([ended(next.id)]);
       await eventually(() => !has('network:back'));
+    } finally {
+      leader.stop();
+    }
+  });
+
+  it('does not let a stream keep the only task from being replaced for its whole grace period', async () => {
+    const routes: ItemKind = { ...notes, audience: () => true, reaches: () => ['web' as never] };
+    const { store, lead, time } = await newCluster(1_000, [routes]);
+    const leader = await lead();
+    const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
+    const [host, far] = [followers[0]!, followers[4]!];
+    const told = () => host.items.find((item) => item.kind === 'task');
+    const hasEndpoints = (count: number) => () =>
+      far.items.some((item) => item.kind === 'balance' && item.endpoints.length === count);
+    try {
+      for (const follower of followers) follower.connect();
+      await store.propose(step(store.view(), [1, 0, 0, 0]));
+      const ofWeb = {
+        serviceId: 'web' as never,
+        revisionId: 'patient' as never,
+        networks: [{ networkId: 'back' as never, address: '10.0.0.1' }],
+      };
+      const taskTemplate = { ContainerSpec: { Image: 'web', StopGracePeriod: 60e9 } };
+      const revision = {
+        id: ofWeb.revisionId,
+        serviceId: ofWeb.serviceId,
+        serviceName: 'web',
+        serviceLabels: {},
+        taskTemplate,
+      };
+      await store.propose([
+        { op: 'put', table: 'revisions', object: revision },
+        { op: 'put', table: 'tasks', object: { ...plainTask('t0', 'n0', 'running', 'running'), ...ofWeb } },
+      ]);
+      await eventually(hasEndpoints(1));
+      far.reportBusy(['t0']);
+      await store.propose(stopped(store, 't0'));
+      await eventually(hasEndpoints(0));
+      time.nowMs += 20_000;
+      leader.checkGates();
+      await delay(20 * roundMs);
+      expect(told(), 'while no successor waits').to.include({ desiredState: 'running' });
+      await store.propose([
+        { op: 'put', table: 'tasks', object: { ...plainTask('t1', 'n1', 'ready', 'ready'), ...ofWeb } },
+      ]);
+      await eventually(() => {
+        leader.checkGates();
+        return told()?.desiredState === 'shutdown';
+      });
     } finally {
       leader.stop();
     }

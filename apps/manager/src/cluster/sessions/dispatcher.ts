@@ -10,6 +10,7 @@ import {
   type ClusterStore,
   type ClusterView,
   compareTaskStates,
+  isWanted,
   nanosecondsPerMillisecond,
   type NodeId,
   type ServiceId,
@@ -40,6 +41,11 @@ import { Topics } from './topics.js';
 
 /** The longest that a round may block the event loop at a time. */
 const sliceMsMax = 10;
+/**
+ * How long a service's only task waits for the gateways' requests when it is replaced. A stream never ends by itself,
+ * and the gateways hold new requests for only a minute.
+ */
+const onlyTaskWaitMsMax = 20_000;
 
 /**
  * The Raft term forms the high bits of a generation, so a leader's generations exceed those of all earlier leaders.
@@ -305,9 +311,15 @@ export class Dispatcher {
   #requestsTo(taskId: TaskId, view: ClusterView): { nodeId: NodeId; graceMs: number } | undefined {
     for (const [nodeId, busy] of this.#busyTasks) {
       if (!busy.has(taskId)) continue;
-      const revision = view.revisions.get(view.tasks.get(taskId)?.revisionId ?? '');
+      const task = view.tasks.get(taskId);
+      const revision = view.revisions.get(task?.revisionId ?? '');
       const grace = revision?.taskTemplate.ContainerSpec?.StopGracePeriod ?? stopGracePeriodDefault;
-      return { nodeId, graceMs: grace / nanosecondsPerMillisecond };
+      const isAwaited =
+        task && !this.#hasEndpoints(task) && view.tasksOfService(task.serviceId).some(isWanted);
+      return {
+        nodeId,
+        graceMs: Math.min(grace / nanosecondsPerMillisecond, isAwaited ? onlyTaskWaitMsMax : Infinity),
+      };
     }
     return undefined;
   }
