@@ -34,6 +34,9 @@ import { lastOtherSuccess } from './history.js';
 import { needsAnotherTry } from './judge-service.js';
 import { runsOnce, servicesOf } from './stack-content.js';
 
+/** Usually two are kept. The third is one from before failed deployments. */
+const snapshotsMax = 3;
+
 type History = readonly Readonly<Deployment>[];
 type Snapshot = Readonly<Draft<StackSnapshot>>;
 
@@ -236,7 +239,7 @@ export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>
   const target = lastOtherSuccess(view, history, deployment)?.number;
   const needed = target === undefined ? undefined : snapshotFor<Snapshot>(history, [...older, added], target);
   const wanted = older.filter((row) => row === needed || row === beforeFailures(history, older)?.snapshot);
-  const kept = wanted.length > 0 ? wanted : older.slice(-1);
+  const kept = wanted.length > 0 ? wanted.slice(0, snapshotsMax - 1) : older.slice(-1);
   return older
     .filter((row) => !kept.includes(row))
     .map((row) => stackSnapshots.patch(row, { state: 'discarded' }));
