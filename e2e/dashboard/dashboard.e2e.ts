@@ -295,7 +295,8 @@ describe('the dashboard', function () {
     await follow('Nodes');
     await shows('shop_data');
     await button('Labels: node-3').click();
-    await answer('Save', `zone = eu\nnote=${hostile}`);
+    await page.getByRole('dialog').locator('[name=value]').fill(`zone = eu\nnote=${hostile}`);
+    await answer('Save');
     expect((await spec()).Labels).to.deep.equal({ zone: 'eu', note: hostile });
     await follow('node-3');
     await shows(`note=${hostile}`);
