@@ -64,8 +64,8 @@ async function replace(path: string, data: string | Uint8Array, options: Replace
 }
 
 /**
- * Creates a directory durably, if it is missing. The parents are synced, because synced files are still lost if their
- * directory's own entry is. Waits for the disk only if a directory was created.
+ * Creates a directory durably, if it is missing. The parents are synced, because a power cut could otherwise lose the
+ * new directory, and with it even synced files. Waits for the disk only if a directory was created.
  */
 export function makeFolderSync(path: string, mode = 0o700): void {
   const first = mkdirSync(path, { recursive: true, mode });

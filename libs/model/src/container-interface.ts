@@ -26,7 +26,7 @@ export interface ContainerInterface extends NetworkPlace {
   /** The interface's position among the container's interfaces. Defaults to the number at the end of its name. */
   index?: number;
   hostName: string;
-  /** If absent, the kernel chooses a new address at every start. */
+  /** If absent, the kernel chooses a new address at every start, except that ipvlan interfaces share their parent's. */
   macAddress?: string;
   ipv6?: NetworkPlace;
   /** Set if a plugin manages the network. The plugin provides the device and the gateways at every start. */

@@ -44,7 +44,9 @@ export function imageBaseName(image: string): string {
   return name.slice(name.lastIndexOf('/') + 1).replace(/:.*/s, '');
 }
 
-/** Why a token with this scope may not run the image or build on it. Any image is allowed except another stack's. */
+/**
+ * Why a token with this scope may not run the image or build on it. Refuses other stacks' images, and all image IDs.
+ */
 export function imageRefusal(image: string, scope: StackScope): string | undefined {
   if (/^(sha256:)?[0-9a-f]+$/.test(image))
     return `${image} is an image ID, so Enxame cannot check which stack owns the image: refer to the image by name and tag`;

@@ -1,4 +1,7 @@
-/** What a manager and a node exchange to back up, test and restore volumes. `Access` is what opens a volume's repository. */
+/**
+ * The messages that a manager and a node exchange to back up, test and restore volumes. The jobs' type parameter
+ * `Access` is the data needed to open a volume's backup repository.
+ */
 import type { PayloadItem, RevisionItem } from './assignment.js';
 import type { TaskId } from './ids.js';
 

@@ -189,8 +189,8 @@ export class Repository {
         (text) => (JSON.parse(text) as { exclusive: boolean }).exclusive,
         async (error: unknown) => {
           if (!(error instanceof ResticError && error.kind === 'failed')) throw error;
-          // The lock could not be read. If it is gone, a running process has renewed it, and it may be exclusive. If it
-          // is still listed, it is only a corrupt file.
+          // The lock could not be read. restic renews a lock by replacing its file, so one that is no longer listed may still
+          // be held, and counts as exclusive. One that is still listed is only a corrupt file.
           return !(await list()).includes(id);
         },
       );

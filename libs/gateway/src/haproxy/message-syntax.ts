@@ -20,7 +20,10 @@ export const requestSyntaxRules = [
   `${badRequest} if { req.ver 1.0 } { req.fhdr(transfer-encoding) -m found }`,
 ];
 
-/** Frontend lines for URLs that are not plain. */
+/**
+ * Frontend lines that answer `OPTIONS *` and reject malformed URLs. They skip URLs that need no normalizing, which
+ * match the ACL `plain` in `frontends.ts`.
+ */
 export const urlSyntaxRules = [
   'http-request return status 200 if !plain METH_OPTIONS { url * }',
   `${badRequest} if !plain !{ url -m reg ${word(String.raw`^(?:https?://[^/?#]++)?+/[^#]*+\z`)} }`,

@@ -155,7 +155,8 @@ describe('launcher', () => {
       ],
     });
     const found = {
-      // Without a fixed MAC the kernel would choose another one at every start, and udevd a moment later.
+      // Without a fixed MAC, the kernel would choose a new one at every start, and udevd would change it a moment
+      // later.
       link: (await fixture.ip('link', 'show', 'vtest2')).includes(`link/ether ${hostMacAddress('vtest2')} `),
       main: (await fixture.ip('route')).includes('10.91.0.9'),
       table: (await fixture.ip('route', 'show', 'table', '234881024')).trim().replace(/ +/g, ' '),

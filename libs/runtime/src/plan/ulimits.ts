@@ -8,7 +8,10 @@ import { sysResourceCapabilityNumber } from '../sandbox/capabilities.js';
 export interface NodeLimits {
   /** This process may raise hard limits above its own. */
   mayRaise: boolean;
-  /** Mask of the effective capabilities: containers have no others, except in a user namespace. */
+  /**
+   * This process's effective capabilities, as a mask. A container is limited to these, unless it has a user
+   * namespace.
+   */
   capabilities: bigint;
   hard: ReadonlyMap<RlimitName, bigint>;
   /** This process's OOM score adjustment. Without CAP_SYS_RESOURCE, it cannot give a container a lower one. */

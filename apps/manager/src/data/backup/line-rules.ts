@@ -18,7 +18,10 @@ export interface Entry {
 export interface Listing {
   /** In the order in which they were written. */
   entries: Entry[];
-  /** Images can be selected only by ID, because the states of several lines share them. */
+  /**
+   * Selected only by ID, never as part of a backup line, because cluster backups in several lines may share an
+   * image.
+   */
   images: Entry[];
   current: string | undefined;
 }

@@ -125,7 +125,8 @@ export class TaskLogStream {
       } catch (error) {
         if (signal.aborted) return;
         failures++;
-        // A terminal's log has no timestamps, so it cannot be resumed.
+        // `source` is undefined for a task with a terminal. Its log is read without timestamps, so it cannot be
+        // resumed.
         const willRetry =
           follow &&
           source !== undefined &&

@@ -12,8 +12,8 @@ export async function tlsSettings(
 ): Promise<SecureContextOptions> {
   return {
     ...(await keyAndChain(config, cluster, nowMs)),
-    // Only this CA's name matters. Clients offer only certificates from that issuer, so a browser does not prompt for
-    // one.
+    // A throwaway certificate, used only to tell clients the issuer name of token certificates. A browser has no
+    // certificate from that issuer, so it does not ask the user to choose one.
     ca: (await createTokenCertificate('', nowMs)).certificatePem,
     // TLS 1.2 would send the client's certificate, and so its token, unencrypted.
     minVersion: 'TLSv1.3',
