@@ -52,11 +52,25 @@ damaged_directories() {
   done
 }
 
+is_selinux_enforcing() {
+  [ "$(cat /sys/fs/selinux/enforce 2>/dev/null)" = 1 ]
+}
+
+# Node.js compiles code at run time, and crashes at its start if SELinux forbids executable memory.
+require_executable_memory() {
+  if ! is_selinux_enforcing || { /usr/lib/enxame/bin/node -e ''; } >/dev/null 2>&1; then return; fi
+  setting='allow_execmem on'
+  if getsebool deny_execmem >/dev/null 2>&1; then setting='deny_execmem off'; fi
+  echo "Enxame's Node.js does not start, probably because SELinux forbids executable memory." >&2
+  echo "Run \"setsebool -P $setting\", then run this script again." >&2
+  exit 1
+}
+
 # Says what to change on this machine. "enxame up" cannot do it, because it needs apt.
 advise() {
   command -v wg >/dev/null ||
     echo 'Warning: wg is not installed, so traffic to other nodes cannot be encrypted. Install wireguard-tools.' >&2
-  if [ "$(cat /sys/fs/selinux/enforce 2>/dev/null)" = 1 ]; then
+  if is_selinux_enforcing; then
     echo 'Warning: SELinux is enforcing, but does not confine containers: Enxame gives them no labels of their own.' >&2
   fi
   if command -v firewall-cmd >/dev/null && firewall-cmd -q --state 2>/dev/null; then
@@ -74,6 +88,7 @@ case "${1:-}" in
     # A startup snapshot works only with the Node.js that it came with, and the new archive may have none.
     rm -f /usr/lib/enxame/lib/node.snapshot
     install_files
+    require_executable_memory
     /usr/lib/enxame/bin/docker-setup install
     damaged=$(damaged_directories)
     if [ -n "$damaged" ]; then

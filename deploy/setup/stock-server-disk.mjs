@@ -129,6 +129,7 @@ net.ipv4.conf.all.rp_filter = 2
       '/etc/fstab': '/dev/vda / ext4 defaults 0 1\n/dev/vdb /var/lib/enxame xfs defaults 0 0\n',
     },
     script: `useradd -m -s /bin/bash alma; mkdir /var/lib/enxame; semodule -n -i /root/firewalld-bus.cil
+      setsebool -N -P allow_execmem on
       rm -f /.autorelabel; setfiles -F /etc/selinux/default/contexts/files/file_contexts /`,
   },
 };

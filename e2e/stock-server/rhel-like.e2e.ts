@@ -53,10 +53,18 @@ describe("a server with RHEL's traits", function () {
     expect(facts.split('\n')).to.deep.equal(['Enforcing', 'running', 'xfs']);
   });
 
-  it("installs a tarball that a user has unpacked, and follows the script's advice", async () => {
-    const said = await server.sh(`mv enxame-*.tar.gz /home/alma; cd /home/alma; chown alma enxame-*
+  it('says what to change if SELinux forbids executable memory, as on hardened machines', async () => {
+    await server.sh(`mv enxame-*.tar.gz /home/alma; cd /home/alma; chown alma enxame-*
       setpriv --reuid alma --regid alma --clear-groups sh -c 'umask 027; tar -xzf enxame-*.tar.gz'
-      restorecon -R .; enxame-*/install.sh 2>&1`);
+      restorecon -R .; setsebool allow_execmem off`);
+    const { code, stderr } = await server.trySh('/home/alma/enxame-*/install.sh');
+    expect(stderr, stderr).to.contain('setsebool -P allow_execmem on').and.not.contain('stack trace');
+    expect(code).to.equal(1);
+    await server.sh('setsebool allow_execmem on');
+  });
+
+  it("installs a tarball that a user has unpacked, and follows the script's advice", async () => {
+    const said = await server.sh('/home/alma/enxame-*/install.sh 2>&1');
     expect(said, said).to.contain('SELinux is enforcing').and.contain('Self-test passed');
     const [advice = ''] = /firewall-cmd --permanent .*/.exec(said) ?? [];
     expect(await server.sh(advice)).to.equal('success\nsuccess');
@@ -91,10 +99,10 @@ describe("a server with RHEL's traits", function () {
     );
   });
 
-  it('serves the stack again after a reboot, and SELinux has denied Enxame nothing', async () => {
+  it('serves the stack again after a reboot, and SELinux denies Enxame nothing', async () => {
     await server.reboot();
     await awaitSite();
-    const denials = await server.sh('journalctl -g "avc: +denied" --no-pager -o cat || true');
+    const denials = await server.sh('journalctl -b -g "avc: +denied" --no-pager -o cat || true');
     expect(denials.split('\n').filter((line) => /enxame|haproxy|restic|initrc_t/.test(line))).to.deep.equal(
       [],
     );
