@@ -4,6 +4,7 @@
  * afterwards.
  */
 import { eventually } from '#libs/concurrency/testing';
+import { isEnxameError } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
@@ -212,7 +213,13 @@ export class Fixture {
         ? await this.shim(name).status()
         : { phase: 'gone' as const };
       if (status.phase === 'gone' || status.phase === 'exited') continue;
-      await this.shim(name).signal(9);
+      try {
+        await this.shim(name).signal(9);
+      } catch (error) {
+        // The container may have exited since its status was read.
+        if (isEnxameError(error) && error.code === 'not-found') continue;
+        throw error;
+      }
       await this.shim(name).wait();
     }
     await this.newClient().shutdown();
