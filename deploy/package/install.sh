@@ -56,14 +56,12 @@ is_selinux_enforcing() {
   [ "$(cat /sys/fs/selinux/enforce 2>/dev/null)" = 1 ]
 }
 
-# Node.js compiles code at run time, and crashes at its start if SELinux forbids executable memory.
-require_executable_memory() {
-  if ! is_selinux_enforcing || { /usr/lib/enxame/bin/node -e ''; } >/dev/null 2>&1; then return; fi
-  setting='allow_execmem on'
-  if getsebool deny_execmem >/dev/null 2>&1; then setting='deny_execmem off'; fi
-  echo "Enxame's Node.js does not start, probably because SELinux forbids executable memory." >&2
-  echo "Run \"setsebool -P $setting\", then run this script again." >&2
-  exit 1
+# A policy can confine the programs that the node runs, such as nft, or forbid the executable memory that Node.js needs.
+explain_failure() {
+  if is_selinux_enforcing; then
+    echo 'SELinux is enforcing, which is the likely cause. To see what it denied, run: journalctl -b -g "avc: +denied"' >&2
+    echo 'To let it only log, run "setenforce 0" and set SELINUX=permissive in /etc/selinux/config. Then run this script again.' >&2
+  fi
 }
 
 # Says what to change on this machine. "enxame up" cannot do it, because it needs apt.
@@ -88,7 +86,6 @@ case "${1:-}" in
     # A startup snapshot works only with the Node.js that it came with, and the new archive may have none.
     rm -f /usr/lib/enxame/lib/node.snapshot
     install_files
-    require_executable_memory
     /usr/lib/enxame/bin/docker-setup install
     damaged=$(damaged_directories)
     if [ -n "$damaged" ]; then
@@ -100,7 +97,7 @@ case "${1:-}" in
       systemctl daemon-reload
       systemctl enable --quiet enxame.service
       systemctl restart enxame.service
-      enxame installed --self-test
+      enxame installed --self-test || { explain_failure; exit 1; }
     else
       echo 'Enxame is installed. systemd is not running; to start the node without it, run "enxame daemon".'
     fi
