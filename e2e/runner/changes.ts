@@ -38,6 +38,12 @@ function baseCommit(): string {
 
 export function filesForChanges(): string[] {
   const base = process.env['ENXAME_TEST_BASE'] ?? baseCommit();
+  if (git('rev-parse', '--verify', '--quiet', `${base}^{commit}`) === '') {
+    console.log(
+      'Not tested: the files that cover the changes. Set ENXAME_TEST_BASE to a commit of this clone.',
+    );
+    return [];
+  }
   const files = filesCovering(git('diff', '--numstat', '--no-renames', base, '--'));
   const [chosen, left] = [files.slice(0, changedFilesMax), files.slice(changedFilesMax)];
   console.log(`For the changes since ${base.slice(0, 8)}, these also run: ${chosen.join(', ') || 'none'}`);
