@@ -63,7 +63,7 @@ describe('a database with a standby', function () {
       'docker service create -d --no-resolve-image --constraint node.role==worker --mount src=data,dst=/data';
     const script = `docker import ${postgresChanges} ${directory}/image.tar enxame/postgres:1
       ${create} --name db --label enxame.standby=1s --publish ${port}:5432 --stop-grace-period 5m enxame/postgres:1
-      ${create},readonly --name web --mount src=uploads,dst=/uploads --stop-signal KILL enxame/postgres:1 sleep 9999`;
+      ${create},readonly --name web --mount src=uploads,dst=/uploads --mount dst=/cache --stop-signal KILL enxame/postgres:1 sleep 9999`;
     const { code, stderr } = await run('sh', ['-ec', script], {
       env: cluster.dockerEnvironment(),
       timeoutMs: waitMs,
@@ -95,6 +95,9 @@ describe('a database with a standby', function () {
   it('loses nothing in a drain, and reverses the direction', async () => {
     const old = home;
     writeFileSync(fileOn(old, 'uploads', 'photo'), 'cat');
+    const inWeb = async (node: number, command: string): Promise<string> =>
+      docker(`exec ${(await docker('ps -q -f name=web', node)).trim()} ${command}`, node);
+    await eventually('web', waitMs, () => inWeb(old, 'mkdir -p /cache/kept').then(() => true));
     await docker(`node update --availability drain node-${old}`);
     await eventually('the new home', waitMs, () => existsSync(fileOn(standby, 'uploads', 'photo')));
     await moreRows();
@@ -102,7 +105,8 @@ describe('a database with a standby', function () {
     await docker(`node update --availability active node-${old}`);
     await untilStandby('ready', Date.now());
     expect([home, standby]).to.deep.equal([5 - old, old]);
-    expect(await docker('volume ls -q', old)).to.equal('');
+    expect(await docker('volume ls -q', old)).to.match(/^[0-9a-f]{64}\s*$/);
+    expect(await eventually('web', waitMs, () => inWeb(home, 'ls /cache'))).to.contain('kept');
   });
 
   it('is promoted on request when its node is lost, with an unbroken prefix of the rows', async () => {

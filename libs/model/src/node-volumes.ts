@@ -44,6 +44,8 @@ export interface TransferFacts {
     /** Without the holes of sparse files. */
     diskBytes: number;
     isEmpty: boolean;
+    /** The volume's directory was deleted by hand, or its disk is not mounted. */
+    hasNoDirectory?: true;
     /** Absent before version 0.6.0. */
     createdAtMs?: number;
     /** The move that brought it here. */
@@ -86,6 +88,15 @@ export interface VolumeOwnerItem {
   kind: 'volume-homes/owner';
   /** The service's ID. */
   id: string;
+}
+
+/** An anonymous volume that a replica's next task mounts at `target`. */
+export interface ReplicaVolume {
+  name: string;
+  labels: Record<string, string>;
+  serviceId: string;
+  slot: number;
+  target: string;
 }
 
 /** A node's answer when it has staged copies of volumes. */

@@ -52,6 +52,7 @@ import { undoRoutes } from './volumes/undo-routes.js';
 import { backupRoutes } from './volume-backups/backup-routes.js';
 import { archiveRoutes } from './volumes/archive-routes.js';
 import { cloneRoutes } from './volumes/clone-routes.js';
+import { replicaRoutes } from './standbys/replica-routes.js';
 import { standbyRoutes } from './standbys/standby-routes.js';
 import { StandbySource } from './standbys/standby-source.js';
 import { StandbyStore } from './standbys/standby-store.js';
@@ -264,6 +265,7 @@ export function createEngine(options: EngineOptions): Engine {
       ...archiveRoutes({ ...options, staging, snapshots }),
       ...transferRoutes({ volumes, staging, runtime, log }),
       ...cloneRoutes({ volumes, staging, snapshots, nowMs }),
+      ...replicaRoutes({ volumes, staging, runtime }),
       ...standbyRoutes({
         source: standbySource,
         store: new StandbyStore({ volumes, runtime }),

@@ -40,6 +40,11 @@ export async function listVolumes({ json }: { json: boolean }): Promise<void> {
     usedBy.join(', ') || '-',
     ...standbyOf(name, node),
   ]);
+  // The home may be down, or may have lost the volume.
+  for (const standby of standbys)
+    for (const name of standby.volumes)
+      if (!list.volumes.some((each) => each.name === name && each.node === (standby.home ?? each.node)))
+        rows.push([name, standby.home ?? '-', '-', '-', '-', standbyCell(standby)]);
   console.log(
     aligned([
       ['VOLUME', 'NODE', 'DRIVER', 'SIZE', 'USED BY', ...(standbys.length === 0 ? [] : ['STANDBY'])],
@@ -117,8 +122,7 @@ export async function useVolume(
   if (data !== undefined && left.length > 0) {
     console.log(`Tasks will no longer see what was written only to:`);
     for (const copy of left) console.log(`  ${describeCopy(copy)}`);
-    if (left.some(({ isReachable }) => !isReachable))
-      for (const line of standbyLines(name, data)) console.log(line);
+    for (const line of standbyLines(name, data)) console.log(line);
     await askOnTerminal(yes);
   }
   await client.call('setVolumeHome', { params: { name }, body: { node } });

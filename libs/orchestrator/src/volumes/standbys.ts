@@ -108,6 +108,21 @@ export function completeStandbysOf(
     .sort((a, b) => b.copy.atMs - a.copy.atMs);
 }
 
+/** The standby whose last round found that the home has lost one of the volumes. Its failure says which. */
+export function recordedLossOf(
+  view: ClusterView,
+  volumes: readonly string[],
+  home: Pick<NodeReference, 'hostname'>,
+): Readonly<Standby> | undefined {
+  return [...standbys.rows(view).all()].find(
+    ({ failure, isDiscarded, volumes: own }) =>
+      !isDiscarded &&
+      failure?.code === 'not-found' &&
+      failure.error.endsWith(` on ${home.hostname}`) &&
+      own.some((name) => volumes.includes(name)),
+  );
+}
+
 /** Ends the volume's standbys without deleting their data, for a user who gives up a home that cannot send it any more. */
 export function planStandbysKept(view: ClusterView, volume: string): Change[] {
   return completeStandbysOf(view, volume).map((row) =>

@@ -96,7 +96,7 @@ export interface VolumeNotes {
   /** The volume is pinned, and a service mounts it. */
   isPinned?: boolean;
   /** The replica whose next task gets this anonymous volume. */
-  replica?: { serviceId: string; slot: number; target: string };
+  replica?: { serviceId: string; slot: number; target: string } | undefined;
   /** By service name: the image of the last task that became healthy on these files. */
   images?: Record<string, { id: string; reference: string }>;
   /** The move that left this copy behind. */

@@ -51,7 +51,8 @@ export interface VolumeStore {
    * copy's `_data`, if that is not in the staging directory.
    */
   adoptStaged(
-    volume: Required<Pick<LocalVolume, 'name' | 'labels' | 'moveId'>>,
+    volume: Required<Pick<LocalVolume, 'name' | 'labels' | 'moveId'>> &
+      Partial<Pick<LocalVolume, 'anonymous' | 'notes'>>,
     staged?: string,
   ): Promise<string | undefined>;
   /** Durably renames the volume to `keptAs`. Returns false if it does not exist, or was created after `createdByMs`. */

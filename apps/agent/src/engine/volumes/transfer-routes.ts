@@ -126,7 +126,8 @@ async function readFacts(
   const facts = describe(deps, volume);
   const { labels, moveId, source, notes: { movedTo } = {} } = volume;
   const diskBytes = facts.isLocal ? await diskUsage(source, signal) : 0;
-  const isEmpty = facts.isLocal && (!existsSync(source) || (await readdir(source)).length === 0);
+  const hasNoDirectory = facts.isLocal && !existsSync(source);
+  const isEmpty = hasNoDirectory || (facts.isLocal && (await readdir(source)).length === 0);
   return {
     freeBytes,
     volume: {
@@ -134,6 +135,7 @@ async function readFacts(
       labels,
       diskBytes,
       isEmpty,
+      ...(hasNoDirectory && { hasNoDirectory }),
       createdAtMs: volume.createdAtMs,
       ...(moveId ? { moveId } : {}),
       ...(movedTo ? { movedTo } : {}),

@@ -16,6 +16,7 @@ import {
   isNode,
   isSameNode,
   promotions,
+  recordedLossOf,
   referenceTo,
   resolveNode,
   standbys,
@@ -32,7 +33,7 @@ export type Job = { standbyId: string; dueAtMs: number } & (
   | { kind: 'place'; group: VolumeGroup; from: NodeReference }
   | { kind: 'round' | 'handover'; group: VolumeGroup; from: NodeReference; to: NodeReference }
   | { kind: 'failover'; from: NodeReference; to: NodeReference }
-  | { kind: 'take-over' | 'discard' | 'check-diverged'; from?: undefined; to: NodeReference }
+  | { kind: 'take-over' | 'discard' | 'check-diverged' | 'check-home'; from?: undefined; to: NodeReference }
 );
 
 export interface StandbyPlan {
@@ -110,8 +111,10 @@ export function planStandbys(input: Input): StandbyPlan {
     if (!running.some((promotion) => overlap(promotion, group))) planGroup(input, plan, group, rows);
   }
   for (const row of left) {
-    const { state } = sourceOf(view, row.volumes);
-    const isNeeded = row.copy !== undefined && state !== 'usable' && state !== 'unclear';
+    const { state, home } = sourceOf(view, row.volumes);
+    // No round would notice that the data is back. Discarding the standby asks the home, and keeps the only copy.
+    const isLossRecorded = state === 'missing' && recordedLossOf(view, row.volumes, home) === row;
+    const isNeeded = row.copy !== undefined && state !== 'usable' && state !== 'unclear' && !isLossRecorded;
     if (!isNeeded) plan.changes.push(discard(row, { isLast: true }));
     else if (row.takesOver) plan.changes.push(standbys.patch(row, { takesOver: undefined }));
   }
@@ -128,13 +131,20 @@ export function planStandbys(input: Input): StandbyPlan {
 export const discard = (row: Readonly<Standby>, fields: Pick<Standby, 'isLast'> = {}): Change =>
   standbys.patch(row, { ...fields, isDiscarded: true, takesOver: undefined, failure: undefined });
 
-const afterFailure = ({ failure }: Readonly<Standby>): number => (failure ? failure.atMs + retryMs : 0);
+/** A failure in the future was recorded before the clock was set back, and must not delay the next attempt. */
+const afterFailure = ({ failure }: Readonly<Standby>, nowMs: number): number =>
+  failure && failure.atMs <= nowMs ? failure.atMs + retryMs : 0;
 
-function planDiscarded({ view }: Input, plan: StandbyPlan, row: Readonly<Standby>): void {
+function planDiscarded({ view, nowMs }: Input, plan: StandbyPlan, row: Readonly<Standby>): void {
   const node = row.node && resolveNode(view, row.node);
   if (node === undefined) plan.changes.push(standbys.delete(row.id, row.version));
   else if (isUp(node))
-    plan.jobs.push({ kind: 'discard', standbyId: row.id, to: referenceTo(node), dueAtMs: afterFailure(row) });
+    plan.jobs.push({
+      kind: 'discard',
+      standbyId: row.id,
+      to: referenceTo(node),
+      dueAtMs: afterFailure(row, nowMs),
+    });
 }
 
 function planRunning(
@@ -204,10 +214,18 @@ function planGroup(
     const to = row.handedOver && reachable(row);
     // Skip this if the user has made the old node the volumes' home again.
     if (to && source.home !== undefined && source.home.id !== to.id)
-      plan.jobs.push({ kind: 'take-over', standbyId: row.id, to, dueAtMs: afterFailure(row) });
+      plan.jobs.push({ kind: 'take-over', standbyId: row.id, to, dueAtMs: afterFailure(row, nowMs) });
   }
   if (source.state !== 'usable' || whyTooOld(source.node) !== undefined) {
     if (source.state === 'busy') return;
+    const lost = source.state === 'missing' && recordedLossOf(view, volumes, source.home);
+    if (lost)
+      plan.jobs.push({
+        kind: 'check-home',
+        standbyId: lost.id,
+        to: source.home,
+        dueAtMs: afterFailure(lost, nowMs),
+      });
     for (const row of rows)
       if (row.takesOver) plan.changes.push(standbys.patch(row, { takesOver: undefined }));
     return;
@@ -230,12 +248,18 @@ function planGroup(
   if (takesOver !== active.takesOver || volumes.join() !== active.volumes.join())
     return void plan.changes.push(standbys.patch(active, { takesOver, volumes }));
   if (canTakeOver && home.spec.Availability === 'drain') {
-    if (afterFailure(active) > nowMs) return;
+    if (afterFailure(active, nowMs) > nowMs) return;
     const request = { id: active.id, volumes, from, to: referenceTo(target), cause: 'drain' } as const;
     return void plan.changes.push(storePromotion(view, request));
   }
   if (active.node === undefined)
-    plan.jobs.push({ kind: 'place', standbyId: active.id, group, from, dueAtMs: afterFailure(active) });
+    plan.jobs.push({
+      kind: 'place',
+      standbyId: active.id,
+      group,
+      from,
+      dueAtMs: afterFailure(active, nowMs),
+    });
   // A standby on an unfit node is better than none.
   const updated = active.node === undefined ? others.find((row) => !isNode(view, row.node, home.id)) : active;
   const to = updated && reachable(updated);

@@ -28,8 +28,9 @@ import {
 import { isTold } from '../../cluster/sessions/assignment-items.js';
 import { planReplaced } from '../volume-backups/replaced-data.js';
 import { relocate, storeMove } from '../volumes/move-rules.js';
+import type { CopyAges } from './copy-ages.js';
 import { takesTasks, whyUnsuitable } from './standby-nodes.js';
-import { groupsOf, isUp, overlap, sourceOf, usersOf } from './volume-groups.js';
+import { groupsOf, isUp, overlap, sourceOf, usersOf, type Source } from './volume-groups.js';
 
 export type PromotionRequest = Pick<Promotion, 'id' | 'volumes' | 'from' | 'to' | 'cause' | 'isDataMissing'>;
 
@@ -44,7 +45,8 @@ export interface PromotionPlan {
   warnings: string[];
 }
 
-export function planPromotion(view: ClusterView, volume: string): PromotionPlan {
+/** `loss` is the home's own answer, if it has lost a volume. The cluster may not know that yet. */
+export function planPromotion(view: ClusterView, volume: string, loss?: string): PromotionPlan {
   const refuse = (reason: string): EnxameError =>
     new EnxameError('conflict', `cannot promote the standby of volume ${volume}: ${reason}`);
   const [home] = dataNodesOf(view, volume);
@@ -68,7 +70,11 @@ export function planPromotion(view: ClusterView, volume: string): PromotionPlan 
   const copied = Object.keys(row.copy.volumes).filter(
     (name) => home && dataNodesOf(view, name).some(({ id }) => id === home.id),
   );
-  const source = sourceOf(view, copied);
+  const known = sourceOf(view, copied);
+  const source: Source =
+    known.state === 'usable' && loss !== undefined
+      ? { state: 'missing', home: known.home, reason: loss }
+      : known;
   if (source.state === 'unclear' || source.state === 'busy') throw refuse(source.reason);
   const volumes = source.state === 'usable' ? (group?.volumes ?? copied) : copied;
   const services = usersOf(view, volumes);
@@ -90,7 +96,7 @@ export function planPromotion(view: ClusterView, volume: string): PromotionPlan 
       ...plan,
       request: { ...request, cause: 'request' },
       needsOldNodeOff: false,
-      warnings: leftBehind,
+      warnings: [],
     };
   }
   const uncopied = group?.volumes.filter((name) => !volumes.includes(name)) ?? [];
@@ -136,8 +142,9 @@ export function planRequest(
   view: ClusterView,
   volume: string,
   { acceptsLoss, isOldNodeOff }: Consent,
+  loss?: string,
 ): Change[] {
-  const { request, lossReason, needsOldNodeOff } = planPromotion(view, volume);
+  const { request, lossReason, needsOldNodeOff } = planPromotion(view, volume, loss);
   if ([...promotions.rows(view).all()].some((each) => each.state === 'running' && overlap(each, request)))
     return [];
   if (lossReason !== undefined && !acceptsLoss)
@@ -194,12 +201,13 @@ export interface Promoted {
   /** The round that was sent after the tasks had stopped. Absent for a failover. */
   lastRound?: StandbyCopy;
   nextStandbyId: string;
+  ages: Pick<CopyAges, 'timeOf'>;
   nowMs: number;
 }
 
 /** The one transaction that changes the home of all volumes. Throws if the promotion has ended meanwhile. */
 export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
-  const { standbyId, from, to, lastRound, nextStandbyId, nowMs } = promoted;
+  const { standbyId, from, to, lastRound, nextStandbyId, ages, nowMs } = promoted;
   const [promotion, row] = [promotions.rows(view).get(standbyId), standbys.rows(view).get(standbyId)];
   if (promotion?.state !== 'running' || row?.copy === undefined)
     throw new EnxameError('conflict', 'the promotion was given up');
@@ -234,7 +242,7 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
     createdByMs: Math.max(nowMs, ...Object.values(row.copy.volumes)),
     volumes: volumes.map((name) => ({ name, keptAs: `${name}-diverged-${timeInName(nowMs)}` })),
   };
-  const loss = { sinceMs: row.copy.atMs, untilMs: nowMs };
+  const loss = { sinceMs: ages.timeOf(standbyId, row.copy), untilMs: nowMs };
   changes.push(...volumes.flatMap((name) => planReplaced(view, name, nowMs)));
   return [...changes, promotions.patch(promotion, { state: 'done', loss, diverged })];
 }

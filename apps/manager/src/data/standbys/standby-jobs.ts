@@ -26,6 +26,9 @@ import type { Clock } from '../../timing/clock.js';
 import { checkOnlyTasksUse } from '../volumes/move-rules.js';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
+import { sendAnonymousVolumes } from './anonymous-volumes.js';
+import type { CopyAges } from './copy-ages.js';
+import { findLoss, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, timeInName } from './promotion-rules.js';
 import { candidatesOf } from './standby-nodes.js';
@@ -33,11 +36,13 @@ import { overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js
 
 export interface JobDependencies {
   store: ClusterStore;
-  nodes: Pick<NodeVolumes, 'ask' | 'facts' | 'addressOf'>;
+  nodes: Pick<NodeVolumes, 'ask' | 'facts' | 'addressOf' | 'copy'>;
   locks: Pick<VolumeLocks, 'hold'>;
   /** True while a node may still send connections to this task, which is no longer wanted. */
   isLeaving(taskId: TaskId): boolean;
   clock: Clock;
+  steadyClock: Clock;
+  ages: Pick<CopyAges, 'timeOf'>;
   newId: IdSource;
 }
 
@@ -91,6 +96,8 @@ export class StandbyJobs {
         return this.#takeOver(job, signal);
       case 'check-diverged':
         return this.#checkDiverged(job, signal).catch(() => sleep(divergedCheckMs, undefined, { signal }));
+      case 'check-home':
+        return this.#checkHome(job, signal);
       case 'discard':
         return this.#discard(job, signal);
     }
@@ -175,9 +182,14 @@ export class StandbyJobs {
   }
 
   async #sendRound(job: Round, isLast: boolean, signal: AbortSignal): Promise<StandbyCopy> {
-    const { store, nodes, clock, newId } = this.#deps;
+    const { store, nodes, clock, steadyClock, newId } = this.#deps;
     const { standbyId, group, from, to } = job;
-    const [row, roundId, beganAtMs] = [this.#rowOf(job), newId(), clock.nowMs()];
+    const [row, roundId, beganAtMs] = [this.#rowOf(job), newId(), steadyClock.nowMs()];
+    const originals = originalsOf(store.view(), group.volumes);
+    const refuseLoss = async (): Promise<void> => {
+      const loss = await findLoss(nodes, from, originals, signal);
+      if (loss !== undefined) throw new EnxameError('not-found', loss);
+    };
     const ask = <T>(node: NodeReference, step: string, body: object): Promise<T> =>
       nodes.ask({
         node,
@@ -189,11 +201,16 @@ export class StandbyJobs {
     const offer = await ask<RoundOffer>(from, 'offer', {
       targetId: to.id,
       volumes: group.volumes,
-      copiedVolumes: row.copy?.volumes ?? {},
+      copiedVolumes: originals,
       maxPauseMs: group.maxPauseMs,
       keepMs: Math.ceil(2 * stretchedIntervalMs(row, group)) + keepMarginMs,
       isLast,
+    }).catch(async (error: unknown) => {
+      if (errorCodeOf(error) === 'not-found') await refuseLoss();
+      throw error;
     });
+    if (offer.volumes.some(({ name, createdAtMs }) => (originals[name] ?? createdAtMs) !== createdAtMs))
+      await refuseLoss();
     const fetch = { ...offer, sourceId: from.id, ...nodes.addressOf(from) };
     const { takenAfterMs, pauseMs, sentBytes } = await ask<RoundResult>(to, 'fetch', fetch);
     // A round from a former home, or from the middle of a restore, must not replace the copy.
@@ -201,11 +218,12 @@ export class StandbyJobs {
     if (source.state !== 'usable' || source.home.id !== from.id)
       throw new EnxameError('conflict', 'reason' in source ? source.reason : 'the volumes have moved');
     await ask(to, 'commit', {});
+    const durationMs = steadyClock.nowMs() - beganAtMs;
     return {
-      atMs: Math.floor(beganAtMs + takenAfterMs),
+      atMs: Math.floor(clock.nowMs() - durationMs + takenAfterMs),
       volumes: Object.fromEntries(offer.volumes.map(({ name, createdAtMs }) => [name, createdAtMs])),
       pauseMs,
-      durationMs: Math.round(clock.nowMs() - beganAtMs),
+      durationMs: Math.round(durationMs),
       sentBytes,
     };
   }
@@ -225,7 +243,7 @@ export class StandbyJobs {
    * failure at any step, they start again on the old node.
    */
   #handOver(job: Round, cancelled: AbortSignal): Promise<void> {
-    const { nodes } = this.#deps;
+    const { store, nodes } = this.#deps;
     const { group, from, to } = job;
     return this.#hold(group.volumes, cancelled, async (lock) => {
       const { signal } = lock;
@@ -235,7 +253,9 @@ export class StandbyJobs {
       const copy = await this.#sendRound(job, false, signal);
       await this.#write(job, signal, (row) => [standbys.patch(row, { copy })]);
       await lock.stopTasks([from, to]);
-      await this.#promote(job, lock, group.volumes, await this.#sendRound(job, true, signal));
+      const lastRound = await this.#sendRound(job, true, signal);
+      await sendAnonymousVolumes(nodes, store.view(), job, signal);
+      await this.#promote(job, lock, group.volumes, lastRound);
     });
   }
 
@@ -270,7 +290,7 @@ export class StandbyJobs {
     volumes: readonly string[],
     lastRound?: StandbyCopy,
   ): Promise<void> {
-    const { store, nodes, clock, newId } = this.#deps;
+    const { store, nodes, clock, ages, newId } = this.#deps;
     // The operation that held the lock before may have moved or restored the volumes.
     const source = sourceOf(store.view(), volumes);
     const isUsable =
@@ -283,7 +303,7 @@ export class StandbyJobs {
     const path = `/${standbyId}/standby/promote`;
     await nodes.ask({ node: to, method: 'POST', path, body: { volumes }, signal: lock.signal });
     const promoted = { standbyId, from, to, ...(lastRound && { lastRound }), nextStandbyId: newId() };
-    await lock.finish(() => planPromoted(store.view(), { ...promoted, nowMs: clock.nowMs() }));
+    await lock.finish(() => planPromoted(store.view(), { ...promoted, ages, nowMs: clock.nowMs() }));
   }
 
   async #takeOver(job: NodeJob, signal: AbortSignal): Promise<void> {
@@ -312,18 +332,24 @@ export class StandbyJobs {
     await this.#write(job, signal, ({ id }) => [standbys.delete(id)]);
   }
 
-  /** Asks the home, because without a task the cluster does not notice that a volume is gone. */
+  /** Rounds go on once the lost volume has been restored, or its disk is back. */
+  async #checkHome(job: NodeJob, signal: AbortSignal): Promise<void> {
+    const { store, nodes, clock } = this.#deps;
+    const { volumes, failure } = this.#rowOf(job);
+    const originals = originalsOf(store.view(), volumes);
+    const error = await findLoss(nodes, job.to, originals, signal).catch(() => failure?.error);
+    await this.#write(job, signal, (row) => [
+      standbys.patch(row, {
+        failure: error === undefined ? undefined : { atMs: clock.nowMs(), error, code: 'not-found' },
+      }),
+    ]);
+  }
+
   async #hasOriginals({ volumes }: StandbyCopy, signal: AbortSignal): Promise<boolean> {
     const { store, nodes } = this.#deps;
     const source = sourceOf(store.view(), Object.keys(volumes));
     if (source.state === 'busy') throw new EnxameError('unavailable', source.reason);
-    if (source.state !== 'usable') return false;
-    for (const [name, createdAtMs] of Object.entries(volumes)) {
-      const { volume } = await nodes.facts(source.home, name, signal);
-      // A volume from a move, a restore or a promotion is newer than the original, but came with its data.
-      if (volume?.createdAtMs !== createdAtMs && volume?.moveId === undefined) return false;
-    }
-    return true;
+    return source.state === 'usable' && (await findLoss(nodes, source.home, volumes, signal)) === undefined;
   }
 
   /**

@@ -12,10 +12,12 @@ import {
   logToken,
   type IsLeaving,
 } from '../../api/edge/providers.js';
+import { steadyClock } from '../../cluster/sessions/index.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
+import { CopyAges } from './copy-ages.js';
 import { mayGoOn, planStandbys, type Job } from './plan-standbys.js';
 import { StandbyJobs } from './standby-jobs.js';
 import { labelledServices } from './volume-groups.js';
@@ -44,6 +46,7 @@ export class StandbyLoop extends LeaderLoop {
     @Inject(leavingToken) isLeaving: IsLeaving,
     @Inject(NodeVolumes) nodes: NodeVolumes,
     @Inject(VolumeLocks) locks: VolumeLocks,
+    @Inject(CopyAges) private readonly ages: CopyAges,
   ) {
     super({
       store,
@@ -55,7 +58,7 @@ export class StandbyLoop extends LeaderLoop {
       retryMs: { first: 100, max: 10_000 },
       runsAfter: ({ table }) => tables.includes(table),
     });
-    this.#jobs = new StandbyJobs({ store, nodes, locks, isLeaving, clock, newId });
+    this.#jobs = new StandbyJobs({ store, nodes, locks, isLeaving, clock, steadyClock, ages, newId });
   }
 
   protected override begin(): (() => void)[] {
@@ -69,6 +72,8 @@ export class StandbyLoop extends LeaderLoop {
 
   protected async run(): Promise<number | void> {
     const { store, clock, newId } = this;
+    const corrections = this.ages.corrections(store.view());
+    if (corrections.length > 0) return void (await store.propose(corrections));
     const nowMs = clock.nowMs();
     const { changes, jobs } = planStandbys({ view: store.view(), nowMs, newId });
     if (changes.length > 0) return void (await store.propose(changes));

@@ -48,7 +48,7 @@ export function* standbyRule({ view, spec, before }: RuleInput): Objections {
     container?.Mounts?.some(({ Type, Source }) => Type === 'volume' && !Source) ||
     (before !== undefined && usesAnonymousVolumes(view, before.id));
   if (hasAnonymous && !isJob(spec))
-    yield `the standby of ${spec.Name} leaves out its anonymous volumes, such as the image's VOLUME. Mount a named volume there if it holds data`;
+    yield `the standby of ${spec.Name} leaves out its anonymous volumes, such as the image's VOLUME. A drain takes them along, but they are lost with the node. Mount a named volume there if it holds data`;
   if ([...view.nodes.all()].filter((node) => satisfiesConstraints(node, placement?.Constraints)).length < 2)
     yield `service ${spec.Name} gets no standby until a second node can run it`;
 }

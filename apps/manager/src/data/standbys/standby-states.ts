@@ -116,6 +116,11 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
         ...problem(
           `The standby of ${subject} can take over, because ${reason}.`,
           `enxame volume promote ${volumes[0]}   # shows what would be lost, and asks`,
+          ...(reason?.includes('created again')
+            ? [
+                `enxame volume use ${reason.split(' ')[1]} --on ${source.home?.hostname}   # goes on with the new volume, and keeps the standby's data`,
+              ]
+            : []),
         ),
         details,
         causeNode: downNode,

@@ -5,8 +5,11 @@ import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
 import { Caller, inScope, Operation, Permission, type Access } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
+import { NodeVolumes } from '../volumes/node-volumes.js';
 import { checkName } from '../volumes/volume-access.js';
 import { obstacleOf } from '../volumes/volumes.presenter.js';
+import { CopyAges } from './copy-ages.js';
+import { findLoss, originalsOf } from './lost-originals.js';
 import { stretchedIntervalMs } from './plan-standbys.js';
 import { latestPromotionOf, planCancel, planPromotion, planRequest } from './promotion-rules.js';
 import { standbyStates, type StandbyState } from './standby-states.js';
@@ -17,13 +20,17 @@ import {
   StandbyListDto,
   type StandbyDto,
 } from './standbys.dto.js';
-import { usersOf } from './volume-groups.js';
+import { sourceOf, usersOf } from './volume-groups.js';
+
+const answerWaitMs = 10_000;
 
 @Controller('enxame/v1')
 export class StandbysController {
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
     @Inject(clockToken) private readonly clock: Clock,
+    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+    @Inject(CopyAges) private readonly ages: CopyAges,
   ) {}
 
   @Get('volume-standbys')
@@ -43,7 +50,7 @@ export class StandbysController {
     return {
       standbys: standbyStates(view, nowMs)
         .filter(({ volumes }) => volumes.every(isShown))
-        .map((state) => presentStandby(state, nowMs)),
+        .map((state) => presentStandby(state, this.ages, nowMs)),
     };
   }
 
@@ -53,14 +60,15 @@ export class StandbysController {
     summary: "Show what promoting a volume's standby would move and lose",
     response: PromotionPlanDto,
   })
-  planVolumePromotion(@Param('name') name: string): PromotionPlanDto {
-    const { request, services, copiedAtMs, ...rest } = planPromotion(this.store.view(), checkName(name));
+  async planVolumePromotion(@Param('name') name: string): Promise<PromotionPlanDto> {
+    const loss = await this.#askHome(checkName(name));
+    const { request, services, copiedAtMs, ...rest } = planPromotion(this.store.view(), name, loss);
     return {
       volumes: request.volumes,
       services: services.map(({ spec }) => spec.Name),
       from: request.from.hostname,
       to: request.to.hostname,
-      ...presentAge(copiedAtMs, this.clock.nowMs()),
+      ...presentAge(this.ages.timeOf(request.id, { atMs: copiedAtMs }), this.clock.nowMs()),
       ...rest,
     };
   }
@@ -76,7 +84,8 @@ export class StandbysController {
     @Param('name') name: string,
     @Body() consent: PromotionRequestDto,
   ): Promise<PromotionDto> {
-    const plan = () => planRequest(this.store.view(), checkName(name), consent);
+    const loss = await this.#askHome(checkName(name));
+    const plan = () => planRequest(this.store.view(), name, consent, loss);
     if (plan().length > 0) await proposeInSequence(this.store, plan);
     return presentPromotion(this.store.view(), name);
   }
@@ -95,6 +104,16 @@ export class StandbysController {
   getVolumePromotion(@Param('name') name: string): PromotionDto {
     return presentPromotion(this.store.view(), name);
   }
+
+  /** Says which volume the home has lost since the last round. If the home does not answer, the handover finds out. */
+  async #askHome(name: string): Promise<string | undefined> {
+    const view = this.store.view();
+    const { volumes } = planPromotion(view, name).request;
+    const source = sourceOf(view, volumes);
+    if (source.state !== 'usable') return undefined;
+    const signal = AbortSignal.timeout(answerWaitMs);
+    return findLoss(this.nodes, source.home, originalsOf(view, volumes), signal).catch(() => undefined);
+  }
 }
 
 const presentAge = (atMs: number, nowMs: number): { copiedAt: string; ageSeconds: number } => ({
@@ -104,6 +123,7 @@ const presentAge = (atMs: number, nowMs: number): { copiedAt: string; ageSeconds
 
 function presentStandby(
   { volumes, group, source, standby, condition, reason }: StandbyState,
+  ages: CopyAges,
   nowMs: number,
 ): StandbyDto {
   const copy = standby?.copy;
@@ -114,7 +134,7 @@ function presentStandby(
     condition,
     reason,
     ...(copy && {
-      ...presentAge(copy.atMs, nowMs),
+      ...presentAge(ages.timeOf(standby.id, copy), nowMs),
       pauseMs: Math.round(copy.pauseMs),
       sentBytes: copy.sentBytes,
     }),

@@ -1,16 +1,31 @@
 /** Standby copies of volumes on other nodes, and their promotion. docs/contributing/standbys.md has the design. */
+import type { ClusterStore } from '#libs/model';
+import { standbys } from '#libs/orchestrator';
 import { Inject, Module } from '@nestjs/common';
+import { clockToken, storeToken } from '../../api/edge/providers.js';
+import { steadyClock } from '../../cluster/sessions/index.js';
 import { HealthModule } from '../../problems/health/health.module.js';
 import { ProblemWatch } from '../../problems/health/problem-watch.js';
+import type { Clock } from '../../timing/clock.js';
 import { VolumesModule } from '../volumes/volumes.module.js';
+import { CopyAges } from './copy-ages.js';
 import { StandbyLoop } from './standby-loop.js';
 import { standbyFindings } from './standby-states.js';
 import { StandbysController } from './standbys.controller.js';
 
+function watchAges(store: ClusterStore, clock: Clock): CopyAges {
+  const ages = new CopyAges(clock, steadyClock);
+  ages.observe(store.view());
+  store.watch((event) => {
+    if (standbys.changesIn(event).length > 0) ages.observe(store.view());
+  });
+  return ages;
+}
+
 @Module({
   imports: [HealthModule, VolumesModule],
   controllers: [StandbysController],
-  providers: [StandbyLoop],
+  providers: [StandbyLoop, { provide: CopyAges, useFactory: watchAges, inject: [storeToken, clockToken] }],
 })
 export class StandbysModule {
   constructor(@Inject(ProblemWatch) watch: ProblemWatch) {

@@ -1,5 +1,12 @@
 import { EnxameError, type NodeId, type ServiceId, type ServiceSpec, type Task } from '#libs/model';
-import { backupRecords, heldServices, promotions, standbys, volumeDataOf } from '#libs/orchestrator';
+import {
+  backupRecords,
+  heldServices,
+  lostSecondsOf,
+  promotions,
+  standbys,
+  volumeDataOf,
+} from '#libs/orchestrator';
 import { backupTargets, targetId } from '#libs/restic';
 import { expect } from 'chai';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
@@ -228,6 +235,58 @@ describe('the standby of a database on n1', () => {
     await cluster.runFor(30_000);
     expect(cluster.places).to.deep.equal(['n2', 'n2']);
     expect([...promotions.rows(view()).all()][0]!.loss).to.not.equal(undefined);
+  });
+
+  const copiedRows = () => [...cluster.machines.get('n2')!.copies.values()][0]?.complete?.get('rows')?.writes;
+  const createRows = () =>
+    cluster.machines.get('n1')!.volumes.set('rows', { createdAtMs: cluster.world.nowMs, writes: [1] });
+
+  it('can be promoted without a task, also before a round has noticed that the volume is gone', async () => {
+    cluster.removeRows();
+    const loss = 'the data of volume rows is missing on n1';
+    expect(() => cluster.promote({}, loss)).to.throw(`loses the latest writes, because ${loss}`);
+    cluster.promote({ acceptsLoss: true }, loss);
+    await cluster.runFor(30_000);
+    expect(cluster.home).to.equal('n2');
+  });
+
+  it('is offered once a round finds that the volume is gone, and goes on when the volume is back', async () => {
+    const removed = cluster.removeRows();
+    await cluster.runFor(100_000);
+    expect(cluster.findings.join()).to.contain('can take over, because the data of volume rows is missing');
+    cluster.machines.get('n1')!.volumes.set('rows', removed);
+    await cluster.runFor(30_000);
+    expect([cluster.findings, copiedRows()]).to.deep.equal([[], removed.writes]);
+  });
+
+  it('is not overwritten or replaced by a volume that was removed and filled again', async () => {
+    const before = copiedRows();
+    cluster.removeRows();
+    createRows();
+    cluster.deploy(undefined, ['node.hostname!=n2']);
+    await cluster.runFor(200_000);
+    expect([cluster.standby, copiedRows()]).to.deep.equal(['n2', before]);
+    expect(cluster.findings.join()).to.contain('because volume rows was removed and created again on n1');
+  });
+
+  it('stays as ordinary volumes if the user goes on with the new volume, which gets a standby of its own', async () => {
+    cluster.removeRows();
+    createRows();
+    await cluster.runFor(100_000);
+    cluster.commit(planNewHome(view(), 'rows', { id: 'n1' as NodeId, hostname: 'n1' }));
+    await cluster.runFor(60_000);
+    expect([cluster.findings, copiedRows()]).to.deep.equal([[], [1]]);
+    expect([...cluster.machines.get('n2')!.volumes.keys()].join()).to.match(/^rows-standby-\d{14},/);
+  });
+
+  it('reports the whole loss after the clock was set back', async () => {
+    cluster.kill('n1');
+    await cluster.runFor(600_000);
+    cluster.clockErrorMs = -3_600_000;
+    await cluster.runFor(1);
+    cluster.promote(consent);
+    await cluster.runFor(30_000);
+    expect(lostSecondsOf(latestPromotionOf(view(), 'rows')!.loss!)).to.be.within(600, 700);
   });
 
   it('cannot be promoted before a round is complete', async () => {

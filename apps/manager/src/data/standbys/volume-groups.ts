@@ -15,6 +15,7 @@ import {
   heldServices,
   isLostVolume,
   isPerNode,
+  recordedLossOf,
   resolveNode,
   servicesMounting,
   volumeLocks,
@@ -126,5 +127,6 @@ export function sourceOf(view: ClusterView, volumes: readonly string[]): Source 
   );
   if (missing !== undefined)
     return { state: 'missing', home, reason: `the data of volume ${missing} is missing on ${home.hostname}` };
-  return { state: 'usable', home, node };
+  const loss = recordedLossOf(view, volumes, home)?.failure?.error;
+  return loss === undefined ? { state: 'usable', home, node } : { state: 'missing', home, reason: loss };
 }

@@ -10,6 +10,7 @@ import {
   operationOn,
   planFound,
   planStandbysKept,
+  recordedLossOf,
   resolveNode,
   servicesMounting,
   volumeHomes,
@@ -63,10 +64,9 @@ export function planNewHome(view: ClusterView, volume: string, node: NodeReferen
       'conflict',
       `volume ${volume} is not pinned. First add the label ${serviceLabels.volumes.policy.name}=pinned to a service that mounts it`,
     );
-  // The next round would overwrite the standby with the chosen copy, which may be far older.
+  // The chosen copy may be far older than the standby, so it gets a new one.
   const former = home?.node && resolveNode(view, home.node);
-  const isAbandoned =
-    former?.id !== node.id && (former?.status.state !== 'ready' || isLostVolume(view, volume));
+  const isAbandoned = former?.id !== node.id || recordedLossOf(view, [volume], node) !== undefined;
   return [
     ...forgetMove(view, volume),
     ...planFound(view, volume),

@@ -18,6 +18,7 @@ import { expect } from 'chai';
 import { World } from '../../../cluster/leader/testing/world.js';
 import type { NodeVolumes } from '../../volumes/node-volumes.js';
 import { VolumeLocks } from '../../volumes/volume-locks.js';
+import { CopyAges } from '../copy-ages.js';
 import { divergedVolumes } from '../diverged-items.js';
 import { mayGoOn, planStandbys, type Job } from '../plan-standbys.js';
 import { planRequest, type Consent } from '../promotion-rules.js';
@@ -50,7 +51,13 @@ export class StandbyWorld {
   readonly #violations: unknown[] = [];
   readonly #jobs: StandbyJobs;
   #running: { job: Job; controller: AbortController; isOrphan?: true } | undefined;
+  #removed: { writes: readonly number[] } | undefined;
   pauseMs = 20;
+  /** How far the leader's clock is from the true time. */
+  clockErrorMs = 0;
+  readonly #clock = { nowMs: () => this.world.nowMs + this.clockErrorMs };
+  readonly #steadyClock = { nowMs: () => this.world.nowMs };
+  readonly #ages = new CopyAges(this.#clock, this.#steadyClock);
 
   constructor(nodes: readonly string[]) {
     const { world } = this;
@@ -66,7 +73,8 @@ export class StandbyWorld {
         return { index: world.view.index };
       },
     };
-    const nodeCalls: Pick<NodeVolumes, 'ask' | 'facts' | 'addressOf'> = {
+    const nodeCalls: Pick<NodeVolumes, 'ask' | 'facts' | 'addressOf' | 'copy'> = {
+      copy: () => Promise.reject(new Error('these services have no anonymous volumes')),
       addressOf: () => ({ host: '', port: 0 }),
       ask: ({ node, path, body, signal }) =>
         this.#call(node, path, signal, () => this.#answer(node, path, body) as never),
@@ -81,9 +89,18 @@ export class StandbyWorld {
           };
         }),
     };
-    const [clock, newId] = [{ nowMs: () => world.nowMs }, world.newId];
+    const [clock, newId] = [this.#clock, world.newId];
     const locks = new VolumeLocks(store, nodeCalls as NodeVolumes, newId, clock);
-    this.#jobs = new StandbyJobs({ store, nodes: nodeCalls, locks, isLeaving: () => false, clock, newId });
+    this.#jobs = new StandbyJobs({
+      store,
+      nodes: nodeCalls,
+      locks,
+      isLeaving: () => false,
+      clock,
+      steadyClock: this.#steadyClock,
+      ages: this.#ages,
+      newId,
+    });
   }
 
   addNode(name: string, features = supportedFeatures): void {
@@ -129,7 +146,7 @@ export class StandbyWorld {
   }
 
   get findings(): string[] {
-    return standbyFindings(this.world.view, this.world.nowMs).map(({ kind, what }) => `${kind}: ${what}`);
+    return standbyFindings(this.world.view, this.#clock.nowMs()).map(({ kind, what }) => `${kind}: ${what}`);
   }
 
   setAvailability(node: string, Availability: 'active' | 'pause' | 'drain'): void {
@@ -154,8 +171,20 @@ export class StandbyWorld {
     this.#running.controller.abort();
   }
 
-  promote(consent: Consent = {}): void {
-    this.commit(planRequest(this.world.view, 'rows', consent));
+  /** Scales the services to zero, and removes the database's volume. Returns that volume. */
+  removeRows(): NonNullable<ReturnType<Volumes['get']>> {
+    const { world } = this;
+    for (const { id, spec } of world.view.services.all())
+      world.updateService(id, { ...spec, Mode: { Replicated: { Replicas: 0 } } });
+    world.runFor(5_000);
+    const { volumes } = this.machines.get(this.home)!;
+    const removed = volumes.get('rows')!;
+    volumes.delete('rows');
+    return (this.#removed = removed);
+  }
+
+  promote(consent: Consent = {}, loss?: string): void {
+    this.commit(planRequest(this.world.view, 'rows', consent, loss));
   }
 
   /** Stores the changes, and lets a second pass. */
@@ -163,6 +192,7 @@ export class StandbyWorld {
     const { world } = this;
     const [before, home] = [world.view, homeOf(world.view, 'rows')?.node?.id];
     world.commit(changes);
+    this.#ages.observe(world.view);
     try {
       if (home !== undefined && home !== this.home) this.#checkPromotion(home);
       else if (
@@ -182,7 +212,7 @@ export class StandbyWorld {
   async runFor(ms: number): Promise<void> {
     const { world } = this;
     for (const untilMs = world.nowMs + ms; world.nowMs < untilMs; ) {
-      const job = this.#plan().find(({ dueAtMs }) => dueAtMs <= world.nowMs);
+      const job = this.#plan().find(({ dueAtMs }) => dueAtMs <= this.#clock.nowMs());
       if (job === undefined) this.#pass(5_000);
       else {
         this.#running = { job, controller: new AbortController() };
@@ -197,7 +227,13 @@ export class StandbyWorld {
   #plan(): Job[] {
     const { world } = this;
     for (let pass = 0; pass < 20; pass++) {
-      const { changes, jobs } = planStandbys({ view: world.view, nowMs: world.nowMs, newId: world.newId });
+      const corrections = this.#ages.corrections(world.view);
+      if (corrections.length > 0) this.commit(corrections);
+      const { changes, jobs } = planStandbys({
+        view: world.view,
+        nowMs: this.#clock.nowMs(),
+        newId: world.newId,
+      });
       if (changes.length === 0) return jobs;
       this.commit(changes);
     }
@@ -228,12 +264,15 @@ export class StandbyWorld {
 
   #checkPromotion(formerHome: string): void {
     const [promotion] = [...promotions.rows(this.world.view).all()].sort((a, b) => b.version - a.version);
-    const written = this.machines.get(formerHome)!.volumes.get('rows')!.writes;
+    const written = (this.#removed ?? this.machines.get(formerHome)!.volumes.get('rows')!).writes;
     const [rows, uploads] = names.map((name) => this.machines.get(this.home)!.volumes.get(name)!.writes);
     expect(uploads, 'both volumes are of one instant').to.deep.equal(rows);
     expect(rows, 'the writes are an unbroken prefix').to.deep.equal(written.slice(0, rows!.length));
     const { sinceMs = Infinity, untilMs = 0 } = promotion!.loss ?? {};
-    const unreported = written.slice(rows!.length).filter((atMs) => atMs < sinceMs || atMs > untilMs);
+    const unreported = written
+      .slice(rows!.length)
+      .map((atMs) => atMs + this.clockErrorMs)
+      .filter((atMs) => atMs < sinceMs || atMs > untilMs);
     expect(unreported, 'writes that were lost and not reported').to.deep.equal([]);
     if (promotion!.cause !== 'failover')
       expect(promotion!.loss, 'a loss without consent').to.equal(undefined);
@@ -279,6 +318,7 @@ export class StandbyWorld {
     if (id === 'standby') return null;
     const { volumes, copies, freeBytes } = this.machines.get(node.id)!;
     const request = body as { volumes: never[]; sourceId: NodeId; suffix: string };
+    if (step === 'offer' && !volumes.has('rows')) throw new EnxameError('not-found', 'no such volume: rows');
     if (step === 'offer')
       return {
         ticket: '',

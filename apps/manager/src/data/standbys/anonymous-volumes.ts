@@ -1,0 +1,35 @@
+/** A handover takes the services' anonymous volumes along. They have no standby, so they are copied whole while the tasks are stopped. */
+import { describeError, type ClusterView, type ReplicaVolume } from '#libs/model';
+import { needsSeveralNodes, usesAnonymousVolumes, type NodeReference } from '#libs/orchestrator';
+import type { NodeVolumes } from '../volumes/node-volumes.js';
+import type { VolumeGroup } from './volume-groups.js';
+
+export async function sendAnonymousVolumes(
+  nodes: Pick<NodeVolumes, 'ask' | 'copy'>,
+  view: ClusterView,
+  {
+    standbyId,
+    group,
+    from,
+    to,
+  }: { standbyId: string; group: VolumeGroup; from: NodeReference; to: NodeReference },
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { id, spec } of group.services) {
+    if (needsSeveralNodes(spec) || !usesAnonymousVolumes(view, id)) continue;
+    // A node with 0.7.0 lacks the route. Failing would stop the database of a node that is drained for its upgrade.
+    const listOn = (node: NodeReference): Promise<ReplicaVolume[] | undefined> =>
+      nodes
+        .ask<ReplicaVolume[]>({ node, method: 'GET', path: `/${id}/replica-volumes`, signal })
+        .catch((error: unknown) =>
+          describeError(error).endsWith('page not found') ? undefined : Promise.reject(error),
+        );
+    const [volumes, there] = await Promise.all([listOn(from), listOn(to)]);
+    if (volumes === undefined || there === undefined) continue;
+    for (const { name, ...rest } of volumes) {
+      const digest = await nodes.copy({ volume: name, from, to, progress: () => undefined, signal });
+      const body = { ...rest, digest, moveId: standbyId };
+      await nodes.ask({ node: to, method: 'POST', path: `/${name}/replica-volume`, body, signal });
+    }
+  }
+}

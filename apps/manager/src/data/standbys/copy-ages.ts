@@ -1,0 +1,56 @@
+/**
+ * The age of each standby's copy, which a wrong clock must not understate. A copy's time is stored by the clock of the
+ * leader that made it. Every manager therefore also counts, on a monotonic clock, from when it first saw the copy.
+ */
+import type { Change, ClusterView } from '#libs/model';
+import { standbys, type StandbyCopy } from '#libs/orchestrator';
+import type { Clock } from '../../timing/clock.js';
+
+/** Clocks that NTP keeps right differ by less than this. */
+const toleranceMs = 500;
+
+export class CopyAges {
+  /** By standby: the stored time of its copy, and that instant on the monotonic clock. */
+  readonly #seen = new Map<string, { atMs: number; steadyAtMs: number }>();
+
+  readonly #clock: Clock;
+  readonly #steadyClock: Clock;
+
+  constructor(clock: Clock, steadyClock: Clock) {
+    this.#clock = clock;
+    this.#steadyClock = steadyClock;
+  }
+
+  /** Call it after every change of a standby. */
+  observe(view: ClusterView): void {
+    const rows = standbys.rows(view);
+    for (const id of this.#seen.keys()) if (rows.get(id) === undefined) this.#seen.delete(id);
+    for (const row of rows.all()) {
+      const copy = row.copy ?? row.handedOver;
+      if (copy === undefined || this.#seen.get(row.id)?.atMs === copy.atMs) continue;
+      const ageMs = this.#clock.nowMs() - copy.atMs;
+      // A copy from the future was made during the round that has just ended, or earlier.
+      const steadyAtMs = this.#steadyClock.nowMs() - (ageMs < 0 ? Math.max(0, copy.durationMs) : ageMs);
+      this.#seen.set(row.id, { atMs: copy.atMs, steadyAtMs });
+    }
+  }
+
+  /** The copy's time by this manager's clock. It is never later than the stored one. */
+  timeOf(standbyId: string, { atMs }: Pick<StandbyCopy, 'atMs'>): number {
+    const seen = this.#seen.get(standbyId);
+    if (seen?.atMs !== atMs) return atMs;
+    const countedMs = Math.floor(this.#clock.nowMs() - (this.#steadyClock.nowMs() - seen.steadyAtMs));
+    return countedMs < atMs - toleranceMs ? countedMs : atMs;
+  }
+
+  /** The leader stores these, so that the status, the alerts and a restarted manager have the right age too. */
+  corrections(view: ClusterView): Change[] {
+    return [...standbys.rows(view).all()].flatMap((row) => {
+      const field = row.copy ? 'copy' : 'handedOver';
+      const copy = row[field];
+      if (copy === undefined) return [];
+      const atMs = this.timeOf(row.id, copy);
+      return atMs === copy.atMs ? [] : standbys.patch(row, { [field]: { ...copy, atMs } });
+    });
+  }
+}

@@ -1,0 +1,39 @@
+/**
+ * Asks a home whether it still has the volumes that a standby was copied from. Without a task, the cluster does not
+ * notice that a volume is gone, and even a task accepts a new volume of the same name.
+ */
+import type { ClusterView } from '#libs/model';
+import { standbys, type NodeReference, type StandbyCopy } from '#libs/orchestrator';
+import type { NodeVolumes } from '../volumes/node-volumes.js';
+import { newestFirst } from './plan-standbys.js';
+
+type Originals = StandbyCopy['volumes'];
+
+/** Takes each volume from the newest standby that has it, so that a new standby cannot replace the last good one. */
+export function originalsOf(view: ClusterView, volumes: readonly string[]): Originals {
+  const rows = newestFirst([...standbys.rows(view).all()].filter(({ isDiscarded }) => !isDiscarded));
+  return Object.fromEntries(
+    rows
+      .reverse()
+      .flatMap(({ copy, handedOver }) => Object.entries((copy ?? handedOver)?.volumes ?? {}))
+      .filter(([name]) => volumes.includes(name)),
+  );
+}
+
+/** Says which volume the home has lost, if any. `recordedLossOf` recognizes these texts by their end. */
+export async function findLoss(
+  nodes: Pick<NodeVolumes, 'facts'>,
+  home: NodeReference,
+  originals: Originals,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  for (const [name, createdAtMs] of Object.entries(originals)) {
+    const { volume } = await nodes.facts(home, name, signal);
+    if (volume === undefined || volume.hasNoDirectory)
+      return `the data of volume ${name} is missing on ${home.hostname}`;
+    // A volume from a move, a restore or a promotion is newer than the original, but came with its data.
+    if (volume.createdAtMs !== createdAtMs && volume.moveId === undefined)
+      return `volume ${name} was removed and created again on ${home.hostname}`;
+  }
+  return undefined;
+}
