@@ -82,6 +82,8 @@ export const testPackages = [
   {
     name: 'busybox-static',
     commands: ['busybox'],
+    // Many machines have the package busybox, whose program needs libraries and so cannot run in an empty root.
+    files: ['/var/lib/dpkg/info/busybox-static.list'],
     why: 'the smallest root file system to test containers with',
   },
   {
@@ -110,6 +112,10 @@ export const testPackages = [
   { name: 'wireguard-tools', commands: ['wg'], why: 'tests encrypted networks' },
   { name: 'gnupg', commands: ['gpg', 'gpg-agent'], why: 'signs test releases' },
   { name: 'procps', commands: ['ps'], why: 'lets tests see that nothing is left behind' },
+  { name: 'python3', commands: ['python3'], why: 'sets extended attributes, and writes files through mmap' },
+  { name: 'libcap2-bin', commands: ['getcap'], why: "reads the capabilities of an image's files" },
+  { name: 'bzip2', commands: ['bzip2'], why: 'compresses test archives' },
+  { name: 'iputils-ping', commands: ['ping'], why: 'sends large packets through encrypted networks' },
   { name: 'git', commands: ['git'], why: 'build contexts from a repository' },
   { name: 'openssl', commands: ['openssl'], why: 'creates certificates as users do' },
   { name: 'curl', commands: ['curl'], why: 'a plain HTTP client inside test namespaces' },
@@ -229,9 +235,9 @@ export const slowTestTools = [
     ownLibraries: true,
     debianPackages: [
       ...['15', '17'].flatMap((version) => [`postgresql-${version}`, `postgresql-client-${version}`]),
-
       'libpq5',
       'libreadline8',
+      'libreadline8t64',
       'libxml2',
       'libicu72',
       'libicu76',
@@ -297,10 +303,14 @@ export const releaseTestTools = [
       'podman',
       'conmon',
       'libsubid4',
+      'libsubid5',
       'libgpgme11',
+      'libgpgme11t64',
       'libassuan0',
+      'libassuan9',
       'libdevmapper1.02.1',
       'libglib2.0-0',
+      'libglib2.0-0t64',
       'golang-github-containers-image',
     ],
     programs: ['usr/bin/podman'],
