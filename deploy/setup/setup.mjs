@@ -95,7 +95,6 @@ function fail(message) {
 
 /** Runs a command and logs its output. If the command fails, throws a StepFailure with the last lines of the output. */
 function run(command, args, { cwd = root, env = {} } = {}) {
-  appendFileSync(logFile, `\n$ ${command} ${args.join(' ')}\n`);
   const result = spawnSync(command, args, {
     cwd,
     env: { ...process.env, ...env },
@@ -103,8 +102,12 @@ function run(command, args, { cwd = root, env = {} } = {}) {
     maxBuffer: 64 * 1024 * 1024,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
+  return outputOf(command, args, result);
+}
+
+function outputOf(command, args, result) {
   const output = `${result.stdout ?? ''}${result.stderr ?? ''}`;
-  appendFileSync(logFile, output);
+  appendFileSync(logFile, `\n$ ${command} ${args.join(' ')}\n${output}`);
   if (result.error) fail(`${command}: ${result.error.message}`);
   if (result.status !== 0) {
     fail(
@@ -112,6 +115,17 @@ function run(command, args, { cwd = root, env = {} } = {}) {
     );
   }
   return result.stdout ?? '';
+}
+
+/** Like `run`, but other steps go on while the command runs. */
+async function runAlongside(command, args) {
+  const running = promisify(execFile)(command, args, { cwd: root, maxBuffer: 64 * 1024 * 1024 });
+  running.child.stdin?.end();
+  process.once('exit', () => running.child.kill());
+  const { stdout, stderr, code = 0, message } = await running.catch((error) => error);
+  // A code that is a string means that the command did not start.
+  const error = typeof code === 'string' ? { message } : undefined;
+  return outputOf(command, args, { stdout, stderr, status: code, error });
 }
 
 function inPath(command) {
@@ -291,13 +305,13 @@ function provideTools() {
 }
 
 /** Runs `npm ci` unless this lock file is already installed. Compares the file's content, not its modification time. */
-function installNpmPackages() {
+async function installNpmPackages() {
   const stampFile = join(root, 'node_modules', '.enxame-lock-sha256');
   const hash = createHash('sha256')
     .update(readFileSync(join(root, 'package-lock.json')))
     .digest('hex');
   const present = existsSync(stampFile) && readFileSync(stampFile, 'utf8') === hash;
-  if (!present) run('npm', ['ci', '--include=dev', '--no-audit', '--no-fund']);
+  if (!present) await runAlongside('npm', ['ci', '--include=dev', '--no-audit', '--no-fund']);
   linkOwnCommands();
   if (!present) writeFileSync(stampFile, hash);
   return present ? 'present' : 'installed';
@@ -316,14 +330,14 @@ function linkOwnCommands() {
   }
 }
 
-function buildNative() {
+async function buildNative() {
   for (const library of ['runtime', 'images', 'network'])
-    run('make', ['--silent', '-C', `libs/${library}/native`]);
+    await runAlongside('make', ['--silent', '-C', `libs/${library}/native`]);
   return 'built';
 }
 
-function buildTypeScript() {
-  run(ownNode, ['deploy/setup/build-typescript.mjs']);
+async function buildTypeScript() {
+  await runAlongside(ownNode, ['deploy/setup/build-typescript.mjs']);
   return 'built';
 }
 
@@ -349,29 +363,36 @@ async function provideHaproxy() {
   }
 }
 
-const steps = [
-  ['Debian packages', () => installDebianPackages(packages)],
-  ...(tools.length > 0 ? [['programs for tests', provideTools]] : []),
-  ...(forTests
-    ? [
-        [
-          'clients for tests',
-          () => provideClients(join(buildDir, 'tools', 'clients'), aptUpdate, { forRelease }),
-        ],
-      ]
-    : []),
+/**
+ * The stages run one after the other, and the steps of a stage at the same time. The asynchronous steps of a stage come
+ * first, so that their commands are running while the others block this process.
+ */
+const stages = [
+  [['Node.js', installNode]],
+  [
+    ['npm packages', installNpmPackages],
+    ['restic', installRestic],
+    ...(tools.length > 0 ? [['programs for tests', provideTools]] : []),
+  ],
+  [
+    ['TypeScript', buildTypeScript],
+    ['C programs', buildNative],
+    ...(forTests
+      ? [
+          [
+            'clients for tests',
+            () => provideClients(join(buildDir, 'tools', 'clients'), aptUpdate, { forRelease }),
+          ],
+        ]
+      : []),
+  ],
   ...(forRelease
-    ? [['OCI validation', () => provideOciValidation(join(buildDir, 'tools', 'oci-validation'), aptUpdate)]]
+    ? [[['OCI validation', () => provideOciValidation(join(buildDir, 'tools', 'oci-validation'), aptUpdate)]]]
     : []),
-  ['Node.js', installNode],
-  ['restic', installRestic],
-  ['npm packages', installNpmPackages],
-  ['C programs', buildNative],
-  ['TypeScript', buildTypeScript],
-  ['demo image', buildDemoImage],
+  [['demo image', buildDemoImage]],
 ];
 
-/** These start after the first step and run concurrently with the others. */
+/** These run concurrently with all the stages. */
 const longSteps = [
   ['HAProxy', provideHaproxy],
   ...(forTests
@@ -415,12 +436,11 @@ async function main() {
   appendFileSync(logFile, `\n=== set-up on ${new Date().toISOString()}\n`);
   console.log('Setting up');
   try {
-    const [first, ...others] = steps;
-    await finish(first);
+    await finish(['Debian packages', () => installDebianPackages(packages)]);
     const alongside = Promise.all(longSteps.map(finish));
     // The `await` below reports a failure. Until then, it must not count as an unhandled rejection.
     alongside.catch(() => {});
-    for (const step of others) await finish(step);
+    for (const stage of stages) await Promise.all(stage.map(finish));
     await alongside;
   } catch (error) {
     if (!(error instanceof StepFailure)) throw error;
