@@ -22,6 +22,7 @@ function build(result) {
   // Skip type checking, because the packages' types may have changed since that commit.
   run(process.execPath, ['node_modules/@typescript/native/bin/tsc', '-p', 'tsconfig.json', '--noCheck'], {
     cwd,
+    env: { GOGC: '800', GOMEMLIMIT: '2GiB', ...process.env },
   });
   const bundle = `await (await import('./deploy/setup/bundle-programs.mjs')).bundlePrograms(process.cwd())`;
   run(process.execPath, ['--input-type=module', '--eval', bundle], { cwd });
@@ -32,5 +33,7 @@ function build(result) {
   rmSync(cwd, { recursive: true });
 }
 
-const lockFile = readFileSync(join(root, 'package-lock.json'), 'utf8');
-console.log(cachedDirectory(`version-${commit}`, [paths, lockFile], build));
+const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'));
+// This entry describes Enxame itself. Its version changes with every release, and does not affect the build.
+delete packages[''];
+console.log(cachedDirectory(`version-${commit}`, [paths, packages], build));
