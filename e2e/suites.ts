@@ -26,9 +26,9 @@ export interface Suite {
 const checks = ['lint', 'promises', 'script-types', 'dashboard-types', 'format', 'c-format'];
 
 const quick = [
-  ['system-libs', 'system-apps', 'e2e-main'],
-  [...checks, 'unit-manager', 'leader-simulations', 'simulation'],
-  ['system-network', 'unit-others', 'unit-sessions'],
+  ['system-libs', 'e2e-main'],
+  [...checks, 'unit-manager', 'leader-simulations', 'simulation', 'unit-others'],
+  ['system-network', 'system-apps', 'unit-sessions'],
 ];
 
 export const suites: Readonly<Record<string, Suite>> = {
@@ -133,7 +133,7 @@ export const aloneFiles = ['failover', 'leftovers', 'survival', 'traffic'];
  */
 export const ipv6Files = ['fuzz', 'local-networks', 'network-drivers', 'overlay-networks'];
 
-/** These files take minutes. They start first, so that none of them is the last one running. */
+/** These files take more than a minute. They start first, so that none of them is the last one running. */
 export const longFiles = [
   'readme',
   'up',
@@ -152,10 +152,27 @@ export const longFiles = [
   'package',
   'example-shop',
   'total-loss',
+  'backup-restores',
+  'volume-backups',
   'backup-faults',
-  'gateway',
-  'https',
   'volumes',
+  'standbys',
+  'manager-loss',
+  'deploy',
+  'rollouts',
+  'snapshots',
+  'commands',
+  'backup-targets',
+  'https',
+  'placement',
+  'alerts',
+  'quorum-alerts',
+  'gateway',
+  'autoscaling',
+  'volume-transfers',
+  'tokens',
+  'keys',
+  'logs',
 ];
 
 /**
