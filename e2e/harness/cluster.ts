@@ -1,7 +1,7 @@
 /** A real cluster for a test: started through the product's own command, driven by the stock docker CLI. */
 import { eventually } from '#libs/concurrency/testing';
 import { execFile, spawn } from 'node:child_process';
-import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { get, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,6 +13,10 @@ export { eventually };
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 export const enxameMain = join(root, 'dist/programs/enxame.js');
 export const demoImages = join(root, 'build/demo');
+
+/** The package starts `enxame` from this snapshot too. Without it, each start takes 0.1 s longer. */
+const startupSnapshot = join(process.execPath, '../../lib/node.snapshot');
+const snapshotFlags = existsSync(startupSnapshot) ? ['--snapshot-blob', startupSnapshot] : [];
 
 export interface CommandResult {
   code: number;
@@ -28,7 +32,7 @@ export function run(
   return new Promise((resolve) => {
     const child = execFile(
       command,
-      args,
+      command === process.execPath && args[0] === enxameMain ? [...snapshotFlags, ...args] : args,
       {
         encoding: 'utf8',
         maxBuffer: 64 * 1024 * 1024,

@@ -11,13 +11,11 @@ import { MachineCluster } from '../machines/cluster.js';
 import { clientPackageBeside, makePackage, nodeDirectory, relabelPackage } from '../machines/installation.js';
 import { Laptop } from '../machines/laptop.js';
 
-/** Sends requests until the file `end` exists. */
+/** Sends requests until the file `end` exists. One curl asks all machines, because starting it is most of the work. */
 const requests = `while [ ! -e end ]; do
-  for machine in 1 2 3; do
-    curl -sfm10 -o /dev/null "http://10.0.1.1$machine" && echo answered || echo "machine $machine failed"
-  done
+  curl -sfm10 -o /dev/null -w 'code %{exitcode} from %{url}\\n' 'http://10.0.1.1[1-3]'
   sleep 0.05
-done | sort | uniq -c`;
+done | sed 's/^code 0 .*/answered/' | sort | uniq -c`;
 
 /** As cloud-init writes it into root's authorized_keys, without its pause. */
 const cloudInit = `command="echo 'Please login as the user \\"ana\\" rather than the user \\"root\\".';echo;exit 142"`;
