@@ -6,7 +6,8 @@ import { expect } from 'chai';
 import { join } from 'node:path';
 import type { Locator, Page } from 'playwright-core';
 import { HttpReceiver } from '../harness/alert-receivers.js';
-import { eventually, type TestCluster } from '../harness/cluster.js';
+import { enxameMain, eventually, run, type TestCluster } from '../harness/cluster.js';
+import { itForRelease } from '../harness/release-only.js';
 import { loginLink, visit } from './browser.js';
 import { createService } from './sample.js';
 
@@ -20,6 +21,7 @@ const waitMs = 60_000;
 /** If set, the screen is saved in this directory before each press of a button. */
 const screenshots = process.env['ENXAME_SCREENSHOTS'];
 const phone = { width: 390, height: 844 };
+const itAlways: typeof itForRelease = (title, test) => void it(title, test);
 
 export function testDailyJobs({ cluster, openPage, checkAccessibility }: World): void {
   let page: Page;
@@ -36,11 +38,13 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
   }
 
   async function press(name: string): Promise<void> {
-    await button(name).and(page.locator(':not([aria-disabled=true])')).waitFor();
+    // A dialog's button may have the same name as the one that opened it.
+    const target = button(name).last();
+    await target.and(page.locator(':not([aria-disabled=true])')).waitFor();
     await fitsPhone();
     if (screenshots)
       await page.screenshot({ path: join(screenshots, `${++presses}-${name.replace(/\W+/g, '-')}.png`) });
-    await button(name).click();
+    await target.click();
   }
 
   /** Checks that an action for a higher role is shown disabled, and says which role it needs. */
@@ -51,8 +55,8 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
       .waitFor();
   }
 
-  function itAs(role: string, title: string, test: () => Promise<void>): void {
-    it(`lets ${role === 'admin' || role === 'operator' ? 'an' : 'a'} ${role} ${title}`, async () => {
+  function itAs(role: string, title: string, test: () => Promise<void>, define = itAlways): void {
+    define(`lets ${role === 'admin' || role === 'operator' ? 'an' : 'a'} ${role} ${title}`, async () => {
       page = await openPage(await loginLink(cluster, role));
       await page.setViewportSize(phone);
       await page.locator('.connection.live').waitFor();
@@ -113,6 +117,61 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     const [after] = await cluster.allRunning('diary', 1, waitMs);
     expect(after!.NodeID).to.not.equal(before!.NodeID);
     await cluster.ask(1, 'DELETE', '/services/diary');
+  });
+
+  itAs('admin', 'see what a drain and new labels would stop', async () => {
+    await createService(cluster, 'zoned', {
+      template: { Placement: { Constraints: ['node.labels.zone==eu'] } },
+    });
+    await cluster.allRunning('zoned', 1, waitMs);
+    await visit(page, 'nodes/node-1');
+    await press('Drain');
+    await shows('Service shop_db goes down and stays down: waiting for node-1, which has volume shop_data');
+    await checkAccessibility(page);
+    await press('Cancel');
+    await visit(page, 'nodes/node-3');
+    await press('Labels');
+    await dialog().getByRole('textbox').fill('zone=us');
+    await press('Review');
+    await shows('Service zoned goes down and stays down');
+    await shows('us', dialog().locator('ins'));
+    await press('Cancel');
+    expect(await get('/nodes/node-1')).to.nested.include({ 'Spec.Availability': 'active' });
+    expect(await get('/nodes/node-3')).to.nested.include({ 'Spec.Labels.zone': 'eu' });
+    await cluster.ask(1, 'DELETE', '/services/zoned');
+  });
+
+  itAs('deployer', 'cancel a deployment, and undo the rest of it', async () => {
+    const path = '/enxame/v1/stacks/blog/deployments';
+    const deploy = (Image: string, Replicas: number) => {
+      const service = (Name: string, count: number) => ({
+        spec: {
+          Name,
+          Mode: { Replicated: { Replicas: count } },
+          // The update of a running task stays open until it is cancelled.
+          UpdateConfig: { Monitor: 3_600e9 },
+          TaskTemplate: { ContainerSpec: { Image } },
+        },
+      });
+      const services = [service('blog_mail', 0), service('blog_web', Replicas)];
+      return cluster.ask(1, 'POST', path, { body: { services } });
+    };
+    await deploy('enxame/demo:1', 0);
+    expect(await get(`${path}/1?wait=20`)).to.include({ state: 'succeeded' });
+    await deploy('enxame/demo:2', 1);
+    await cluster.allRunning('blog_web', 1, waitMs);
+    await visit(page, 'stacks/blog');
+    await press('Cancel');
+    await shows('Service blog_web: the update is rolled back.');
+    await shows('These changes stay: update blog_mail.');
+    await shows('The stack is left with a part of this deployment');
+    await press('Cancel deployment');
+    await shows(/^Cancelled$/, page);
+    await dialog().waitFor({ state: 'detached' });
+    await press('Undo');
+    await shows('enxame/demo:1', dialog().locator('ins'));
+    await press('Cancel');
+    for (const name of ['blog_mail', 'blog_web']) await cluster.ask(1, 'DELETE', `/services/${name}`);
   });
 
   itAs('deployer', 'change a variable, and back up and restore a volume', async () => {
@@ -186,6 +245,16 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await checkAccessibility(page);
     await press('Close');
     await hasNotes('first', 'third');
+
+    await press('Restore: notes_data');
+    await dialog().getByRole('combobox').selectOption('The data from before the last restore');
+    await press('Review');
+    await shows('notes_data as it was before');
+    await press('Undo the restore');
+    await shows(/^Restored$/);
+    await press('Close');
+    await hasNotes('first', '<b>second', 'third', 'third');
+    await isRefused('nodes/node-1', 'Drain', 'admin');
     await isRefused('alerts', 'Test: ops', 'admin');
     await isRefused('alerts', 'Add destination', 'admin');
   });
@@ -203,6 +272,18 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await checkAccessibility(page);
     await press('End the mute: ops');
     await button('End the mute: ops').waitFor({ state: 'detached' });
+    expect(await muted()).to.deep.equal([]);
+    await press('Mute all');
+    await shows('nobody is told about new problems');
+    await press('Mute');
+    await shows('All alerts are muted', page);
+    await visit(page, '');
+    await shows('All alerts are muted', page);
+    const status = await run(process.execPath, [enxameMain, 'status'], { env: cluster.dockerEnvironment() });
+    expect(status.stdout).to.include('All alerts are muted until');
+    await visit(page, 'alerts');
+    await press('End the mute: All alerts');
+    await page.getByText('All alerts are muted').waitFor({ state: 'detached' });
     expect(await muted()).to.deep.equal([]);
 
     const runs = async (): Promise<number> =>
@@ -228,6 +309,23 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await isRefused('volumes', 'Restore: notes_data', 'deployer');
   });
 
+  itAs('operator', 'review the promotion of a canary, and abort it', async () => {
+    const update = 'service update -d --no-resolve-image --image enxame/demo:2 shop_web';
+    await cluster.docker(update.split(' '));
+    await visit(page, 'services/shop_web');
+    await shows('25%', page.locator('.versions'));
+    await press('Promote');
+    await shows(/The new version goes from \d+% of the traffic to all of it/);
+    await shows('enxame/demo:2', dialog().locator('ins'));
+    await press('Cancel');
+    await press('Abort');
+    await shows('Tasks that already run this version stay');
+    await shows('enxame/demo:1', dialog().locator('ins'));
+    await press('Abort rollout');
+    await shows('Rolled back', page.locator('.rollout'));
+    await isRefused('stacks/blog', 'Undo', 'deployer');
+  });
+
   itAs('viewer', 'only look', async () => {
     await isRefused('jobs', 'Run now: shop_report', 'operator');
     await isRefused('volumes', 'Back up: notes_data', 'deployer');
@@ -235,9 +333,53 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await isRefused('alerts', 'Add destination', 'admin');
     await isRefused('alerts', 'Test: ops', 'admin');
     await isRefused('alerts', 'Mute: ops', 'operator');
+    await isRefused('alerts', 'Mute all', 'operator');
     expect(await page.locator('main').innerText()).not.to.include(`${cluster.addressOf(1)}:`);
     await isRefused('services/notes/variables', 'Add variable', 'deployer');
     await shows('<hidden>', page);
     await cluster.ask(1, 'DELETE', '/services/notes');
   });
+
+  async function promoteFromLostNode(): Promise<void> {
+    await createService(cluster, 'ledger', {
+      labels: { 'enxame.standby': '1h' },
+      script: 'echo entry >> /data/entries; exec sleep 99999',
+      container: { Mounts: [{ Type: 'volume', Source: 'ledger', Target: '/data' }] },
+      template: { Placement: { Constraints: ['node.hostname!=node-1'] } },
+    });
+    const [task] = await cluster.allRunning('ledger', 1, waitMs);
+    const node = () =>
+      get<{ Description: { Hostname: string }; Status: { State: string } }>(`/nodes/${task!.NodeID}`);
+    const becomes = (state: string): Promise<boolean> =>
+      eventually(`the node is ${state}`, 2 * waitMs, async () => (await node()).Status.State === state);
+    const home = (await node()).Description.Hostname;
+    await visit(page, 'volumes');
+    await button('Promote: ledger').and(page.locator(':not([aria-disabled=true])')).waitFor();
+    const pid = cluster.agentPid(Number(home.at(-1)));
+    process.kill(pid, 'SIGSTOP');
+    try {
+      await becomes('down');
+      await press('Promote: ledger');
+      await shows('Everything that was written since then is lost');
+      await dialog().getByRole('textbox').fill('yes');
+      await press('Promote');
+      await shows(`Type ${home} to confirm that this node is switched off`);
+      await dialog().getByRole('textbox').fill(home);
+      await press('Promote');
+      await shows(/^Promoted$/);
+      await shows(`${home} will keep its data as`);
+      await press('Close');
+    } finally {
+      process.kill(pid, 'SIGCONT');
+    }
+    await becomes('ready');
+    await cluster.ask(1, 'DELETE', '/services/ledger');
+  }
+  // The cluster takes half a minute to give a node up.
+  itAs(
+    'admin',
+    'confirm that a lost node is off, and promote its standby',
+    promoteFromLostNode,
+    itForRelease,
+  );
 }

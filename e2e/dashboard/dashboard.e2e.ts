@@ -295,13 +295,13 @@ describe('the dashboard', function () {
     await follow('Nodes');
     await shows('shop_data');
     await button('Labels: node-3').click();
-    await page.getByRole('dialog').locator('[name=value]').fill(`zone = eu\nnote=${hostile}`);
-    await answer('Save');
+    await answer('Save', `zone = eu\nnote=${hostile}`);
     expect((await spec()).Labels).to.deep.equal({ zone: 'eu', note: hostile });
     await follow('node-3');
     await shows(`note=${hostile}`);
     await shows(/\d%$/, page.getByRole('figure').filter({ hasText: 'Disk used' }));
     await button('Drain').click();
+    await shows('service odd goes down and stays down', page.getByRole('dialog'));
     await answer('Drain');
     await shows('Node node-3 is drained.');
     await button('All tasks').click();

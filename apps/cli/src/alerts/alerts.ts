@@ -129,7 +129,7 @@ export async function muteAlerts(
   console.log(seconds === 0 ? `Ended the mute of ${target ?? 'all alerts'}.` : muteLine(mute));
 }
 
-function muteLine({ target, until, author }: AlertMute): string {
+export function muteLine({ target, until, author }: AlertMute): string {
   return printable(
     `${target === undefined ? 'All alerts' : `Alerts for ${target}`} are muted until ${shownTime(until)} UTC, by ${author}.`,
   );

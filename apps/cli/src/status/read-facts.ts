@@ -1,5 +1,5 @@
 /** Collects the facts that `enxame status` evaluates, from a node and, through it, from the cluster. */
-import { messageOf } from '#libs/api-client';
+import { messageOf, type AlertMute } from '#libs/api-client';
 import { nodeSocket, productName } from '#libs/configuration';
 import { clusterHealth, nodeHealth, type ClusterHealth, type NodeHealth } from '#libs/model';
 import { readCluster, type Facts, type Info, type NoNodeFacts } from '#libs/status';
@@ -74,6 +74,11 @@ export async function readVolumeBackups(endpoint: Endpoint): Promise<BackupState
   return volumes.filter(
     ({ services, schedule, lastBackup }) => services.length > 0 && (schedule ?? lastBackup),
   );
+}
+
+/** Managers without alerts report none. */
+export async function readMutes(endpoint: Endpoint): Promise<AlertMute[]> {
+  return (await tryRead<{ mutes?: AlertMute[] }>(endpoint, '/enxame/v1/alerts'))?.mutes ?? [];
 }
 
 function absent(socket: string, reason: NoNodeFacts['reason']): NoNodeFacts {

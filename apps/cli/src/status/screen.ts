@@ -16,12 +16,14 @@ export function screenOf(
   findings: readonly Finding[],
   login = 'root',
   backups: readonly BackupState[] = [],
+  muteLines: string[] = [],
 ): string {
   const parts: string[][] = [];
   if (facts.kind === 'cluster')
     parts.push([head(facts)], table(facts), [backupLine(facts), ...trafficLines(facts)]);
   if (facts.kind === 'cluster' && backups.length > 0) parts.push(volumeBackupLines(backups, facts.nowMs));
   if (facts.kind === 'node') parts.push(nodeLines(facts, login));
+  if (muteLines.length > 0) parts.push(muteLines);
   const wrong = findings.filter(({ kind }) => kind === 'wrong');
   const advice = findings.filter(({ kind }) => kind === 'advice');
   if (wrong.length > 0) parts.push(['Problems', ...wrong.flatMap(findingLines)]);

@@ -1,11 +1,12 @@
 /** `enxame status` and `enxame check`. Both exit 1 if they find a problem. */
 import { findingsOf, presentFindings, type Facts } from '#libs/status';
+import { muteLine } from '../alerts/alerts.js';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { selfTestLines, testCluster, testNode } from '../node/self-test.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
 import { checkLines, checkResult } from './path-check.js';
-import { readFacts, readVolumeBackups } from './read-facts.js';
+import { readFacts, readMutes, readVolumeBackups } from './read-facts.js';
 import { screenOf } from './screen.js';
 
 export async function status({ json }: { json: boolean }): Promise<void> {
@@ -15,7 +16,10 @@ export async function status({ json }: { json: boolean }): Promise<void> {
   const findings = findingsOf(facts, login);
   const problems = presentFindings(findings, 'wrong');
   const ok = problems.length === 0;
-  const volumeBackups = facts.kind === 'cluster' ? await readVolumeBackups(endpoint) : [];
+  const [volumeBackups, mutes] =
+    facts.kind === 'cluster'
+      ? await Promise.all([readVolumeBackups(endpoint), readMutes(endpoint)])
+      : [[], []];
   if (json)
     printJson({
       ok,
@@ -23,8 +27,9 @@ export async function status({ json }: { json: boolean }): Promise<void> {
       suggestions: presentFindings(findings, 'advice'),
       ...inventoryOf(facts),
       ...(volumeBackups.length > 0 && { volumeBackups }),
+      ...(mutes.length > 0 && { mutes }),
     });
-  else process.stdout.write(screenOf(facts, findings, login, volumeBackups));
+  else process.stdout.write(screenOf(facts, findings, login, volumeBackups, mutes.map(muteLine)));
   if (!ok) process.exitCode = 1;
 }
 

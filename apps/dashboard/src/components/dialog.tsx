@@ -107,7 +107,7 @@ function QuestionDialog({ asked }: { asked: Question }) {
         )}
         <div class="actions">
           <button type="button" class="button" onClick={close}>
-            {confirm && !isAfterChange ? 'Cancel' : 'Close'}
+            {confirm && !isAfterChange && !confirm.startsWith('Cancel') ? 'Cancel' : 'Close'}
           </button>
           {confirm && (
             <button

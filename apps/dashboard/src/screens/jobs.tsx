@@ -82,7 +82,7 @@ export function ScheduleActions({ job: { service, pausedAt, running }, rowName }
   const cancel = (): void =>
     ask({
       title: `Cancel ${running === 1 ? 'the run' : `${running} runs`} of ${service}?`,
-      text: 'The tasks are stopped and count as failed. The schedule stays as it is.',
+      text: 'The tasks are stopped half way and count as failed. What they have done so far is not undone. The schedule stays as it is.',
       confirm: 'Stop the run',
       isDestructive: true,
       run: () =>

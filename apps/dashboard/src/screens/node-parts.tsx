@@ -1,10 +1,12 @@
 /** A node's status, meters and actions, shared by the overview and the node screens. */
 import type { Disk, NodeSummary, Usage } from '#libs/api-client';
 import { useStats, useStatus } from '../api/cluster.js';
-import { updateNode } from '../api/updates.js';
+import { api } from '../api/session.js';
+import { updateNode, type NodeSpec } from '../api/updates.js';
 import { Action } from '../components/action.js';
-import { ask, notify, notifyFailure } from '../components/dialog.js';
+import { ask, askWhenPlanned, notify, notifyFailure, type Question } from '../components/dialog.js';
 import { Badge, Meter } from '../components/parts.js';
+import { shownPlan } from '../components/plan.js';
 import { bytes, counted, number, parseLabels, sentence } from '../format.js';
 
 export interface NodeUsage {
@@ -52,25 +54,52 @@ export function NodeMeters({ node, usage: { current, disk } }: { node: NodeSumma
   );
 }
 
+async function reviewLabels(
+  { id, name, labels }: NodeSummary,
+  edited: NodeSpec['Labels'],
+): Promise<Question> {
+  // Keep labels that another user added while the dialog was open.
+  const merged = ({ Labels = {} }: NodeSpec): NodeSpec['Labels'] => ({
+    ...Object.fromEntries(Object.entries(Labels).filter(([key]) => !Object.hasOwn(labels, key))),
+    ...edited,
+  });
+  const { Spec } = await api.json<{ Spec: NodeSpec }>('GET', `/nodes/${id}`);
+  const [before, after] = [Spec.Labels ?? {}, merged(Spec)];
+  const plan = await api.call('planNodeUpdate', { params: { node: id }, body: { labels: after } });
+  const differences = Object.keys({ ...before, ...after })
+    .map((field) => ({ field, before: before[field], after: after[field] }))
+    .filter((each) => each.before !== each.after);
+  return {
+    title: `Change the labels of ${name}?`,
+    ...shownPlan({ ...plan, differences }),
+    confirm: 'Save',
+    isDestructive: plan.warnings.length > 0,
+    run: () =>
+      updateNode(id, (spec) => (spec.Labels = merged(spec))).then(() => `Saved the labels of ${name}`),
+  };
+}
+
 export function NodeActions({ node, isRow }: { node: NodeSummary; isRow?: boolean }) {
   const { id, name, availability, labels } = node;
   const shared = { needs: 'admin', rowName: isRow ? name : undefined } as const;
   const setAvailability = (Availability: string): Promise<void> =>
     updateNode(id, (spec) => Object.assign(spec, { Availability }));
   const drain = (): void =>
-    ask({
-      title: `Drain ${name}?`,
-      text: 'Its tasks move to other nodes, and it gets no new ones until you activate it. Local volumes stay on this node, so move them first with “enxame volume move”.',
-      confirm: 'Drain',
-      isDestructive: true,
-      run: () => setAvailability('drain').then(() => `Draining ${name}`),
-    });
+    askWhenPlanned(
+      api.call('planNodeUpdate', { params: { node: id }, body: { availability: 'drain' } }).then((plan) => ({
+        title: `Drain ${name}?`,
+        ...shownPlan(plan),
+        confirm: 'Drain',
+        isDestructive: true,
+        run: () => setAvailability('drain').then(() => `Draining ${name}`),
+      })),
+    );
   const activate = (): void =>
     void setAvailability('active').then(() => notify(`Activated ${name}`), notifyFailure);
   const editLabels = (): void =>
     ask({
       title: `Labels of ${name}`,
-      text: 'Tasks whose constraints no longer match this node are moved away.',
+      text: 'You will see what changes before it is applied.',
       field: (
         <label class="field">
           One KEY=VALUE per line
@@ -85,16 +114,8 @@ export function NodeActions({ node, isRow }: { node: NodeSummary; isRow?: boolea
           />
         </label>
       ),
-      confirm: 'Save',
-      async run(text) {
-        const edited = parseLabels(text);
-        // Keep labels that another user added while the dialog was open.
-        await updateNode(id, (spec) => {
-          const others = Object.entries(spec.Labels ?? {}).filter(([key]) => !Object.hasOwn(labels, key));
-          spec.Labels = { ...Object.fromEntries(others), ...edited };
-        });
-        return `Saved the labels of ${name}`;
-      },
+      confirm: 'Review',
+      run: async (text) => reviewLabels(node, parseLabels(text)),
     });
   const isMultiline = Object.entries(labels)
     .flat()

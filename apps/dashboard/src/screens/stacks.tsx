@@ -3,8 +3,9 @@ import type { Operations } from '#libs/api-client';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
-import { ask, notifyFailure } from '../components/dialog.js';
+import { ask, askWhenPlanned, notifyFailure } from '../components/dialog.js';
 import { Badge, Empty, Missing, Page, Time, type State } from '../components/parts.js';
+import { shownPlan } from '../components/plan.js';
 import { Table, TwoLines, type Column } from '../components/table.js';
 import { bytes, counted, sentence } from '../format.js';
 import { href } from '../shell/router.js';
@@ -215,10 +216,9 @@ function askToUndo(stack: string, to?: number, withData?: true): void {
     ({ target, basedOn, steps, notes, stops }) =>
       ask({
         title: `Return ${stack} to deployment ${target.number}?`,
-        text:
-          stops.length === 0
-            ? 'No job runs again, and named volumes stay as they are.'
-            : `The data goes back too, and the replaced data is kept. These services stop meanwhile: ${stops.join(', ')}.`,
+        text: withData
+          ? `The data goes back too, and the replaced data is kept.${stops.length > 0 ? ` These services stop meanwhile: ${stops.join(', ')}.` : ''}`
+          : 'No job runs again, and named volumes stay as they are.',
         field: <Changes steps={steps} notes={notes} />,
         confirm: 'Undo',
         isDestructive: true,
@@ -232,14 +232,17 @@ function askToUndo(stack: string, to?: number, withData?: true): void {
 }
 
 function askToCancel({ stack, number }: Deployment): void {
-  ask({
-    title: `Cancel deployment ${number} of ${stack}?`,
-    text: 'Unfinished updates are rolled back, and finished ones stay. A running job goes on to its end.',
-    confirm: 'Cancel deployment',
-    isDestructive: true,
-    run: () =>
-      api
-        .call('cancelDeployment', { params: { stack, number: String(number) }, body: {} })
-        .then(() => `Cancelling deployment ${number} of ${stack}`),
-  });
+  const params = { stack, number: String(number) };
+  askWhenPlanned(
+    api.call('planDeploymentCancel', { params }).then((plan) => ({
+      title: `Cancel deployment ${number} of ${stack}?`,
+      ...shownPlan(plan),
+      confirm: 'Cancel deployment',
+      isDestructive: true,
+      run: () =>
+        api
+          .call('cancelDeployment', { params, body: {} })
+          .then(() => `Cancelling deployment ${number} of ${stack}`),
+    })),
+  );
 }

@@ -106,7 +106,9 @@ async function reviewPromotion(name: string): Promise<Question> {
     confirm: 'Promote',
     isDestructive: lossReason !== undefined,
     async run(typed) {
-      const body = { acceptsLoss: lossReason !== undefined, isOldNodeOff: typed.trim() === from };
+      if (needsOldNodeOff && typed.trim() !== from)
+        throw new Error(`type ${from} to confirm that this node is switched off`);
+      const body = { acceptsLoss: lossReason !== undefined, isOldNodeOff: needsOldNodeOff === true };
       const started = await api.call('promoteVolume', { params, body });
       return {
         title: `Promotion of ${volumes.join(', ')}`,

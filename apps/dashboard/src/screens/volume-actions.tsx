@@ -101,7 +101,9 @@ function chooseBackup(volume: string): Question {
     confirm: 'Review',
     run: (id, valueOf) => {
       const as = valueOf('as').trim() || undefined;
-      return id === undoChoice ? reviewUndo(volume, as) : reviewRestore(volume, id, as);
+      if (id !== undoChoice) return reviewRestore(volume, id, as);
+      if (as) throw new Error('only a backup can go into a new volume. Leave that field empty');
+      return reviewUndo(volume);
     },
   };
 }
@@ -144,8 +146,8 @@ async function reviewRestore(volume: string, id: string, as: string | undefined)
   };
 }
 
-async function reviewUndo(volume: string, as: string | undefined): Promise<Question> {
-  const body = { volumes: [volume], as, undo: true };
+async function reviewUndo(volume: string): Promise<Question> {
+  const body = { volumes: [volume], undo: true };
   const { node, undoes = [], services, warnings } = await api.call('planVolumeRestore', { body });
   return {
     title: `Undo the last restore of ${volume}?`,

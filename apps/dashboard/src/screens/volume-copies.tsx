@@ -5,7 +5,7 @@ import { api } from '../api/session.js';
 import type { Question } from '../components/dialog.js';
 import { Command, Time } from '../components/parts.js';
 import { Warnings } from '../components/plan.js';
-import { bytes } from '../format.js';
+import { bytes, shortImage } from '../format.js';
 
 type VolumeData = Operations['getVolumeData']['response'];
 
@@ -42,10 +42,16 @@ function Copies({ volume }: { volume: string }) {
   return (
     <>
       {copies.length === 0 && <p>No node is known to have a copy.</p>}
-      {copies.map(({ name, node, role, isReachable, sizeBytes }) => (
+      {copies.map(({ name, node, role, isReachable, sizeBytes, takenAt, image }) => (
         <p key={`${name} ${node}`}>
           <strong>{roles[role]}:</strong> {name} on {node} (
           {!isReachable ? 'unreachable' : sizeBytes === undefined ? 'size unknown' : bytes(sizeBytes)})
+          {takenAt && (
+            <>
+              , taken <Time at={takenAt} />
+            </>
+          )}
+          {image && `, written by ${shortImage(image)}`}
         </p>
       ))}
       {standby && (
@@ -59,7 +65,7 @@ function Copies({ volume }: { volume: string }) {
         <>
           <p>
             <strong>Newest good backup:</strong> <Time at={backup.at} /> ({bytes(backup.sizeBytes)})
-            {backup.image && `, made by ${backup.image}`}
+            {backup.image && `, made by ${shortImage(backup.image)}`}
           </p>
           <Command text={backup.command} />
         </>

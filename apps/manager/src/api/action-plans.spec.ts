@@ -130,6 +130,34 @@ describe("the plans that the dashboard's dialogs show", function () {
     expect((await api.call(await api.token('operator', { stacks: ['blog'] }), line)).status).to.equal(403);
   });
 
+  it('warn of no downtime when an abort returns to the task that still runs', async () => {
+    const spec = await running(1);
+    const line = `GET services/${spec.Name}/rollout/abort/plan`;
+    const path = `/services/${spec.Name}/update?version=${view().serviceByName(spec.Name)!.version}`;
+    await api.local.call('POST', path, withImage(spec, 'web:2'));
+    expect([await plan(line), await plan(`${line}?id=other`)]).to.deep.equal([
+      {
+        effects: ['Tasks that already run this version stay. Every other task is replaced, 1 at a time.'],
+        differences: [{ field: 'Image', before: 'web:2', after: 'web:1' }],
+        warnings: [overwritten],
+      },
+      409,
+    ]);
+  });
+
+  it('show a drain only to an admin, and change nothing', async () => {
+    const Placement = { Constraints: [`node.id==${managerId}`] };
+    const { Name } = await running(1, { TaskTemplate: { ContainerSpec: { Image: 'web:1' }, Placement } });
+    const [line, body] = [`nodes/${managerId}/plan`, { availability: 'drain' }];
+    expect((await plan(`POST ${line}`, body)).warnings.join()).to.include(
+      `service ${Name} goes down and stays down: no suitable node`,
+    );
+    expect(view().nodes.get(managerId)!.spec.Availability).to.equal('active');
+    expect((await api.call(await api.token('deployer'), `POST /enxame/v1/${line}`, body)).status).to.equal(
+      403,
+    );
+  });
+
   it("name the downtime of a stack's undo", async () => {
     const spec = await running(1);
     const name = spec.Name;

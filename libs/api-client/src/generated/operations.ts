@@ -832,6 +832,12 @@ export interface NodePage {
   items: Array<NodeSummary>;
 }
 
+export interface NodePlanRequest {
+  availability?: 'pause' | 'drain';
+  /** Replaces all of the node's labels */
+  labels?: Record<string, string>;
+}
+
 export interface NodeSummary {
   id: string;
   /** The node's host name */
@@ -2298,6 +2304,16 @@ export interface Operations {
     };
     line: LogSearchBatch;
   };
+  /** Show what a drain or new labels would do to a node's tasks. Changes nothing */
+  planNodeUpdate: {
+    request: {
+      params: {
+        node: string;
+      };
+      body: NodePlanRequest;
+    };
+    response: ActionPlan;
+  };
   /** List nodes, ordered by ID */
   listNodes: {
     request: {
@@ -2444,6 +2460,19 @@ export interface Operations {
     };
     response: UpdatePlan;
   };
+  /** Show what aborting an unfinished update would do */
+  planRolloutAbort: {
+    request: {
+      params: {
+        service: string;
+      };
+      query?: {
+        /** Fail with 409 unless this is the latest rollout */
+        id?: string;
+      };
+    };
+    response: UpdatePlan;
+  };
   /** Roll back an unfinished update */
   abortRollout: {
     request: {
@@ -2456,6 +2485,19 @@ export interface Operations {
       };
     };
     response: Rollout;
+  };
+  /** Show what promoting the new version would do */
+  planRolloutPromotion: {
+    request: {
+      params: {
+        service: string;
+      };
+      query?: {
+        /** Fail with 409 unless this is the latest rollout */
+        id?: string;
+      };
+    };
+    response: UpdatePlan;
   };
   /** Promote the new version in a canary or blue-green rollout */
   promoteRollout: {
@@ -2526,6 +2568,16 @@ export interface Operations {
       };
     };
     response: ServicePage;
+  };
+  /** Show what cancelling a deployment would do */
+  planDeploymentCancel: {
+    request: {
+      params: {
+        stack: string;
+        number: string;
+      };
+    };
+    response: ActionPlan;
   };
   /** Cancel a deployment. Updates in progress are rolled back, and finished ones stay */
   cancelDeployment: {
@@ -3007,6 +3059,7 @@ export const routes = {
   updateGateway: ['PATCH', '/enxame/v1/gateway'],
   createLoginLink: ['POST', '/enxame/v1/login-links'],
   searchLogs: ['GET', '/enxame/v1/logs/{name}'],
+  planNodeUpdate: ['POST', '/enxame/v1/nodes/{node}/plan'],
   listNodes: ['GET', '/enxame/v1/nodes'],
   getOpenApi: ['GET', '/enxame/v1/openapi.json'],
   checkPlacement: ['POST', '/enxame/v1/placement/check'],
@@ -3023,13 +3076,16 @@ export const routes = {
   explainService: ['GET', '/enxame/v1/services/{id}/why'],
   listServiceHistory: ['GET', '/enxame/v1/services/{service}/history'],
   planServiceUpdate: ['POST', '/enxame/v1/services/{service}/plan'],
+  planRolloutAbort: ['GET', '/enxame/v1/services/{service}/rollout/abort/plan'],
   abortRollout: ['POST', '/enxame/v1/services/{service}/rollout/abort'],
+  planRolloutPromotion: ['GET', '/enxame/v1/services/{service}/rollout/promote/plan'],
   promoteRollout: ['POST', '/enxame/v1/services/{service}/rollout/promote'],
   planRolloutUndo: ['GET', '/enxame/v1/services/{service}/rollout/undo/plan'],
   undoRollout: ['POST', '/enxame/v1/services/{service}/rollout/undo'],
   getRollout: ['GET', '/enxame/v1/services/{service}/rollout'],
   planServices: ['POST', '/enxame/v1/services/plan'],
   listServices: ['GET', '/enxame/v1/services'],
+  planDeploymentCancel: ['GET', '/enxame/v1/stacks/{stack}/deployments/{number}/cancel/plan'],
   cancelDeployment: ['POST', '/enxame/v1/stacks/{stack}/deployments/{number}/cancel'],
   getDeployment: ['GET', '/enxame/v1/stacks/{stack}/deployments/{number}'],
   listDeployments: ['GET', '/enxame/v1/stacks/{stack}/deployments'],

@@ -11,8 +11,9 @@ import { nowMs } from '../../api/connection.js';
 import { useLive } from '../../api/live.js';
 import { api } from '../../api/session.js';
 import { Action } from '../../components/action.js';
-import { ask } from '../../components/dialog.js';
+import { askWhenPlanned } from '../../components/dialog.js';
 import { Badge, Section, Time, type State } from '../../components/parts.js';
+import { shownPlan } from '../../components/plan.js';
 import { Honeycomb, useCurrentTasks } from '../../components/tasks.js';
 import { latency, number, percent, sentence, shortImage, withWarnings } from '../../format.js';
 
@@ -86,30 +87,35 @@ export function RolloutCard({
 
 function RolloutActions({
   service: { id, name },
-  rollout: { state, strategy },
+  rollout: { state, strategy, record },
 }: {
   service: ServiceSummary;
   rollout: Rollout;
 }) {
-  const params = { service: id };
+  // The requests name the rollout, so that one that begins while the dialog is open is left alone.
+  const request = { params: { service: id }, query: { id: record?.id } };
   const promote = (): void =>
-    ask({
-      title: `Promote the new version of ${name}?`,
-      text: 'The remaining checks are skipped, and all traffic moves to the new version.',
-      confirm: 'Promote',
-      run: () => api.call('promoteRollout', { params }).then(() => `Promoted ${name}`),
-    });
+    askWhenPlanned(
+      api.call('planRolloutPromotion', request).then((plan) => ({
+        title: `Promote the new version of ${name}?`,
+        ...shownPlan(plan),
+        confirm: 'Promote',
+        run: () => api.call('promoteRollout', request).then(() => `Promoted ${name}`),
+      })),
+    );
   const abort = (): void =>
-    ask({
-      title: `Abort the rollout of ${name}?`,
-      text: 'The new tasks are stopped, and the service returns to its last good revision.',
-      confirm: 'Abort rollout',
-      isDestructive: true,
-      run: () =>
-        api
-          .call('abortRollout', { params })
-          .then(({ warnings }) => withWarnings(`Rolling back ${name}`, warnings)),
-    });
+    askWhenPlanned(
+      api.call('planRolloutAbort', request).then((plan) => ({
+        title: `Abort the rollout of ${name}?`,
+        ...shownPlan(plan),
+        confirm: 'Abort rollout',
+        isDestructive: true,
+        run: () =>
+          api
+            .call('abortRollout', request)
+            .then(({ warnings }) => withWarnings(`Rolling back ${name}`, warnings)),
+      })),
+    );
   const isBack = state === 'rolling-back' && 'It is already being rolled back.';
   return (
     <>

@@ -1,6 +1,7 @@
 import { EnxameError, invalidArgument, type ClusterStore, type IdSource } from '#libs/model';
 import { keptSnapshots } from '#libs/orchestrator';
 import { Body, Controller, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
+import { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
 import {
@@ -13,6 +14,7 @@ import {
 } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
+import { describeCancel } from './cancel-plan.js';
 import { mustFinish } from './data-undo.js';
 import { consequenceNotes } from './consequences.js';
 import { deployments, historyOf, isOpen, type Deployment } from './deployment-table.js';
@@ -110,6 +112,19 @@ export class DeploymentsController {
     return presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));
   }
 
+  @Get(':stack/deployments/:number/cancel/plan')
+  @Permission('deployer', { scoped: true })
+  @Operation({ summary: 'Show what cancelling a deployment would do', response: ActionPlanDto })
+  planDeploymentCancel(
+    @Caller() access: Access,
+    @Param('stack') stack: string,
+    @Param('number') reference: string,
+  ): ActionPlanDto {
+    const row = this.#find(access, stack, reference);
+    requireCancellable(row);
+    return describeCancel(this.#context(access), row);
+  }
+
   @Post(':stack/deployments/:number/cancel')
   @HttpCode(200)
   @Permission('deployer', { scoped: true })
@@ -126,16 +141,7 @@ export class DeploymentsController {
     const number = String(this.#find(access, stack, reference).number);
     await proposeInSequence(this.store, () => {
       const row = this.#find(access, stack, number);
-      if (!isOpen(row))
-        throw new EnxameError(
-          'failed-precondition',
-          `deployment ${number} of ${stack} has already ended (${row.state})`,
-        );
-      if (mustFinish(row))
-        throw new EnxameError(
-          'failed-precondition',
-          `deployment ${number} of ${stack} has begun to replace data, and cannot be cancelled until the services are back at the matching version`,
-        );
+      requireCancellable(row);
       const cancel = { by: authorOf(access), stopsJobs: stopJobs || row.cancel?.stopsJobs === true };
       return [deployments.patch(row, { state: 'running', cancel })];
     });
@@ -238,6 +244,16 @@ export class DeploymentsController {
   #context(access: Access): WriteContext {
     return { view: this.store.view(), access, nowMs: this.clock.nowMs(), newId: this.newId };
   }
+}
+
+function requireCancellable(row: Readonly<Deployment>): void {
+  const name = `deployment ${row.number} of ${row.stack}`;
+  if (!isOpen(row)) throw new EnxameError('failed-precondition', `${name} has already ended (${row.state})`);
+  if (mustFinish(row))
+    throw new EnxameError(
+      'failed-precondition',
+      `${name} has begun to replace data, and cannot be cancelled until the services are back at the matching version`,
+    );
 }
 
 function requireStack(access: Access, stack: string): void {

@@ -14,6 +14,7 @@ import {
 } from '../../api/routing/index.js';
 import { UpdatePlanDto } from '../../objects/services/admission/update-plan.dto.js';
 import { ServiceWriter, type Written } from '../../objects/services/service-writer.js';
+import { describePromotion } from './promotion-plan.js';
 import { abortTarget, promotion, requireLatest, undoTarget } from './rollout-commands.js';
 import { HistoryDto, NamedRolloutDto, RolloutDto, UndoRequestDto } from './rollouts.dto.js';
 import { presentHistory, presentRecord, presentRollout } from './rollouts.presenter.js';
@@ -39,6 +40,19 @@ export class RolloutsController {
     return presentHistory(access, this.store.view(), this.#find(access, reference));
   }
 
+  @Get('rollout/promote/plan')
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: 'Show what promoting the new version would do', response: UpdatePlanDto })
+  planRolloutPromotion(
+    @Caller() access: Access,
+    @Param('service') reference: string,
+    @Query() { id }: NamedRolloutDto,
+  ): UpdatePlanDto {
+    const service = this.#find(access, reference);
+    requireLatest(this.store.view(), service, id);
+    return describePromotion(access, this.store.view(), service);
+  }
+
   @Post('rollout/promote')
   @HttpCode(200)
   @Permission('operator', { scoped: true })
@@ -57,6 +71,20 @@ export class RolloutsController {
       return [promotion(service, authorOf(access))];
     });
     return this.getRollout(access, reference);
+  }
+
+  @Get('rollout/abort/plan')
+  @Permission('operator', { scoped: true })
+  @Operation({ summary: 'Show what aborting an unfinished update would do', response: UpdatePlanDto })
+  planRolloutAbort(
+    @Caller() access: Access,
+    @Param('service') reference: string,
+    @Query() { id }: NamedRolloutDto,
+  ): UpdatePlanDto {
+    return this.writer.describeRestore(access, reference, (view, service) => {
+      requireLatest(view, service, id);
+      return abortTarget(view, service);
+    });
   }
 
   @Post('rollout/abort')

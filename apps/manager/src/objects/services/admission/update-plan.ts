@@ -8,8 +8,9 @@ import {
   type ClusterView,
   type Service,
   type ServiceSpec,
+  type Task,
 } from '#libs/model';
-import { isScheduled, isWriter, rolloutRules, rolloutSettings } from '#libs/orchestrator';
+import { isScheduled, isWriter, rolloutRules, rolloutSettings, TemplateComparison } from '#libs/orchestrator';
 import { previewChanges } from '#libs/store';
 import { routesIn } from '../../../traffic/gateway/cluster-routes.js';
 import { gatewaySettings } from '../../../traffic/gateway/gateway-settings.js';
@@ -43,7 +44,7 @@ export function describeUpdate(
   const warnings = [
     (differences.length > 0 || scaling !== undefined) &&
       `the next deployment of ${stack ? `stack ${stack}` : 'this service from a file'} overwrites this change. To keep it, also make it in the Compose file`,
-    runsAlways && replacesTasks && downtimeOf(view, next),
+    runsAlways && replacesTasks && downtimeOf(after, next),
     unplaced && `the tasks would not fit on the nodes: ${unplaced.reason}`,
     ...write.warnings,
     ...routeWarnings(next.spec, after),
@@ -90,16 +91,26 @@ function replacementOf(after: ClusterView, next: Readonly<Service>): string {
   const strategy = strategyOf(next);
   if (strategy !== undefined) return `The new version starts beside the old one, in a ${strategy} rollout.`;
   const { parallelism } = rolloutRules(next);
-  return `Every task is replaced, ${Number.isFinite(parallelism) ? `${parallelism} at a time` : 'all at once'}.`;
+  const which = runsAlready(after, next) ? 'Tasks that already run this version stay. Every other' : 'Every';
+  return `${which} task is replaced, ${Number.isFinite(parallelism) ? `${parallelism} at a time` : 'all at once'}.`;
 }
 
 const strategyOf = ({ spec, rollouts }: Readonly<Service>): string | undefined =>
   rollouts?.at(-1)?.kind === 'rollback' ? undefined : rolloutSettings(spec).strategy;
 
-function downtimeOf(view: ClusterView, next: Readonly<Service>): string | undefined {
-  const running = view
-    .tasksOfService(next.id)
-    .filter((task) => isWanted(task) && task.status.state === 'running');
+const runningTasks = (view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] =>
+  view.tasksOfService(id).filter((task) => isWanted(task) && task.status.state === 'running');
+
+/** True if the service returns to a version whose tasks an unfinished update has not all replaced. */
+function runsAlready(after: ClusterView, next: Readonly<Service>): boolean {
+  const templates = new TemplateComparison(after);
+  return runningTasks(after, next).some(({ revisionId }) => templates.same(revisionId, next.revisionId));
+}
+
+/** `view` already has the service's new version. */
+export function downtimeOf(view: ClusterView, next: Readonly<Service>): string | undefined {
+  if (runsAlready(view, next)) return undefined;
+  const running = runningTasks(view, next);
   const { order, parallelism } = rolloutRules(next);
   const isSingleWriter =
     settingsOf(next.spec).volumes.isExclusive && running.some((task) => isWriter(view, task));

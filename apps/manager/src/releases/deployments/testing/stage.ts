@@ -16,8 +16,10 @@ import { parseCommand } from '../../../../../../libs/scheduler/src/testing/story
 import { rootAccess } from '../../../api/routing/index.js';
 import { imageVolume } from '../../../cluster/leader/testing/agents.js';
 import { World } from '../../../cluster/leader/testing/world.js';
+import { describePromotion } from '../../rollouts/promotion-plan.js';
 import { promotion } from '../../rollouts/rollout-commands.js';
 import { planRemoval, planUpdate } from '../../../objects/services/service-changes.js';
+import { describeCancel } from '../cancel-plan.js';
 import { planHolds } from '../data-undo.js';
 import { deploymentFindings } from '../deployment-findings.js';
 import { deployments, historyOf, isOpen, type Deployment } from '../deployment-table.js';
@@ -159,6 +161,15 @@ export class Stage {
         return this.#commit([
           deployments.patch(historyOf(view, stack).at(-1)!, { state: 'running', cancel }),
         ]);
+      }
+      case 'plan-cancel':
+      case 'plan-promote': {
+        const { effects, warnings } =
+          name === 'plan-cancel'
+            ? describeCancel(context, historyOf(view, stack).at(-1)!)
+            : describePromotion(context.access, view, service());
+        this.#lines.push(...effects, ...warnings.map((warning) => `! ${warning}`));
+        return;
       }
       case 'update': {
         const spec = structuredClone(service().spec) as ServiceSpec;

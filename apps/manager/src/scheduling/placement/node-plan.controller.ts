@@ -1,0 +1,45 @@
+import { findNode } from '#libs/docker-api';
+import type { ClusterStore, IdSource, NodeSpec } from '#libs/model';
+import { Body, Controller, HttpCode, Inject, Param, Post } from '@nestjs/common';
+import { ActionPlanDto } from '../../api/action-plan.dto.js';
+import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
+import { Field, Operation, Permission } from '../../api/routing/index.js';
+import type { Clock } from '../../timing/clock.js';
+import { planNodeChange } from './node-plan.js';
+
+export class NodePlanRequestDto {
+  @Field('string', { optional: true, values: ['pause', 'drain'] })
+  availability?: NodeSpec['Availability'];
+  @Field('labels', { optional: true, description: "Replaces all of the node's labels" })
+  labels?: Record<string, string>;
+}
+
+@Controller('enxame/v1/nodes')
+export class NodePlanController {
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(idSourceToken) private readonly newId: IdSource,
+  ) {}
+
+  @Post(':node/plan')
+  @HttpCode(200)
+  @Permission('admin')
+  @Operation({
+    summary: "Show what a drain or new labels would do to a node's tasks. Changes nothing",
+    response: ActionPlanDto,
+  })
+  planNodeUpdate(
+    @Param('node') reference: string,
+    @Body() { availability, labels }: NodePlanRequestDto,
+  ): ActionPlanDto {
+    const view = this.store.view();
+    const node = findNode(view, reference, undefined);
+    const spec = {
+      ...node.spec,
+      ...(availability && { Availability: availability }),
+      ...(labels && { Labels: labels }),
+    };
+    return planNodeChange({ view, nowMs: this.clock.nowMs(), newId: this.newId }, node, spec);
+  }
+}
