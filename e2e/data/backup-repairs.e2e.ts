@@ -267,6 +267,13 @@ describe('checks and repairs of a repository', function () {
       atMs: nowMs,
     });
     expect(await checkRepository(store, 'cluster', clock)).to.equal(undefined);
+    await new Repository(access).backup({
+      stdin: Readable.from(['a state whose image is gone']),
+      filename: 'state',
+      tags: [...tags, 'uses=gone'],
+      atMs: nowMs + 1_000,
+    });
+    expect(await checkRepository(store, 'cluster', clock)).to.contain('is missing');
   });
 
   it('verifies a backup in a drill that has no room to restore it', async () => {

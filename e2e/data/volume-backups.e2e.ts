@@ -163,7 +163,9 @@ describe('backups of a volume', function () {
       goodId = backups[0]!.id.slice(0, 8);
       expect(await status()).to.contain(`enxame volume restore notes --id ${goodId}`);
       emptiedId = backups[1]!.id.slice(0, 8);
-      expect(await db.refused('volume restore notes --yes')).to.contain(`add --id ${emptiedId}`);
+      const restored = await db.tryEnxame('volume restore notes --as emptied');
+      expect(restored.code, restored.stderr).to.equal(0);
+      expect(restored.stderr).to.match(new RegExp(`may lack data.* --id ${goodId}`));
     });
 
     it('extracts one file from a backup, and keeps a backup permanently', async () => {
@@ -196,6 +198,25 @@ describe('backups of a volume', function () {
       expect(readdirSync(await db.pathOf('notes', 3)).sort()).to.deep.equal(['format', 'later', 'orders']);
       expect(statSync(await file('later')).nlink).to.equal(1);
       await db.enxame('volume backup notes');
+    });
+
+    it('names the original data when a restore is repeated, and goes back to it', async () => {
+      const restore = `volume restore notes --id ${goodId} --yes`;
+      const original = /docker volume rm (\S+)/.exec(await db.enxame(restore))![1]!;
+      expect((await db.tryEnxame(restore)).stderr).to.contain(original);
+      expect(
+        await db.refused('volume restore notes --undo --to notes-replaced-20200101000000000 --yes'),
+      ).to.contain('has no volume');
+      await db.enxame(`volume restore notes --undo --to ${original} --yes`);
+      expect(readFileSync(await file('later'), 'utf8')).to.equal('in no backup');
+    });
+
+    it('lets the removal of a backup wait for a backup that is running', async () => {
+      let hasEnded = false;
+      const backup = db.enxame('volume backup notes').finally(() => (hasEnded = true));
+      await eventually('the backup', 60_000, async () => hasEnded || (await db.state('notes'))?.running);
+      await Promise.all([backup, db.enxame(`backup rm --volume notes ${goodId} --yes`)]);
+      expect((await db.backups('notes')).map(({ id }) => id.slice(0, 8))).not.to.include(goodId);
     });
 
     it('notices that the target has lost its backups', async () => {

@@ -30,8 +30,18 @@ interface CheckSummary {
  */
 export async function findDamage(repository: Repository, readBytesMax = 0): Promise<Damage | undefined> {
   const damage = await check(repository, readBytesMax);
+  if (damage === undefined || damage.brokenPacks.length > 0) return damage;
   // A prune by another cluster removes files during the check. Real damage is still there a moment later.
-  return damage === undefined || damage.brokenPacks.length > 0 ? damage : check(repository, 0);
+  const lasting = await check(repository, 0);
+  if (lasting !== undefined || readBytesMax === 0) return lasting;
+  // All files are listed, so a download has failed. Read everything, because another sample could miss that file.
+  const unread = await check(repository, Infinity);
+  if (unread === undefined || unread.brokenPacks.length > 0) return unread;
+  throw new ResticError(
+    'failed',
+    repository.location,
+    'some files are listed, but cannot be downloaded. Check the disk, or that no lifecycle rule moves them to an archive',
+  );
 }
 
 async function check(repository: Repository, readBytesMax: number): Promise<Damage | undefined> {

@@ -113,4 +113,12 @@ describe('the retention of volumes that are backed up together', () => {
   it('keeps both halves of a backup that is kept for good', () => {
     expect(expiredWith({}, { isKept: true })).to.deep.equal([[2], [2]]);
   });
+
+  it('keeps both halves of such a backup from version 0.6.0, which recorded no sets', () => {
+    const members = [{ isKept: true as const }, {}].map((more) => {
+      const backups = [backupAt(1, more), backupAt(2), backupAt(3)];
+      return { backups, made: backups[2]!, keep: [{ last: 1 }] };
+    });
+    expect(expiredInSet(members).map((each) => each.map(({ atMs }) => atMs))).to.deep.equal([[2], [2]]);
+  });
 });

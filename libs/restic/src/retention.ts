@@ -31,14 +31,14 @@ export function expiredInSet(members: readonly SetMember[]): VolumeBackup[][] {
   const keepsAll = members.some(
     ({ made, keep, keepsAllBelowBytes = 0 }) => keep.length === 0 || made.sizeBytes < keepsAllBelowBytes,
   );
-  const keptSets = members.flatMap(({ backups }) =>
-    backups.flatMap(({ isKept, set }) => (isKept && set ? set.id : [])),
-  );
+  // Version 0.6.0 recorded no sets, but gave their backups the same time.
+  const setOf = ({ set, atMs }: VolumeBackup): string => set?.id ?? String(atMs);
+  const keptSets = members.flatMap(({ backups }) => backups.filter(({ isKept }) => isKept).map(setOf));
   return members.map((member) =>
     keepsAll
       ? []
       : expiredInLine(member.backups, member.made, member).filter(
-          ({ set }) => !keptSets.includes(set?.id ?? ''),
+          (backup) => !keptSets.includes(setOf(backup)),
         ),
   );
 }

@@ -50,6 +50,10 @@ export function addVolumeBackupCommands(volume: CliCommand): void {
     .option('--line <line>', "Line of backups to use (default: this cluster's own). See: enxame backup lines")
     .option('--id <ids>', 'Use the backup with this ID. For several volumes, separate their IDs with commas')
     .option('--undo', 'Bring back the data that the last restore has replaced', false)
+    .option(
+      '--to <names>',
+      'With --undo: bring back this VOLUME-replaced-TIME instead. Separate several with commas',
+    )
     .option('--as <name>', 'Restore into a new volume, and leave the service alone')
     .option('--node <node>', "Node to restore on (default: the volume's node, or another if that is gone)")
     .option('-y, --yes', 'Do not ask for confirmation', false)

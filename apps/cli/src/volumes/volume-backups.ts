@@ -47,11 +47,15 @@ export async function backUpVolume(name: string, options: { accept: boolean }): 
     if (notice) warn(`volume ${volume}: ${printable(notice)}`);
     if (cleanupError) warn(`could not remove old backups: ${cleanupError}`);
   }
-  for (const { volume, doubt, restorable } of await doubtedOf(client, operation.volumes))
+  await warnOfDoubts(client, operation.volumes);
+  await warnOfFailedStateBackup(client);
+}
+
+async function warnOfDoubts(client: ApiClient, names: readonly string[]): Promise<void> {
+  for (const { volume, doubt, restorable } of await doubtedOf(client, names))
     warn(
       `${doubt} Its older backups are kept.${restorable ? ` To restore: ${restorable.command}.` : ''} To accept the present state: enxame volume backup ${volume} --accept`,
     );
-  await warnOfFailedStateBackup(client);
 }
 
 async function doubtedOf(client: ApiClient, names: readonly string[]): Promise<BackupState[]> {
@@ -129,12 +133,24 @@ export async function restoreVolumes(
     yes,
     id,
     undo,
+    to,
     ...choices
-  }: { at?: string; id?: string; line?: string; as?: string; node?: string; undo: boolean; yes: boolean },
+  }: {
+    at?: string;
+    id?: string;
+    line?: string;
+    as?: string;
+    node?: string;
+    to?: string;
+    undo: boolean;
+    yes: boolean;
+  },
 ): Promise<void> {
   const client = apiClient();
   const { as } = choices;
   if (id !== undefined && choices.at !== undefined) throw new UserError('use either --id or --at');
+  if (to !== undefined && !undo) throw new UserError('--to works only with --undo');
+  const replacedVolumes = to?.split(',');
   const {
     node,
     backups,
@@ -142,9 +158,9 @@ export async function restoreVolumes(
     services,
     warnings,
   } = await client.call('planVolumeRestore', {
-    body: { volumes, ...choices, backupIds: id?.split(','), undo: undo || undefined },
+    body: { volumes, ...choices, backupIds: id?.split(','), undo: undo || undefined, replacedVolumes },
   });
-  requireUnderstood({ undo, line: choices.line }, backups);
+  requireUnderstood({ undo, line: choices.line, replacedVolumes }, backups, undoes);
   for (const { volume, fromVolume, restoredAt } of undoes)
     console.log(
       `Give ${volume} on ${node} the data that it had before the restore of ${time(restoredAt)} (${fromVolume}).`,
@@ -161,7 +177,7 @@ export async function restoreVolumes(
   // Restoring into a new volume (`--as`) replaces nothing, so it needs no confirmation.
   await askWhetherToGoOn({ yes: yes || as !== undefined });
   const body = undo
-    ? { volumes, undo }
+    ? { volumes, undo, replacedVolumes, node: choices.node }
     : { volumes, as, node: choices.node, backupIds: backups.map((backup) => backup.id) };
   const started = await client.call('restoreVolumes', { body });
   console.log(
@@ -171,6 +187,7 @@ export async function restoreVolumes(
   console.log(`Restored ${as ?? volumes.join(', ')} on ${operation.node ?? node}.`);
   if (backups[0]?.kind === 'command')
     console.log(`The command's output is the file "${dumpFileName}" in that volume.`);
+  if (as === undefined) await warnOfDoubts(client, volumes);
   // Suggest removing the previous data only after the services are known to run without it.
   await untilServicesRun(client, operation, undo);
   for (const name of operation.replacedVolumes)

@@ -1100,6 +1100,8 @@ export interface RestoreRequest {
   backupIds?: Array<string>;
   /** Bring back the data that the last restore has replaced */
   undo?: boolean;
+  /** With `undo`: bring back these volumes instead, which earlier restores have set aside */
+  replacedVolumes?: Array<string>;
 }
 
 export interface RetriedOrders {

@@ -91,13 +91,15 @@ export function collapseLimitOf(
 
 /**
  * Returns the last good backup if the volume had collapsed by the time of `backup`. `backups` are those of the same
- * writer, in written order. They are the only evidence for a cluster that did not see the loss happen.
+ * writer, in written order. They are the only evidence for a cluster that did not see the loss happen. `before` is the
+ * good backup that precedes them, if one is known.
  */
-export function goodBeforeCollapse(
+export function goodBeforeCollapse<Before extends Pick<KnownBackup, 'kind' | 'sizeBytes'> = VolumeBackup>(
   backups: readonly VolumeBackup[],
   backup: VolumeBackup,
-): VolumeBackup | undefined {
-  let good: VolumeBackup | undefined;
+  before?: Before,
+): VolumeBackup | Before | undefined {
+  let good: VolumeBackup | Before | undefined = before;
   let hasCollapsed = false;
   for (const each of backups.slice(0, backups.indexOf(backup) + 1)) {
     // A backup has not collapsed if the user accepted its data, or chose it by a restore, which begins a new line.

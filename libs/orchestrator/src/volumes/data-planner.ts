@@ -267,7 +267,7 @@ function howToRecover(view: ClusterView, volume: string): string {
   if (undo !== undefined) return `An undo has failed half way. Finish it: ${undo}`;
   const choice = backupId ? `--id ${backupId.slice(0, 8)}` : `--at ${backupAt}`;
   if (isUndo || backupAt)
-    return `If the restore has failed, finish it: enxame volume restore ${volume} ${isUndo ? '--undo' : choice}`;
+    return `If the restore has failed, finish it: enxame volume restore ${volume} ${isUndo ? `--undo${backupId ? ` --to ${backupId}` : ''}` : choice}`;
   const { backup, standby } = volumeDataOf(view, volume);
   if (standby !== undefined) return `Promote its standby on ${standby.node.hostname}: ${standby.command}`;
   const command = backup?.command ?? `enxame volume restore ${volume}`;

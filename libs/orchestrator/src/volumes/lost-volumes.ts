@@ -11,7 +11,7 @@ export interface LostVolume extends ObjectMeta {
   backupAt?: string;
   /** The ID of that backup. Version 0.6.0 stored only the time. */
   backupId?: string;
-  /** Set instead by an undo of several volumes. */
+  /** Set instead by an undo of several volumes. `backupId` then names the volume that it brings back. */
   isUndo?: true;
   /** Set instead by the undo of a stack: the command that finishes it. */
   command?: string;

@@ -11,7 +11,14 @@ import {
   type KeepJob,
   type VolumeBackup,
 } from '#libs/model';
-import { backupsIn, explainFailedRead, keepTag, Repository, type RepositoryAccess } from '#libs/restic';
+import {
+  backupsIn,
+  explainFailedRead,
+  keepTag,
+  Repository,
+  sharingConnections,
+  type RepositoryAccess,
+} from '#libs/restic';
 import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -50,9 +57,10 @@ export function singleBackupRoutes(): Route[] {
         output.end();
       },
     },
-    slowRoute('POST', '/:name/keep', async (_name, request) =>
-      keep((await request.json()) as KeepJob<RepositoryAccess>, request.signal),
-    ),
+    slowRoute('POST', '/:name/keep', async (_name, request) => {
+      const job = (await request.json()) as KeepJob<RepositoryAccess>;
+      return sharingConnections(() => keep(job, request.signal));
+    }),
   ];
 }
 

@@ -2,6 +2,7 @@
 import { Inject, Module } from '@nestjs/common';
 import { HealthModule } from '../../problems/health/health.module.js';
 import { ProblemWatch } from '../../problems/health/problem-watch.js';
+import { VolumesModule } from '../volumes/volumes.module.js';
 import { BackupController } from './backup.controller.js';
 import { DailyBackupLoop } from './daily-backup-loop.js';
 import { RepositoriesController } from './repositories.controller.js';
@@ -12,7 +13,7 @@ import { StateCapture } from './state-file.js';
 import { TargetController } from './target.controller.js';
 
 @Module({
-  imports: [HealthModule],
+  imports: [HealthModule, VolumesModule],
   controllers: [BackupController, RepositoriesController, TargetController],
   providers: [DailyBackupLoop, RepositoryCheckLoop, StateBackupLoop, StateCapture],
 })

@@ -6,6 +6,13 @@ import { fingerprintOf } from './state-schedule.js';
 
 const pollMs = 200;
 
+export function requestStateBackup(store: ClusterStore): Promise<void> {
+  return proposeInSequence(store, () => {
+    const state = stateBackupOf(store.view());
+    return state === undefined ? [] : [stateBackups.patch(state, { requested: state.requested + 1 })];
+  });
+}
+
 /**
  * Backs up the cluster's state now if something was deployed since its last backup. A user who has just backed up a volume may destroy the
  * cluster next, and a restore must then know the volume's service. A failure is recorded like that of any other backup of the state.
@@ -16,10 +23,7 @@ export async function catchUpState(store: ClusterStore, signal: AbortSignal): Pr
   if (whyReadOnly(store.view()) !== undefined) return;
   if (before === undefined || before.isRestoring || before.last?.fingerprint === fingerprintOf(store.view()))
     return;
-  await proposeInSequence(store, () => {
-    const state = read();
-    return state === undefined ? [] : [stateBackups.patch(state, { requested: state.requested + 1 })];
-  });
+  await requestStateBackup(store);
   for (let state = read(); state !== undefined && state.answered < state.requested; state = read())
     await sleep(pollMs, undefined, { signal });
 }

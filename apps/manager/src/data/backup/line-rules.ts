@@ -13,6 +13,8 @@ export interface Entry {
   host?: string | undefined;
   isKept?: boolean | undefined;
   writerId?: string | undefined;
+  /** The IDs of the images that a state uses. */
+  images?: string[];
 }
 
 export interface Listing {
@@ -87,4 +89,40 @@ export function removalWarnings(
       return [];
     return `another cluster, on ${latest.host}, has written line ${line} recently, and may still depend on it`;
   });
+}
+
+/** Warns about selected backups that the user is likely to need. `goodAtMs` names the last one before a loss of data. */
+export function valueWarnings(
+  { entries, current }: Listing,
+  selected: readonly Entry[],
+  goodAtMs: number | undefined,
+): string[] {
+  const latest = entries.findLast(({ line }) => line === current);
+  return selected.flatMap((entry) => {
+    const subject = `backup ${entry.id.slice(0, 8)}`;
+    if (entry.atMs === goodAtMs)
+      return `${subject} is the last one from before the volume may have lost data`;
+    if (entry === latest) return `${subject} is this cluster's latest`;
+    return entry.isKept ? `${subject} was marked to be kept for good` : [];
+  });
+}
+
+/**
+ * Returns the IDs of the unused images of writers whose last state was just removed, and who therefore cannot remove
+ * them. Any other writer without a state may be uploading its first.
+ */
+export function orphanedImages(
+  snapshots: readonly Snapshot[],
+  removed: readonly Entry[],
+  ownWriter: string,
+): string[] {
+  const { states, images } = clusterSnapshotsOf(snapshots);
+  const released = removed.flatMap((entry) => entry.images ?? []);
+  return images
+    .filter(({ id, writer }) => released.includes(id) || removed.some(({ line }) => line === writer))
+    .filter(
+      ({ id, writer }) =>
+        writer !== ownWriter && !states.some((state) => state.writer === writer || state.images.includes(id)),
+    )
+    .map(({ id }) => id);
 }

@@ -1,14 +1,26 @@
-import { EnxameError, writerOf, type ClusterStore, type ClusterView } from '#libs/model';
-import { clusterSnapshotsOf, Repository, sharingConnections } from '#libs/restic';
+import { writerOf, type ClusterStore, type ClusterView } from '#libs/model';
+import { backupsIn, Repository, sharingConnections } from '#libs/restic';
 import { Body, Controller, Get, HttpCode, Inject, Post, Query } from '@nestjs/common';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
 import { Caller, Operation, Permission, type Access } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
-import { activeOperationsOn } from '../volume-backups/tables.js';
+import { recordOf } from '../volume-backups/tables.js';
+import { noticeVanished } from '../volume-backups/target-survey.js';
 import { checkName } from '../volumes/volume-access.js';
-import { listingOf, removalWarnings, selectForRemoval, type Listing } from './line-rules.js';
-import { checkRepository } from './repository-checks.js';
+import { VolumeLocks } from '../volumes/volume-locks.js';
+import { operationAhead } from '../volumes/volume-queue.js';
+import { requestStateBackup } from './catch-up.js';
+import {
+  listingOf,
+  orphanedImages,
+  removalWarnings,
+  selectForRemoval,
+  valueWarnings,
+  type Entry,
+  type Listing,
+} from './line-rules.js';
+import { checkRepository, lacksLastState } from './repository-checks.js';
 import { repositoryNameOf, repositoryRecordOf, updateRepository } from './repository-records.js';
 import { repositoryAccess, requireWritable } from './target-table.js';
 import {
@@ -20,6 +32,9 @@ import {
   RepositoryDto,
 } from './target.dto.js';
 
+/** The CLI waits this long for the answer. */
+const removalWaitMs = 3_600_000;
+
 /** JSON clients may send null for an omitted field. */
 const nameOf = ({ volume }: RepositoryDto): string =>
   repositoryNameOf(typeof volume === 'string' ? checkName(volume) : undefined);
@@ -28,6 +43,7 @@ const nameOf = ({ volume }: RepositoryDto): string =>
 export class RepositoriesController {
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(VolumeLocks) private readonly locks: VolumeLocks,
     @Inject(clockToken) private readonly clock: Clock,
   ) {}
 
@@ -60,50 +76,67 @@ export class RepositoriesController {
     response: RemovedBackupListDto,
   })
   removeBackups(@Caller() access: Access, @Body() body: RemoveBackupsDto): Promise<RemovedBackupListDto> {
-    const [view, name] = [this.store.view(), nameOf(body)];
-    access.audit.object = `backups in ${name}`;
-    requireWritable(view);
-    return sharingConnections(async () => {
-      const listing = await list(view, body);
-      const selected = selectForRemoval(listing, body.ids);
-      if (!body.dryRun) {
-        if (body.volume && activeOperationsOn(this.store.view(), [body.volume]).length > 0)
-          throw new EnxameError(
-            'conflict',
-            `volume ${body.volume} has a backup, drill or restore in progress. Try again after it`,
-          );
-        await this.#remove(
-          view,
-          name,
-          selected.map(({ id }) => id),
-        );
-      }
-      return {
-        warnings: removalWarnings(listing, selected, writerOf(requireCluster(view)), this.clock.nowMs()),
-        backups: selected.map(({ id, line, atMs, sizeBytes }) => ({
-          id,
-          line,
-          sizeBytes,
-          at: new Date(atMs).toISOString(),
-        })),
-      };
-    });
+    access.audit.object = `backups in ${nameOf(body)}`;
+    requireWritable(this.store.view());
+    const remove = (signal?: AbortSignal): Promise<RemovedBackupListDto> =>
+      sharingConnections(() => this.#remove(body, signal));
+    if (body.dryRun || !body.volume) return remove();
+    const signal = AbortSignal.timeout(removalWaitMs);
+    return this.locks.hold(
+      { volumes: [body.volume], operation: 'backup', signal, waitsForBackup: true },
+      (lock) => remove(lock.signal),
+    );
   }
 
-  async #remove(view: ClusterView, name: string, ids: string[]): Promise<void> {
-    const repository = new Repository(repositoryAccess(view, name));
-    await repository.removeStaleLocks();
-    await repository.forget(ids);
-    // Each writer removes its own unused images. The writer of a removed line no longer can, so remove them here.
-    const { states, images } = clusterSnapshotsOf(await repository.snapshots());
-    const isNeeded = ({ id, writer }: (typeof images)[number]): boolean =>
-      writer === writerOf(requireCluster(view)).id ||
-      states.some((state) => state.writer === writer || state.images.includes(id));
-    await repository.forget(images.filter((image) => !isNeeded(image)).map(({ id }) => id));
-    const left = repositoryRecordOf(this.store.view(), name)?.lostBackups?.filter(
-      (start) => !ids.some((id) => id.startsWith(start)),
+  async #remove(body: RemoveBackupsDto, signal: AbortSignal | undefined): Promise<RemovedBackupListDto> {
+    const [view, name, volume] = [this.store.view(), nameOf(body), body.volume ?? undefined];
+    requireWritable(view);
+    const repository = new Repository(repositoryAccess(view, name), { signal });
+    const writer = writerOf(requireCluster(view));
+    const listing = listingOf(await repository.snapshots(), writer, volume !== undefined);
+    const selected = selectForRemoval(listing, body.ids);
+    const goodAtMs = recordOf(view, volume ?? '')?.doubt?.good.atMs;
+    const warnings = [
+      ...removalWarnings(listing, selected, writer, this.clock.nowMs()),
+      ...valueWarnings(listing, selected, goodAtMs),
+    ];
+    if (!body.dryRun) {
+      await repository.removeStaleLocks();
+      await repository.forget(selected.map(({ id }) => id));
+      await this.#afterRemoval(view, repository, volume, selected);
+    } else if (volume !== undefined && operationAhead(view, [volume]) !== undefined)
+      warnings.push(`the removal will wait for other work on volume ${volume} to end`);
+    return {
+      warnings,
+      backups: selected.map(({ id, line, atMs, sizeBytes }) => ({
+        id,
+        line,
+        sizeBytes,
+        at: new Date(atMs).toISOString(),
+      })),
+    };
+  }
+
+  /** Removes the images that are no longer needed, and makes the status agree with what is left. */
+  async #afterRemoval(
+    view: ClusterView,
+    repository: Repository,
+    volume: string | undefined,
+    removed: readonly Entry[],
+  ): Promise<void> {
+    const { store, clock } = this;
+    const snapshots = await repository.snapshots();
+    if (volume !== undefined)
+      await noticeVanished(store, view, { volume, backups: backupsIn(snapshots), nowMs: clock.nowMs() });
+    else {
+      if (lacksLastState(view, snapshots)) await requestStateBackup(store);
+      await repository.forget(orphanedImages(snapshots, removed, writerOf(requireCluster(view)).id));
+    }
+    const name = repositoryNameOf(volume);
+    const left = repositoryRecordOf(store.view(), name)?.lostBackups?.filter(
+      (start) => !removed.some(({ id }) => id.startsWith(start)),
     );
-    await updateRepository(this.store, view, name, { lostBackups: left?.length ? left : undefined });
+    await updateRepository(store, view, name, { lostBackups: left?.length ? left : undefined });
   }
 
   @Post('check')

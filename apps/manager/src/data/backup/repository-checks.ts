@@ -51,16 +51,16 @@ export async function checkRepository(
   const repository = new Repository(repositoryAccess(view, name), { signal });
   const { damage: known, lostBackups } = repositoryRecordOf(view, name) ?? {};
   try {
-    // If damage is known, read everything: a new sample could miss it.
-    const found = await sharingConnections(() =>
-      findDamage(repository, known === undefined && !readsAll ? readBytesMax : Infinity),
-    );
-    const isReported =
-      lostBackups !== undefined &&
-      found !== undefined &&
-      !(await sharingConnections(() => isNewDamage(repository, found, lostBackups)));
-    // restic's own check passes on a repository that has lost all of its snapshots.
-    const snapshots = await sharingConnections(() => repository.snapshots());
+    const { found, isReported, snapshots } = await sharingConnections(async () => {
+      // If damage is known, read everything: a new sample could miss it.
+      const damage = await findDamage(repository, known === undefined && !readsAll ? readBytesMax : Infinity);
+      return {
+        found: damage,
+        isReported: damage && lostBackups && !(await isNewDamage(repository, damage, lostBackups)),
+        // restic's own check passes on a repository that has lost all of its snapshots.
+        snapshots: await repository.snapshots(),
+      };
+    });
     const volume = name === clusterRepository ? undefined : name.slice('volumes/'.length);
     const backups = backupsIn(snapshots);
     const hasVanished =
@@ -68,12 +68,14 @@ export async function checkRepository(
         ? lacksLastState(view, snapshots)
         : await noticeVanished(store, view, { volume, backups, nowMs: clock.nowMs() });
     const loss = hasVanished ? 'a backup that this cluster made is missing' : undefined;
+    // A volume's missing backups are reported separately, so they do not count as damage here.
+    const damage = (isReported ? known : found?.description) ?? (volume === undefined ? loss : undefined);
     await updateRepository(store, view, name, {
       checkedAtMs: clock.nowMs(),
       checkError: undefined,
-      // A volume's missing backups are reported separately, so they do not count as damage here.
-      damage: (isReported ? known : found?.description) ?? (volume === undefined ? loss : undefined),
-      ...(found === undefined && { lostBackups: undefined }),
+      // A clean sample must not erase the damage that a restore has met meanwhile.
+      ...(damage !== known && { damage }),
+      ...(found === undefined && lostBackups && { lostBackups: undefined }),
     });
     const isEmpty = (volume === undefined ? clusterSnapshotsOf(snapshots).states : backups).length === 0;
     return found?.description ?? loss ?? (isEmpty ? 'the target has no complete backup' : undefined);
@@ -88,15 +90,17 @@ export async function checkRepository(
 }
 
 /**
- * True if the last recorded state backup is missing from `snapshots`. A snapshot has the time of its upload, which is
+ * True if the last recorded state backup, or one of its images, is missing from `snapshots`. A snapshot has the time of its upload, which is
  * later than the recorded time. Snapshots from 0.6.0 name no writer, so they match by time alone.
  */
-function lacksLastState(view: ClusterView, snapshots: readonly Snapshot[]): boolean {
+export function lacksLastState(view: ClusterView, snapshots: readonly Snapshot[]): boolean {
   const { last } = stateBackupOf(view) ?? {};
   const { id } = writerOf(requireCluster(view));
   const isLast = ({ writer, sequence, atMs }: StateSnapshot): boolean =>
     (writer === id || sequence === undefined) && atMs >= last!.atMs - 1_000;
-  return last !== undefined && !clusterSnapshotsOf(snapshots).states.some(isLast);
+  if (last === undefined) return false;
+  const { states, images } = clusterSnapshotsOf(snapshots);
+  return !states.findLast(isLast)?.images.every((used) => images.some((image) => image.id === used));
 }
 
 /** Returns the first repository whose check is due. Pure. */

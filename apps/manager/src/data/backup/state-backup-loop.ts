@@ -90,6 +90,8 @@ export class StateBackupLoop extends LeaderLoop {
     const state = stateBackupOf(view);
     if (state === undefined || whyReadOnly(view) !== undefined) return;
     const nowMs = clock.nowMs();
+    // A clock that was set back must not postpone the backup of a change.
+    this.#changedAtMs &&= Math.min(this.#changedAtMs, nowMs);
     const atMs = dueAtMs(state, this.#changedAtMs, nowMs);
     if (atMs > nowMs) return this.wakeAt(atMs);
     this.#changedAtMs = undefined;

@@ -12,6 +12,7 @@ import {
 import {
   describeBackup,
   isLostVolume,
+  latestOf,
   servicesMounting,
   usesAnonymousVolumes,
   volumeDataOf,
@@ -209,9 +210,10 @@ function ofFault(
       return [
         'backup-future',
         problem(
-          `The last backup of volume ${volume} is dated ${formatSpan(record!.lastBackup!.atMs - nowMs)} in the future, so its age is unknown.`,
+          `The last backup of volume ${volume} is dated ${formatSpan(Math.max(record!.lastBackup!.atMs, latestOf(record)?.atMs ?? 0) - nowMs)} in the future, so its age is unknown.`,
           'enxame check   # compares the clocks of the nodes',
           backUp,
+          list,
         ),
       ];
     case 'missing':

@@ -24,6 +24,13 @@ const listed =
   (...backups: VolumeBackup[]): Step =>
   (record) =>
     afterListing(record, { backups, latest: backups.at(-1) }, 0);
+const listedAsOwn =
+  (...backups: VolumeBackup[]): Step =>
+  (record) =>
+    afterListing(record, { backups, own: backups, latest: backups.at(-1) }, 0);
+const madeBy06 =
+  (each: Backup): Step =>
+  () => ({ lastBackup: { ...each, durationMs: 0 } });
 const unread: Step = (record) => afterListing(record, { error: 'no route' }, 0);
 const found =
   (createdAtMs: number, moveId?: string): Step =>
@@ -51,6 +58,26 @@ describe('doubts about the backups of a volume', () => {
     ],
     ['a collapse after attaching a target', 'collapsed 10', listed(good), made(backup(20, 1))],
     ['a collapse while the target cannot be read', 'collapsed 10', made(good), unread, made(backup(20, 1))],
+    [
+      'a collapse whose job lost its leader',
+      'collapsed 10',
+      made(good),
+      listedAsOwn(good, backup(20, 0)),
+      made(backup(30, 0)),
+    ],
+    ['a good backup whose job lost its leader', undefined, made(good), listedAsOwn(good, backup(20, 90))],
+    [
+      'a slow shrinking whose middle has expired',
+      undefined,
+      made(backup(30, 15)),
+      listedAsOwn(good, backup(30, 15)),
+    ],
+    [
+      'a collapse under version 0.6.0',
+      'collapsed 10',
+      madeBy06(backup(20, 0)),
+      listedAsOwn(good, backup(20, 0)),
+    ],
     ['a change from files to a dump', undefined, made(good), made(backup(20, 1, 'command'))],
     [
       'a restore of an early, small backup',

@@ -21,7 +21,7 @@ const skewMsMax = 300_000;
 export const isFuture = (atMs: number, nowMs: number): boolean => atMs > nowMs + skewMsMax;
 
 /** Only backups of version 0.6.0 must be compared by their times, which a wrong clock can swap. */
-const isWrittenAfter = (a: Pick<KnownBackup, 'atMs' | 'sequence'>, b: typeof a): boolean =>
+export const isWrittenAfter = (a: Pick<KnownBackup, 'atMs' | 'sequence'>, b: typeof a): boolean =>
   a.sequence && b.sequence ? a.sequence > b.sequence : a.atMs > b.atMs;
 
 export function knownBackup({
@@ -68,12 +68,8 @@ export function afterListing(record: Knowledge | undefined, listed: Listed, nowM
   if (doubt?.kind === 'vanished') return { listing, doubt: good ? undefined : doubt };
   if (doubt !== undefined)
     return { listing, doubt: good ? { ...doubt, good: knownBackup(good) } : { ...doubt, kind: 'vanished' } };
-  // A new record, as after the target was set again, has no earlier size to compare with. In that case, look for a
-  // sharp drop in size among the listed backups.
-  const { own = [] } = listed;
-  const isNew = (known ?? record?.lastBackup ?? record?.baseline) === undefined;
-  const larger = isNew && own.length > 0 ? goodBeforeCollapse(own, own.at(-1)!) : undefined;
-  if (larger !== undefined) return { listing, doubt: { kind: 'collapsed', good: knownBackup(larger) } };
+  const larger = goodBeforeUnseenCollapse(record, listed.own ?? []);
+  if (larger !== undefined) return { listing, doubt: { kind: 'collapsed', good: larger } };
   // A known backup may simply have expired, but then a later one exists. Another cluster's backup does not count as a
   // successor to this cluster's.
   const later = known?.atMs === record?.lastBackup?.atMs && listed.own ? listed.own.at(-1) : latest;
@@ -82,6 +78,25 @@ export function afterListing(record: Knowledge | undefined, listed: Listed, nowM
     !backups.some(({ atMs }) => atMs === known.atMs) &&
     !(later && isWrittenAfter(later, known));
   return { listing, doubt: hasVanished ? { kind: 'vanished', good: known } : undefined };
+}
+
+/**
+ * Judges the cluster's own backups that `afterBackup` has not seen, because the latest of them becomes the measure for
+ * the next. A job may have stored its backup just before it failed, was cancelled or lost its leader. All backups are
+ * unseen if the target was set again, or if version 0.6.0 made the record.
+ */
+function goodBeforeUnseenCollapse(
+  record: Knowledge | undefined,
+  own: readonly VolumeBackup[],
+): KnownBackup | undefined {
+  const seen = record?.listing?.latest;
+  if (seen === undefined && record?.baseline !== undefined) return undefined;
+  const unseen = own.filter((backup) => seen === undefined || isWrittenAfter(backup, seen));
+  if (unseen.length === 0) return undefined;
+  const reference = seen && referenceOf(record);
+  const good = goodBeforeCollapse(unseen, unseen.at(-1)!, reference);
+  const listed = unseen.find((backup) => backup === good);
+  return listed ? knownBackup(listed) : good && reference;
 }
 
 /**

@@ -42,7 +42,9 @@ import { retentionOf } from './retention-rule.js';
 import { recordOf, type BackupOperation, type RestorePlan } from './tables.js';
 
 /** Shorter than the CLI's response timeout. */
-const answerWaitMs = 45_000;
+export const answerWaitMs = 45_000;
+/** A node measures its volumes to list them, and a restore must not wait long for that. */
+const namesWaitMs = 5_000;
 const nodesAtOnce = 32;
 
 export type Copy = TransferFacts['volume'];
@@ -160,6 +162,14 @@ export class NodeJobs {
         for (const volume of volumes) await noteFailedRead(this.store, view, { volume }, error);
         throw error;
       },
+    );
+  }
+
+  /** Returns the names of the node's volumes, or undefined if it does not answer in time. */
+  volumesOn(node: NodeReference): Promise<string[] | undefined> {
+    return this.nodes.list(node, AbortSignal.timeout(namesWaitMs)).then(
+      (volumes) => volumes.map(({ name }) => name),
+      () => undefined,
     );
   }
 

@@ -6,6 +6,7 @@ import { changeRepository, repositoryNameOf } from '../backup/repository-records
 import { requireTarget, targetOf } from '../backup/target-table.js';
 import { operationAhead } from '../volumes/volume-queue.js';
 import { afterBackup, afterRestore } from './doubts.js';
+import { planReplaced } from './replaced-data.js';
 import {
   activeOperations,
   backupOperations,
@@ -61,7 +62,7 @@ export function startable(view: ClusterView, running: readonly Operation[]): Ope
 
 export function isPruneDue(view: ClusterView, volume: string, atMs: number): boolean {
   const { lastBackup, prunedAtMs = 0 } = recordOf(view, volume) ?? {};
-  return lastBackup !== undefined && atMs - prunedAtMs >= pruneEveryMs;
+  return lastBackup !== undefined && Math.abs(atMs - prunedAtMs) >= pruneEveryMs;
 }
 
 export function planStart(view: ClusterView, operation: Operation, restore?: RestorePlan): Change[] {
@@ -87,7 +88,7 @@ export function planSwap(view: ClusterView, operation: Operation): Change[] {
     ...(backups.length > 1 ? backups : []).map(({ into: id, at, backupId, fromVolume }) => {
       const row = lostVolumes.rows(view).get(id);
       const mark = fromVolume
-        ? ({ isUndo: true } as const)
+        ? ({ isUndo: true, backupId: fromVolume } as const)
         : { backupAt: wholeSeconds(at), backupId, isUndo: undefined };
       const fields = { ...mark, restoreId: row?.restoreId ?? operation.id };
       return row === undefined ? lostVolumes.put({ id, ...fields }) : lostVolumes.patch(row, fields);
@@ -147,8 +148,8 @@ export function howToFinish(view: ClusterView, { restore }: Operation): string {
   const left = restore?.backups.filter(({ into }) => isLostVolume(view, into)) ?? [];
   if (restore === undefined || restore.backups.length === 1 || left.length === 0) return '';
   // Name the backups by ID, because a time could select a backup of another line.
-  const ids = left.map(({ backupId }) => backupId.slice(0, 8)).join();
-  const choice = left[0]?.fromVolume ? '--undo' : `--id ${ids} --node ${restore.node.hostname}`;
+  const ids = left.map(({ backupId, fromVolume }) => fromVolume ?? backupId.slice(0, 8)).join();
+  const choice = `${left[0]?.fromVolume ? '--undo --to' : '--id'} ${ids} --node ${restore.node.hostname}`;
   return `. No task starts until the restore is finished: enxame volume restore ${left.map(({ into }) => into).join(' ')} ${choice}`;
 }
 
@@ -193,6 +194,15 @@ export function planEnd(
     );
   }
   if (error === undefined) changes.push(...planRestored(view, operation, outcome, { target, nowMs }));
+  // A swap without an answer may have replaced the data, as when the leader changed at that moment.
+  else
+    for (const { volume, into } of operation.restore?.backups ?? [])
+      if (
+        into === volume &&
+        operation.state === 'swapping' &&
+        recordOf(view, volume)?.lastRestore?.isUnconfirmed
+      )
+        changes.push(...planReplaced(view, volume, nowMs));
   return changes;
 }
 
@@ -230,8 +240,9 @@ export function planRestored(
         lastRestore,
         ...(backup && afterRestore(recordOf(view, id), backup)),
       }),
-      // After an undo, the data no longer comes from that backup.
-      ...changeRepository(view, repositoryNameOf(id), { restoredFrom: fromVolume ? undefined : backupId }),
+      // The data of an undo comes from no backup. The empty ID makes its next backup begin a new line, so that
+      // retention cannot remove the backups of the data that the undo has replaced.
+      ...changeRepository(view, repositoryNameOf(id), { restoredFrom: fromVolume ? '' : backupId }),
     ];
   });
 }

@@ -11,8 +11,8 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
 import { NodeJobs } from './node-jobs.js';
 import { OperationRunner } from './operation-runner.js';
-import { planUndo, undoWarnings } from './restore-rules.js';
-import { backupOperations, recordOf } from './tables.js';
+import { backupOperations, recordOf, type RestorePlan } from './tables.js';
+import { earlierDataWarnings, planUndo, planUndoTo } from './undo-rules.js';
 
 /** A node with the volumes `one` and `two`. */
 class FakeNode {
@@ -41,6 +41,12 @@ class FakeNode {
   }
 
   async discardCopy(): Promise<void> {}
+
+  async stageReplaced(): Promise<object> {
+    return { digest: 'receipt' };
+  }
+
+  async removeReplaced(): Promise<void> {}
 }
 
 describe('a restore of two volumes', () => {
@@ -52,6 +58,7 @@ describe('a restore of two volumes', () => {
 
   async function restore(
     volumes = ['one', 'two'],
+    undo?: RestorePlan,
   ): Promise<{ swapped: string[]; lost: string[]; error: string | undefined }> {
     const [nodes, clock] = [node as unknown as NodeVolumes, { nowMs: () => 0 }];
     const locks = new VolumeLocks(store, nodes, newId, clock);
@@ -70,7 +77,7 @@ describe('a restore of two volumes', () => {
       backupId: `${volume}-backup-id`,
       at: 'NOON',
     }));
-    const plan = { node: { id: workerId, hostname: 'node-2' }, backups };
+    const plan = undo ?? { node: { id: workerId, hostname: 'node-2' }, backups };
     await store.propose([
       backupOperations.put({
         id,
@@ -164,13 +171,51 @@ describe('a restore of two volumes', () => {
     expect(() => planUndo(store.view(), ['one', 'two'])).to.throw('volume two is not finished');
   });
 
-  it('warns for a day that another restore would take the earlier data out of reach', async () => {
-    expect(undoWarnings(store.view(), 'one', 0)).to.deep.equal([]);
+  const [older, newer] = ['20260301120000250', '20260302120000250'];
+  const undoTo = (volumes: string[], names: string[]): RestorePlan =>
+    planUndoTo(store.view(), volumes, { names, node: store.view().nodes.get(workerId)! }).plan;
+
+  it('names all earlier data that an undo does not use, or the recorded one if the node is silent', async () => {
     await restore();
-    expect(undoWarnings(store.view(), 'one', 0).join()).to.contain(
-      'no longer reaches one-replaced-1 on node-2',
+    const plan = undoTo(['one'], [`one-replaced-${newer}`]);
+    const names = ['one', `one-replaced-${newer}`, `one-replaced-${older}`, `two-replaced-${older}`];
+    expect(earlierDataWarnings(store.view(), plan, names)).to.deep.equal([
+      `node-2 also keeps earlier data of one, oldest first: one-replaced-${older}. To bring that back: enxame volume restore one --undo --to one-replaced-${older}`,
+    ]);
+    expect(earlierDataWarnings(store.view(), plan, undefined).join()).to.contain('--to one-replaced-1');
+    expect(earlierDataWarnings(store.view(), plan, ['one'])).to.deep.equal([]);
+  });
+
+  it('goes back to named data only if it belongs to the volume', () => {
+    expect(undoTo(['one'], [`one-replaced-${older}`]).backups[0]?.at).to.equal('2026-03-01T12:00:00.250Z');
+    for (const names of [
+      [],
+      ['one'],
+      [`two-replaced-${older}`],
+      [`one-replaced-${older}`, `one-replaced-${newer}`],
+    ])
+      expect(() => undoTo(['one'], names)).to.throw('one name for each volume');
+  });
+
+  it('finishes an undo with the data that it named, and not with that of the last restore', async () => {
+    await restore();
+    node.beforeSwap = (name) => name === 'two' && refuse();
+    const plan = undoTo(['one', 'two'], [`two-replaced-${older}`, `one-replaced-${older}`]);
+    expect((await restore(['one', 'two'], plan)).error).to.contain(
+      `restore two --undo --to two-replaced-${older}`,
     );
-    expect(undoWarnings(store.view(), 'one', 2 * 86_400_000)).to.deep.equal([]);
+    expect(() => planUndo(store.view(), ['two'])).to.throw(`add --to two-replaced-${older}`);
+  });
+
+  it('calls for a backup in a new line after a swap without an answer, but not after a refused one', async () => {
+    await restore(['one']);
+    node.beforeSwap = refuse;
+    await restore(['one']);
+    expect(recordOf(store.view(), 'one')?.replacedAtMs).to.equal(undefined);
+    [node.beforeSwap, node.afterSwap] = [() => undefined, refuse];
+    await restore(['one']);
+    expect(recordOf(store.view(), 'one')?.replacedAtMs).to.equal(0);
+    expect(repositoryRecordOf(store.view(), 'volumes/one')?.restoredFrom).to.equal('');
   });
 
   it('undoes a restore that was finished later', async () => {

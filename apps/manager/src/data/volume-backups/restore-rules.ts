@@ -1,6 +1,5 @@
 /** Chooses the backup and the node for a restore, before anything is changed. Pure. */
 import {
-  features,
   formatBytes,
   invalidArgument,
   isCommandRun,
@@ -14,8 +13,6 @@ import {
   fixedVolumesOf,
   describeBackup,
   isLostVolume,
-  lostVolumes,
-  protectionFeature,
   referenceTo,
   resolveNode,
   servicesMounting,
@@ -25,13 +22,10 @@ import {
   volumeDataOf,
 } from '#libs/orchestrator';
 import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
-import { knownBackup } from './doubts.js';
-import { canJudge, recordOf, type RestorePlan } from './tables.js';
+import { isWrittenAfter, knownBackup } from './doubts.js';
+import { recordOf, type RestorePlan } from './tables.js';
 
 export { parseLimitMs } from '#libs/orchestrator';
-
-/** After this long, the data that a restore has set aside is taken to be no longer wanted. */
-const recentRestoreMs = 86_400_000;
 
 /** Leaves out the jobs of `enxame run`: they are bound to the data's old node, and end with the restore. */
 function servicesOf(view: ClusterView, volumes: readonly string[]): Readonly<Service>[] {
@@ -161,90 +155,25 @@ export function withIds(
 }
 
 /**
- * Returns a warning if the backup was made after the volume had lost its data. Throws instead unless the user has chosen
- * that backup, because restoring the loss is no success. `all` are the volume's backups.
+ * Returns a warning if the backup was made after the volume had lost its data. The restore still uses that backup,
+ * because the volume may have shrunk on purpose, and an older one would then be the wrong data. `all` are the volume's
+ * backups.
  */
-export function checkForLoss(
+export function lossWarnings(
   view: ClusterView,
   volume: string,
-  { backup, all, isChosen }: { backup: VolumeBackup; all: readonly VolumeBackup[]; isChosen: boolean },
+  backup: VolumeBackup,
+  all: readonly VolumeBackup[],
 ): string[] {
-  const { doubt, lastBackup } = recordOf(view, volume) ?? {};
-  const isDoubted = doubt !== undefined && doubt.kind !== 'vanished' && backup.atMs > doubt.good.atMs;
-  const ofWriter = all.filter(({ writer }) => writer?.id === backup.writer?.id);
-  // A cluster that has made no backup of the volume has not seen the loss.
-  const listed = lastBackup ? undefined : goodBeforeCollapse(ofWriter, backup);
+  const { doubt } = recordOf(view, volume) ?? {};
+  const isDoubted = doubt !== undefined && doubt.kind !== 'vanished' && isWrittenAfter(backup, doubt.good);
+  const ofWriter = all.filter(({ writer }) => writer === undefined || writer.id === backup.writer?.id);
+  const listed = goodBeforeCollapse(ofWriter, backup);
   const good = isDoubted ? doubt.good : listed && knownBackup(listed);
   if (good === undefined) return [];
-  const advice = `may lack data. To restore ${describeBackup(good)} instead: ${restoreCommand(volume, good, true)}`;
-  if (isChosen) return [`this backup of ${volume} ${advice}`];
-  throw refusal(
-    `the latest backup of ${volume} (${formatBytes(backup.sizeBytes)}) ${advice}. To restore the latest all the same, add --id ${backup.id.slice(0, 8)}`,
-  );
-}
-
-/** An undo goes back one step only, so a restore that is repeated after a failure hides the original data. */
-export function undoWarnings(view: ClusterView, volume: string, nowMs: number): string[] {
-  const { atMs = 0, replacedVolume, node } = recordOf(view, volume)?.lastRestore ?? {};
-  if (replacedVolume === undefined || nowMs - atMs > recentRestoreMs) return [];
   return [
-    `after this restore, --undo no longer reaches ${replacedVolume} on ${node!.hostname}, the data from before the last one. If you may want that back, undo first, or export that volume later`,
+    `this backup of ${volume} (${formatBytes(backup.sizeBytes)}) may lack data. To restore ${describeBackup(good)} instead: ${restoreCommand(volume, good, true)}`,
   ];
-}
-
-const byHand = (volume: string): string =>
-  `"enxame volume ls" lists all earlier data as ${volume}-replaced-TIME, which you can export and import`;
-
-/** Brings back the data that the last restore of the volumes has set aside. */
-export function planUndo(
-  view: ClusterView,
-  volumes: readonly string[],
-): { plan: RestorePlan; node: Readonly<Node> } {
-  const restores = volumes.map((volume) => {
-    // While a restore is unfinished, the volume's `lastRestore` still describes an earlier restore.
-    if (lostVolumes.rows(view).get(volume)?.backupAt !== undefined)
-      throw refusal(
-        `the last restore of volume ${volume} is not finished. Finish it first, as "enxame status" says, and then undo it`,
-      );
-    const last = recordOf(view, volume)?.lastRestore;
-    if (last === undefined) throw refusal(`nothing to undo: no restore of volume ${volume} is recorded`);
-    // An unfinished undo can be repeated, because no task has touched the files since.
-    if (last.isUnconfirmed && !lostVolumes.rows(view).get(volume)?.isUndo)
-      throw refusal(
-        `cannot tell what to undo: node ${last.node.hostname} did not confirm the last restore of volume ${volume}. ${byHand(volume)}`,
-      );
-    if (last.formerNode !== undefined)
-      throw refusal(
-        `the earlier data of volume ${volume} is on ${last.formerNode.hostname}. To go back to it: enxame volume use ${volume} --on ${last.formerNode.hostname}`,
-      );
-    if (last.replacedVolume === undefined)
-      throw refusal(`nothing to undo: volume ${volume} had no files before its last restore`);
-    return { volume, ...last };
-  });
-  const { node: place } = restores[0]!;
-  if (restores.some(({ node }) => node.id !== place.id))
-    throw refusal('these volumes were restored on different nodes. Undo them one by one');
-  // The volumes of an unfinished undo were compared when it began.
-  const moments = restores.flatMap(({ volume, moment }) => (isLostVolume(view, volume) ? [] : [moment]));
-  if (new Set(moments).size > 1 || (moments.length > 0 && moments.length < volumes.length))
-    throw refusal(
-      `the earlier data of ${volumes.join(' and ')} was set aside at different times, so it may not match. To mix it all the same, undo the volumes one by one. ${byHand('VOLUME')}`,
-    );
-  const node = resolveNode(view, place);
-  if (node === undefined)
-    throw refusal(`node ${place.hostname}, which had the earlier data, has left the cluster`);
-  if (!canJudge(view) || !requireUsable(node).description.features?.includes(protectionFeature))
-    throw refusal(
-      `an undo needs Enxame ${features[protectionFeature]} or newer on ${place.hostname} and on all managers`,
-    );
-  const backups = restores.map(({ volume, replacedVolume: fromVolume, atMs }) => ({
-    volume,
-    into: volume,
-    backupId: '',
-    at: new Date(atMs).toISOString(),
-    fromVolume,
-  }));
-  return { plan: { node: referenceTo(node), backups }, node };
 }
 
 /** A restore may have waited for a move, so its node is chosen and checked again when it starts. */

@@ -36,7 +36,7 @@ export async function readTarget(jobs: NodeJobs, view: ClusterView, volume: stri
   }
 }
 
-function listedOf(view: ClusterView, backups: readonly VolumeBackup[]): Listed {
+export function listedOf(view: ClusterView, backups: readonly VolumeBackup[]): Listed {
   const writer = writerOf(requireCluster(view));
   return { backups, latest: restoreCandidates(backups, { writer }).at(-1), own: ownBackups(backups, writer) };
 }

@@ -123,11 +123,8 @@ export class VolumeBackupsController {
   @HttpCode(200)
   @Permission('deployer', { scoped: true })
   @Operation({ summary: 'Show what a restore would do', response: RestorePlanDto })
-  async planVolumeRestore(
-    @Caller() access: Access,
-    @Body() request: RestoreRequestDto,
-  ): Promise<RestorePlanDto> {
-    return (await this.backups.planRestore(access, request)).shown;
+  planVolumeRestore(@Caller() access: Access, @Body() request: RestoreRequestDto): Promise<RestorePlanDto> {
+    return this.backups.planRestore(access, request);
   }
 
   @Post('volume-restores')

@@ -150,6 +150,11 @@ export class RestoreRequestDto {
   backupIds?: string[];
   @Field('boolean', { optional: true, description: 'Bring back the data that the last restore has replaced' })
   undo?: boolean;
+  @Field(['string'], {
+    optional: true,
+    description: 'With `undo`: bring back these volumes instead, which earlier restores have set aside',
+  })
+  replacedVolumes?: string[];
 }
 
 export class RestorePlanDto {

@@ -27,18 +27,24 @@ import { findNode } from '../volumes/volumes.service.js';
 import { describeBackup } from './backup-plan.js';
 import { dataNodesOf, refusal, setWith } from './backup-sources.js';
 import { knownBackup } from './doubts.js';
-import { NodeJobs } from './node-jobs.js';
+import { answerWaitMs, NodeJobs } from './node-jobs.js';
 import {
-  checkForLoss,
   checkRestore,
   chooseNode,
+  lossWarnings,
   parseLimitMs,
-  planUndo,
   requireUsable,
-  undoWarnings,
   withIds,
 } from './restore-rules.js';
-import { activeOperationsOn, backupOperations, type BackupOperation, type RestorePlan } from './tables.js';
+import {
+  activeOperationsOn,
+  backupOperations,
+  recordOf,
+  type BackupOperation,
+  type RestorePlan,
+} from './tables.js';
+import { listedOf, storeListing } from './target-survey.js';
+import { earlierDataWarnings, planUndo, planUndoTo, type Undo } from './undo-rules.js';
 import type { RestorePlanDto, RestoreRequestDto } from './volume-backups.dto.js';
 import { presentBackup, presentPlan } from './volume-backups.presenter.js';
 
@@ -88,10 +94,40 @@ export class VolumeBackupsService {
     return describeBackup(view, set, { found, nowMs: this.clock.nowMs() });
   }
 
-  async planRestore(
+  async planRestore(access: Access, request: RestoreRequestDto): Promise<RestorePlanDto> {
+    const { plan, shown } = await this.#plan(access, request);
+    const names = plan.backups.some(({ volume, into }) => volume === into)
+      ? await this.jobs.volumesOn(plan.node)
+      : [];
+    return {
+      ...shown,
+      warnings: [...shown.warnings, ...earlierDataWarnings(this.store.view(), plan, names)],
+    };
+  }
+
+  async #planUndo(view: ClusterView, volumes: string[], request: RestoreRequestDto): Promise<Undo> {
+    const names = request.replacedVolumes ?? undefined;
+    const { at, as, line, backupIds } = request;
+    if ((at ?? as ?? line ?? backupIds ?? (names ? undefined : request.node) ?? undefined) !== undefined)
+      throw invalidArgument('an undo takes only the names of the volumes, and --to with or without --node');
+    if (names === undefined) return planUndo(view, volumes);
+    const node = request.node
+      ? findNode(view, request.node)
+      : chooseNode(view, volumes, await this.jobs.search(view, volumes[0]!));
+    const undo = planUndoTo(view, volumes, { names, node });
+    const copies = await this.jobs.copiesOn(undo.plan.node, names, AbortSignal.timeout(answerWaitMs));
+    if (copies.includes(undefined))
+      throw refusal(
+        `node ${node.description.hostname} has no volume ${names[copies.indexOf(undefined)]}. If "enxame volume ls" lists it on another node, add --node`,
+      );
+    return undo;
+  }
+
+  /** `listed` has the target's backups of each volume that is restored from one. */
+  async #plan(
     access: Access,
     request: RestoreRequestDto,
-  ): Promise<{ plan: RestorePlan; shown: RestorePlanDto }> {
+  ): Promise<{ plan: RestorePlan; shown: RestorePlanDto; listed?: Map<string, VolumeBackup[]> }> {
     const view = this.store.view();
     const volumes = [...new Set(request.volumes)];
     // JSON clients may send null for an omitted field.
@@ -100,11 +136,10 @@ export class VolumeBackupsService {
       throw invalidArgument(`name 1 to ${volumesPerRestoreMax} volumes, and only one with --as`);
     requireAccessAndTarget(view, access, as === undefined ? volumes : [...volumes, as]);
     if (request.undo) {
-      if ((at ?? as ?? request.line ?? request.node ?? request.backupIds ?? undefined) !== undefined)
-        throw invalidArgument('an undo takes only the names of the volumes');
-      const { plan, node } = planUndo(view, volumes);
+      const { plan, node } = await this.#planUndo(view, volumes, request);
       return { plan, shown: presentPlan(view, plan, [], checkRestore(view, volumes, node)) };
     }
+    if (request.replacedVolumes) throw invalidArgument('--to works only with --undo');
     const limitMs = at === undefined ? Infinity : parseLimitMs(at, this.clock.nowMs());
     const into = as === undefined ? volumes : [as];
     const found = await this.jobs.search(view, into[0]!);
@@ -115,11 +150,13 @@ export class VolumeBackupsService {
       : chooseNode(view, volumes, found);
     const warnings = checkRestore(view, into, node);
     const backups: { volume: string; backup: VolumeBackup }[] = [];
+    const listed = new Map<string, VolumeBackup[]>();
     for (const volume of volumes) {
       const all = await this.jobs.list(view, volume);
-      const listed = request.backupIds ? withIds(volume, all, request.backupIds) : all;
+      listed.set(volume, all);
+      const named = request.backupIds ? withIds(volume, all, request.backupIds) : all;
       const writer = writerOf(requireCluster(view));
-      const { backup } = chooseVolumeBackup(volume, listed, {
+      const { backup } = chooseVolumeBackup(volume, named, {
         writer,
         limitMs,
         line: request.line ?? undefined,
@@ -129,13 +166,8 @@ export class VolumeBackupsService {
         throw refusal(
           `this backup of volume ${volume} is a command's output, which cannot replace the volume's files. To get it as the file "${dumpFileName}" in a new volume: enxame volume restore ${volume} --as ${volume}-dump`,
         );
-      const isChosen = (at ?? request.backupIds ?? undefined) !== undefined;
-      warnings.push(...checkForLoss(view, volume, { backup, all, isChosen }));
-      if (as === undefined)
-        warnings.push(
-          ...restoreWarnings(view, volume, backup),
-          ...undoWarnings(view, volume, this.clock.nowMs()),
-        );
+      warnings.push(...lossWarnings(view, volume, backup, all));
+      if (as === undefined) warnings.push(...restoreWarnings(view, volume, backup));
       backups.push({ volume, backup });
     }
     const [{ backup: first }] = backups as [(typeof backups)[number]];
@@ -157,7 +189,7 @@ export class VolumeBackupsService {
       })),
     };
     const shown = backups.map(({ volume, backup }) => presentBackup(volume, backup));
-    return { plan, shown: presentPlan(view, plan, shown, warnings) };
+    return { plan, shown: presentPlan(view, plan, shown, warnings), listed };
   }
 
   /**
@@ -165,7 +197,13 @@ export class VolumeBackupsService {
    * that was chosen.
    */
   async restore(access: Access, request: RestoreRequestDto): Promise<string> {
-    const { plan } = await this.planRestore(access, request);
+    const before = this.store.view();
+    const { plan, listed } = await this.#plan(access, request);
+    // The restored backup becomes the measure for the next one. If the cluster has not read the target yet, it must
+    // first notice a loss that the list shows, or retention would remove the good backups.
+    for (const [volume, backups] of request.as ? [] : (listed ?? []))
+      if (recordOf(before, volume)?.listing?.latest === undefined)
+        await storeListing(this.store, before, volume, listedOf(before, backups), this.clock.nowMs());
     const volumes = plan.backups.map(({ volume }) => volume);
     const id = this.newId();
     await proposeInSequence(this.store, () => {

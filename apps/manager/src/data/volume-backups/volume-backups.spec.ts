@@ -22,9 +22,9 @@ import { afterListing } from './doubts.js';
 import { exclusionsOf } from './exclusions.js';
 import { planEnd, planRestored, planStart, startable, type Outcome } from './operation-rules.js';
 import {
-  checkForLoss,
   checkRestore,
   chooseNode,
+  lossWarnings,
   parseLimitMs,
   restorePlanAtStart,
   withIds,
@@ -313,7 +313,7 @@ describe('volume backups on the leader', () => {
     expect(findings()).to.deep.equal(['wrong backup-collapsed/volume/data']);
   });
 
-  it("restores an emptied volume's backup only if the user names it, also in a cluster that did not see the loss", () => {
+  it("warns about the restore of an emptied volume's backup, also in a cluster that did not see the loss", () => {
     const all = [20e6, 0].map(
       (sizeBytes, index) =>
         ({
@@ -323,15 +323,14 @@ describe('volume backups on the leader', () => {
           sizeBytes,
         }) as VolumeBackup,
     );
-    const check = (index: number, isChosen: boolean) =>
-      checkForLoss(world.view, 'data', { backup: all[index]!, all, isChosen });
-    expect(() => check(1, false)).to.throw(/may lack data.* --id id0\. .* --id id1$/);
+    const warnings = (index: number): string => lossWarnings(world.view, 'data', all[index]!, all).join();
+    expect(warnings(1)).to.match(/may lack data.* --id id0$/);
     deploy(hourly);
     finish(undefined, 20e6);
     pass(hourMs);
     finish(undefined, 0);
-    expect(() => check(1, false)).to.throw('may lack data');
-    expect([check(0, false).length, check(1, true).length]).to.deep.equal([0, 1]);
+    expect(warnings(0)).to.equal('');
+    expect(warnings(1)).to.contain('may lack data');
   });
 
   it('forgets the records of a volume long after it has gone, and never those of one that exists', () => {
@@ -366,6 +365,7 @@ describe('volume backups on the leader', () => {
     expect(dueAfter({ backup: { ...latest, atMs: 1 } })).to.deep.equal(['backup data']);
     finish();
     expect(dueAfter({ fromVolume: 'data-replaced-1' })).to.deep.equal(['backup data']);
+    expect(repositoryRecordOf(world.view, 'volumes/data')?.restoredFrom, 'a new line').to.equal('');
     finish();
     pass(hourMs);
     expect([requested(), findings()]).to.deep.equal([[], []]);
@@ -383,6 +383,22 @@ describe('volume backups on the leader', () => {
     finish();
     pass(hourMs);
     expect([requested(), findings()]).to.deep.equal([[], []]);
+  });
+
+  it('reports a backup of 0.6.0 from the future, which a restore would prefer to newer ones', () => {
+    deploy(hourly);
+    finish();
+    const [made, ahead] = [0, 72].map(
+      (hours) =>
+        ({ id: `${hours}`, atMs: world.nowMs + hours * hourMs, kind: 'files', sizeBytes: 9 }) as VolumeBackup,
+    );
+    const fields = afterListing(
+      recordOf(world.view, 'data'),
+      { backups: [made!, ahead!], latest: ahead },
+      world.nowMs,
+    );
+    world.commit([changeRecord(world.view, { id: 'data', target: '/backups', ...fields })]);
+    expect(findings()).to.deep.equal(['wrong backup-future/volume/data']);
   });
 
   it('calls a target that cannot be read a problem, and removes nothing meanwhile', () => {
