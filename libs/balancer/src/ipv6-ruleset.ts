@@ -17,7 +17,7 @@ function fixedChains(program: Ipv6Program): string {
   return `${withoutRedirects(program.bridges, 'icmpv6 type nd-redirect')}
   chain guard {
     type filter hook prerouting priority raw; policy accept;
-    # A container may only send from an address that is routed to a container, or is of its own link.
+    # A container may only send from a link-local address, or from an address that is routed to a container.
     ${bridges
       .map((name) => `iifname ${name} ip6 saddr != fe80::/10 fib saddr oifname != ${name} notrack`)
       .join('\n    ')}
@@ -32,11 +32,11 @@ ${switchedInput('ip6', bridges)}
   }
   chain balance_local {
     type nat hook output priority -105; policy accept;
-    # Nothing brings an answer back to ::1, which no other device may have: enxame-ports takes these connections. They come from there also
-    # to addresses of the node that are those of a route alone.
+    # A container's reply cannot be routed back to ::1, which only the loopback device may have, so enxame-ports relays
+    # these connections instead. ::1 is also the source of connections to addresses that are local only through a route.
     ip6 saddr ::1 return
     ip6 daddr ::1 return
-    # The agent sends a container's first packet again when a sleeping service has started.
+    # When a sleeping service has started, the agent resends the first packet that a container sent to it.
     ip6 saddr . ip6 daddr @same_network ip6 daddr vmap @virtual_addresses
     ip6 daddr . meta l4proto . th dport vmap @published_addresses
     ${published} vmap @published_ports
@@ -66,7 +66,8 @@ ${switchedInput('ip6', bridges)}
   }
   chain source {
     type nat hook postrouting priority 95; policy accept;
-    # A container that meets itself behind a published port would answer itself directly and never be translated back.
+    # A container that reaches itself through a published port would reply to itself directly, and the reply would not
+    # be translated back.
     ip6 saddr . ip6 daddr @hairpin masquerade
     # The same goes for a client on its own bridge.
     ct status dnat ip6 saddr @switched_subnets ip6 daddr @subnets masquerade

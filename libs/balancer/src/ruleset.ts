@@ -147,22 +147,23 @@ function fixedChains(program: BalancerProgram): string {
   }
   chain guard {
     type filter hook prerouting priority raw; policy accept;
-    # route_localnet lets 127.0.0.1 be translated to a container; nobody outside may use it to reach loopback services.
+    # route_localnet is on so that 127.0.0.1 can be translated to a container. It must not expose loopback services to
+    # other hosts.
     ip daddr 127.0.0.0/8 iifname != "lo" drop
     # A container may only send from an address that is routed to a container.
     ${each((device) => `iifname ${device} meta mark set ${inside} fib saddr . mark oifname != ${device} notrack`, bridges)}
     iifname ${container} iifname != ${bridges[0]} meta mark set ${inside} fib saddr . mark oifname != ${container} drop
-    # One client may use the same source port through two nodes at once, and both connections may come to one backend.
-    # A zone per node keeps them apart; conntrack then gives the second one another port towards the backend.
+    # A client may connect through two nodes from the same source port, and both connections may reach the same backend.
+    # A conntrack zone per node keeps them apart, and conntrack then gives the second one another source port.
     iifname ${overlay} ip saddr != @subnets ct original zone set ether saddr map @peer_zones
   }
-  # Nearly every packet belongs to a known connection and leaves by one of the first rules.
+  # Nearly every packet belongs to a known connection, so the rules for those come first.
   chain return_path {
     type filter hook prerouting priority mangle; policy accept;
     ${adoption}${known}
-    # What another node sends here is for a container. A client's connection that it passed on keeps the client's address;
-    # the replies must go back through that node, which alone can undo its translation. The sender's MAC address says which
-    # node it was.
+    # Packets from other nodes are for containers. A forwarded connection keeps the client's address, and its replies
+    # must return through the forwarding node, because only that node can undo the translation. The source MAC address
+    # identifies that node.
     iifname ${overlay} goto sent_by_node
     ${each((device) => `iifname ${device} goto sent_by_container`)}
   }
@@ -180,17 +181,19 @@ function fixedChains(program: BalancerProgram): string {
     ct mark ${inside} ct status dnat meta mark set ${inside} accept
     ip saddr . ip daddr @same_network meta mark set ${inside}
   }
-  # Replies of the node's own programs to containers, and what they send to published ports.
+  # Chooses the routing table for packets from the node's own programs: replies to containers, and connections to
+  # published ports.
   chain return_path_local {
     type route hook output priority mangle; policy accept;
     ${adoption}${known}
     ct mark ${outside} ct direction reply ip daddr @exclusive_subnets meta mark set ${outside} accept
     # A probe is for a container, even where the machine's own network has the same address.
     tcp dport ${probePort} ip daddr @subnets meta mark set ${inside}
-    # So is a connection from the link-local address: that is how the HTTP gateway reaches tasks.
+    # A connection from the link-local address is for a container too: the HTTP gateway reaches tasks from that address.
     ct state new ip saddr ${gateway} ip daddr @subnets ct mark set ${translated} meta mark set ${inside}
   }
-  # A client behind the node's router may have an address that an overlay has too. The node's programs must still answer it.
+  # An outside client may have an address that is also in an overlay's subnet. Mark its connection, so that the node's
+  # programs reply to the client and not into the overlay.
   chain outside_clients {
     type filter hook input priority mangle; policy accept;
     ct mark 0 ct direction original ip saddr @exclusive_subnets ${['"lo"', overlay, ...inner].map((device) => `iifname != ${device}`).join(' ')} ct mark set ${outside}
@@ -207,14 +210,14 @@ function fixedChains(program: BalancerProgram): string {
   }
   chain balance_local {
     type nat hook output priority -105; policy accept;
-    # The agent sends a container's first packet again when a sleeping service has started.
+    # When a sleeping service has started, the agent resends the first packet that a container sent to it.
     meta mark ${inside} ct mark 0 ip saddr @subnets ip daddr @vips ct mark set ${inside} goto to_service
     oifname ${overlay} ip daddr @vips goto to_service
     ${dns}
     ip daddr . ${port} @addresses_taken jump published_at_address
     ${published} goto published_everywhere
   }
-  # Where no endpoint is found, an answer beats silence.
+  # If the service has no endpoint, refuse the connection, so that the client does not wait for a timeout.
   chain to_service {
     jump to_container
     ip daddr vmap @virtual_addresses
@@ -246,8 +249,8 @@ function fixedChains(program: BalancerProgram): string {
   }
 ${switchedInput('ip', bridges)}
 ${overlayGuard('ip', program)}${nodesByLinks(program)}
-  # Networks are closed to each other and to the outside but for published ports. The node where a packet starts
-  # decides; the others believe it.
+  # Networks are isolated from each other and from the outside, except for published ports. Only the node where a packet
+  # starts checks it. Other nodes accept whatever arrives over the overlay.
   chain isolation {
     type filter hook forward priority filter; policy accept;
     ${chosen}
@@ -256,14 +259,15 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
     ${switchedForwarding(bridges)}
     oifname ${overlay} ${noteUnanswered}
     tcp dport ${probePort} iifname ${overlay} oifname ${container} jump answer_probe
-    # A stray packet of a translated connection would leave with the container's own address and reset the client.
+    # Conntrack does not translate invalid packets. One would leave with the container's own address, and could reset
+    # the client's connection.
     ${each((device) => `ct state invalid iifname ${device} drop`)}
     iifname ${overlay} accept
     ${each((device) => `iifname ${device} jump from_container`)}
     ${each((device) => `oifname ${device} jump from_outside`, [...inner, overlay])}
   }
-  # The node answers for its container, whose own firewall might not. It has no route of its own to the link-local address
-  # that a node has in a cluster over IPv6, so there the container answers.
+  # The node answers probes on behalf of its containers, whose own firewalls might drop them. In a cluster over IPv6,
+  # probes come from link-local addresses, to which the node has no route, so the container answers those.
   chain answer_probe {
     meta l4proto @ignored_probes drop
     ip saddr != 169.254.0.0/16 reject with tcp reset
@@ -271,11 +275,11 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
   chain from_container {
     ip saddr . ip daddr @same_network accept
     ct status dnat ct original ip daddr != @vips accept
-    # Nodes before 0.3.0 do not filter by source port: see overlay_guard.
+    # Containers must not send VXLAN packets to other nodes. overlay_guard drops those on arrival, but not before 0.3.0.
     udp dport ${program.dataPathPort} ip daddr @peers drop
-    # Nobody but a container has these addresses: the way out would lead to nobody.
+    # Only containers have these addresses, so do not send the packet to the outside network.
     ip daddr @exclusive_subnets jump refuse
-    # Connecting ends at once with ENETUNREACH, as where a container has no default route.
+    # This makes connect() fail at once with ENETUNREACH, as it does in a container without a default route.
     ip saddr @internal_subnets reject with icmp type net-prohibited
     ${program.blocksOutside ? 'reject with icmp type net-prohibited' : 'accept'}
   }
@@ -285,20 +289,21 @@ ${overlayGuard('ip', program)}${nodesByLinks(program)}
   }
   chain source {
     type nat hook postrouting priority 95; policy accept;
-    # A container that meets itself behind a virtual address would answer itself directly and never be translated back.
+    # A container that reaches itself through a virtual address would reply to itself directly, and the reply would not
+    # be translated back.
     ip saddr . ip daddr @hairpin snat to ${program.address}
-    # A container behind a published port would answer a client on its own bridge directly, too.
+    # A container behind a published port would also reply directly to a client on its own bridge.
     ct status dnat ct mark ${inside} ip saddr @switched_subnets ip daddr @subnets snat to ${program.address}
     ip saddr 127.0.0.0/8 oifname != "lo" ip daddr @subnets snat to ${program.address}
-    # Outside of its network, a task on an internal one has a route only to the link-local address. So that is what it sees of the
-    # HTTP gateways, on this node and on others.
+    # A task on an internal network can reach only that network and the link-local address. Requests from the HTTP
+    # gateways, on this node and on others, must therefore come from the link-local address.
     ip saddr ${gateway} oifname ${container} ip daddr @internal_subnets accept
     ip saddr @peers ct mark != ${translated} oifname ${container} ip daddr @internal_subnets snat to ${gateway}
     ip saddr ${gateway} ip daddr @subnets snat to ${program.address}
-    # Other nodes do not know this node's own network, and may have one with the same addresses.
+    # Other nodes have no route to this node's local networks, and may use the same addresses for their own.
     ip saddr @local_subnets oifname ${overlay} snat to ${program.address}
-    # Another node as the client may be passed on to a task of its own, where its own address arriving from outside
-    # is refused as forged, and where the reply would be delivered to itself without coming back here.
+    # If the client is another node, the chosen task may run on that same node. It would drop a packet from its own
+    # address as forged, and would deliver the reply locally instead of sending it back here.
     ip saddr @peers oifname ${overlay} ip daddr @subnets snat to ${program.address}
     ${masquerade(`ct mark ${inside} ip saddr @masked_subnets ${[overlay, ...inner].map((device) => `oifname != ${device}`).join(' ')}`, program)}
   }
@@ -323,11 +328,11 @@ export function overlayGuard(
   program: Pick<BalancerProgram, 'dataPathPort' | 'encrypted' | 'isStandalone'>,
 ): string {
   if (program.isStandalone) return '';
-  return `  # The overlay is trusted, so only nodes of the cluster may speak it.
+  return `  # The overlay is trusted, so accept VXLAN packets only from nodes of the cluster.
   chain overlay_guard {
     type filter hook input priority filter; policy accept;
     udp dport ${program.dataPathPort} ${family} saddr != @peers drop
-    # Containers send with their node's address, but from these ports.
+    # Containers' packets also have their node's address, but masquerading gives them these source ports.
     udp dport ${program.dataPathPort} udp sport ${containerSourcePorts} drop
   }${encryptedAlone(family, program)}`;
 }
@@ -373,7 +378,7 @@ function nodesByLinks({ encrypted }: BalancerProgram): string {
     type filter hook prerouting priority mangle; policy accept;
     iifname != "${device}" ${begins} ct mark ${link} ct mark set ${plain}
     iifname != "${device}" return
-    # Two nodes behind different routers meet here.
+    # This node relays between two linked nodes that are behind different routers. Keep their packets on the links.
     ip saddr @link_nodes ip daddr @link_nodes meta mark set ${link} return
     ip saddr @link_nodes ${begins} ct mark set ${link}
   }
@@ -386,7 +391,7 @@ function nodesByLinks({ encrypted }: BalancerProgram): string {
     ct mark ${link} ct mark set ${plain} return
     ct mark set ${link}
   }
-  # Both ends know their own card's packet size, and not the link's.
+  # Each end derives its TCP segment size from its network card's MTU. Lower it to fit the link's MTU.
   chain links_size {
     type filter hook postrouting priority mangle; policy accept;
     oifname "${device}" ${begins} tcp option maxseg size set rt mtu
