@@ -79,7 +79,7 @@ export class AlertsController {
   @Operation({ summary: 'Show what adding a destination would do. Changes nothing', response: ActionPlanDto })
   planAlertDestination(@Body() body: AddAlertDestinationDto): ActionPlanDto {
     const view = this.store.view();
-    const { fields, warnings } = admitDestination(view, body);
+    const { fields, warnings } = newDestination(view, body);
     return describeAddition(view, fields, warnings);
   }
 
@@ -94,7 +94,7 @@ export class AlertsController {
     const { name, kind } = body;
     access.audit.object = `alert destination ${name}`;
     const view = store.view();
-    const { fields, warnings } = admitDestination(view, body);
+    const { fields, warnings } = newDestination(view, body);
     const secret =
       kind === 'webhook' ? secretPrefix + Buffer.from(randomBytes(32)).toString('base64') : undefined;
     const isFirstOfKind = chatKinds.some((each) => each === kind) && !usedChatKinds.rows(view).get(kind);
@@ -202,7 +202,7 @@ export class AlertsController {
   }
 }
 
-function admitDestination(view: ClusterView, body: AddAlertDestinationDto) {
+function newDestination(view: ClusterView, body: AddAlertDestinationDto) {
   const { name, kind, stacks, afterSeconds } = body;
   if (destinations.find(view, 'name', name))
     throw new EnxameError(
