@@ -5,6 +5,7 @@ import { imageFile, type ImageSnapshot, type Repository } from '#libs/restic';
 import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { retryDuringOutage } from '../retry-outage.js';
+import { untilDone } from '../volumes/volume-backups.js';
 
 const pollMs = 500;
 const servicesWaitMs = 300_000;
@@ -71,17 +72,6 @@ async function directoryOf(api: ApiClient, volume: string): Promise<string | und
     '/volumes',
   );
   return volumes.find(({ Name }) => Name === volume)?.Mountpoint;
-}
-
-async function untilDone(api: ApiClient, { id }: { id: string }): Promise<void> {
-  for (;;) {
-    await sleep(pollMs);
-    const { state, error } = await retryDuringOutage(() =>
-      api.call('getVolumeOperation', { params: { id } }),
-    );
-    if (state === 'failed') throw new Error(error);
-    if (state === 'done') return;
-  }
 }
 
 interface ShownTask {
