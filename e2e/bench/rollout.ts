@@ -35,10 +35,15 @@ export async function benchRollout(isQuick: boolean): Promise<void> {
     const ours = await measureUpdates('Enxame', enxame, ['--label', `enxame.http=${host}`], turns);
     if (ours.some(({ failed }) => failed > 0)) process.exitCode = 1;
     await measureUndos(cluster, turns);
-    const peer = await swarm.start(cluster, 'web');
+    const peer = await swarm.start({
+      beside: cluster.addressOf(1),
+      network: 'web',
+      loadImage: ['load', '--quiet', '--input', cluster.demoImage('1')],
+      idleContainer: '--no-healthcheck enxame/demo:1',
+    });
     if (peer !== undefined) {
       const name = `Swarm ${await peer.docker(words('version --format {{.Server.Version}}'))}`;
-      const theirs = await measureUpdates(name, peer, traefikLabels(host), turns);
+      const theirs = await measureUpdates(name, peer, traefikLabels(host, 8080), turns);
       const rows = orders.map(
         (order, at): Row => ({
           figure: order,

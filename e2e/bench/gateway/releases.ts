@@ -3,7 +3,6 @@
  * through three nodes. Then 10 on one node of Swarm with Traefik. Reports failed requests, and where clients' waiting goes.
  * `RELEASES=50,10` sets the two numbers.
  */
-import { spawn, type ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { get } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -13,21 +12,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually, TestCluster } from '../../harness/cluster.js';
 import { GatewayClient } from '../../harness/gateway.js';
 import { GatewayLoad } from '../../harness/gateway-load.js';
-import { DockerdPeer } from '../dockerd.js';
 import { machineLoad, summarize } from '../figures.js';
-import { findTraefik } from './peers.js';
+import { SwarmWithTraefik, traefikLabels, words, type Engine } from './swarm-with-traefik.js';
 import { packWordpress, wordpress } from './wordpress-image.js';
 
-type Docker = (args: string[]) => Promise<string>;
-
-interface Engine {
+interface Site extends Engine {
   name: string;
-  /** Runs the docker CLI against a manager that also runs the tasks. */
-  docker: Docker;
   socket: string;
-  /** Where the proxies listen. Each entry gets the same clients. */
-  addresses: string[];
-  /** The labels that give WordPress its route. */
+  /** The options of `docker service create` that give WordPress its route. */
   labels: string[];
 }
 
@@ -38,7 +30,6 @@ interface Answer {
 
 const { host, image } = wordpress;
 const waitMs = 180_000;
-const words = (text: string): string[] => text.split(/\s+/);
 
 export async function benchGatewayReleases(isQuick: boolean): Promise<void> {
   const [releases = 0, peerReleases = 0] = (process.env['RELEASES'] ?? (isQuick ? '4,2' : '50,10'))
@@ -46,17 +37,16 @@ export async function benchGatewayReleases(isQuick: boolean): Promise<void> {
     .map(Number);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-bench-'));
   const cluster = new TestCluster('bench-releases');
-  const dockerd = new DockerdPeer();
-  let traefik: ChildProcess | undefined;
+  const swarm = new SwarmWithTraefik();
   try {
     const importImage = packWordpress(folder);
     await cluster.up(['--heartbeat-ms', '5000']);
-    const ours: Engine = {
+    const ours: Site = {
       name: 'Enxame',
       docker: (args) => cluster.docker(args, { timeoutMs: waitMs }),
       socket: cluster.socket,
       addresses: new GatewayClient(cluster).nodes.map((node) => cluster.addressOf(node)),
-      labels: [`enxame.http=${host}`],
+      labels: ['--label', `enxame.http=${host}`],
     };
     if (releases > 0) {
       await ours.docker(importImage);
@@ -64,57 +54,28 @@ export async function benchGatewayReleases(isQuick: boolean): Promise<void> {
       if ((await measure(ours, releases)) > 0) process.exitCode = 1;
     }
 
-    const binary = peerReleases > 0 ? await findTraefik() : undefined;
-    if (binary === undefined) return;
-    await dockerd.start();
-    const swarm = await prepareSwarm(dockerd, ours, importImage);
-    const pid = await swarm.docker(words('inspect --format {{.State.Pid}} proxy'));
-    // Traefik polls for tasks every second instead of every 15 seconds, which is its fastest setting.
-    const options =
-      words(`--entrypoints.websecure.address=:443 --global.checknewversion=false --log.level=error
-      --providers.swarm.endpoint=unix://${dockerd.socket} --providers.swarm.refreshSeconds=1
-      --providers.swarm.exposedByDefault=false`);
-    traefik = spawn('nsenter', ['--target', pid, '--net', binary, ...options], { stdio: 'inherit' });
-    await measure(swarm, peerReleases);
+    if (peerReleases === 0) return;
+    const peer = await swarm.start({
+      beside: ours.addresses[0]!,
+      network: 'blog',
+      loadImage: importImage,
+      idleContainer: `--stop-signal KILL ${image} /bin/busybox sleep 1d`,
+    });
+    if (peer === undefined) return;
+    const theirs: Site = {
+      name: `Swarm ${await peer.docker(words('version --format {{.Server.Version}}'))} with Traefik`,
+      docker: peer.docker,
+      socket: swarm.socket,
+      // Each address gets its own clients, so repeat Swarm's only address to give it the same load.
+      addresses: ours.addresses.flatMap(() => peer.addresses),
+      labels: traefikLabels(host, 80),
+    };
+    await measure(theirs, peerReleases);
   } finally {
-    traefik?.kill();
-    await dockerd.stop();
+    await swarm.stop();
     await cluster.end();
     rmSync(folder, { recursive: true, force: true });
   }
-}
-
-/**
- * The container `proxy` exists only so that Traefik can use its network namespace, which is on the overlay and has a
- * published port.
- */
-async function prepareSwarm(dockerd: DockerdPeer, ours: Engine, importImage: string[]): Promise<Engine> {
-  const docker: Docker = async (args) => {
-    const { code, stdout, stderr } = await dockerd.docker(args);
-    if (code !== 0) throw new Error(`docker ${args.join(' ')}: ${stderr}`);
-    return stdout.trim();
-  };
-  const address = await dockerd.joinBridge(ours.addresses[0]!);
-  await dockerd.initSwarm();
-  await docker(importImage);
-  await docker(words('network create --driver overlay --attachable blog'));
-  await docker(
-    words(
-      `run --detach --name proxy --network blog --publish 443:443 --stop-signal KILL ${image} /bin/busybox sleep 1d`,
-    ),
-  );
-  const labels = [
-    `routers.blog.rule=Host(\`${host}\`)`,
-    'routers.blog.tls=true',
-    'services.blog.loadbalancer.server.port=80',
-  ];
-  return {
-    name: `Swarm ${await docker(words('version --format {{.Server.Version}}'))} with Traefik`,
-    docker,
-    socket: dockerd.socket,
-    addresses: ours.addresses.map(() => address),
-    labels: ['traefik.enable=true', ...labels.map((label) => `traefik.http.${label}`)],
-  };
 }
 
 /** Follows an engine's container events. Polling would take CPU time from the release that it measures. */
@@ -157,7 +118,7 @@ class ContainerEvents {
   }
 }
 
-async function createBlog({ docker, labels }: Engine, events: ContainerEvents): Promise<void> {
+async function createBlog({ docker, labels }: Site, events: ContainerEvents): Promise<void> {
   const create =
     words(`service create --detach --no-resolve-image --network blog --constraint node.role==manager
     --health-interval 30s --health-start-period 3m --health-start-interval 200ms`);
@@ -173,7 +134,7 @@ async function createBlog({ docker, labels }: Engine, events: ContainerEvents): 
     ...create,
     ...words(`--name blog --update-order stop-first --update-monitor 1ms
       --mount type=volume,source=uploads,target=${wordpress.uploads}`),
-    ...labels.flatMap((label) => ['--label', label]),
+    ...labels,
     '--health-cmd',
     `/bin/busybox wget -qO - --header 'Host: ${host}' --header 'X-Forwarded-Proto: https' http://127.0.0.1/ | /bin/busybox grep -q 'Hello world'`,
     image,
@@ -181,7 +142,7 @@ async function createBlog({ docker, labels }: Engine, events: ContainerEvents): 
 }
 
 /** Resolves with the number of failed requests. */
-async function measure(engine: Engine, releases: number): Promise<number> {
+async function measure(engine: Site, releases: number): Promise<number> {
   const { name, docker, addresses } = engine;
   const events = new ContainerEvents(engine.socket);
   const site = { addresses, host, pauseMs: 1_000, paths: { page: '/', file: wordpress.staticFile } };

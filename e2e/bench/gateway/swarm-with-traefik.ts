@@ -1,6 +1,5 @@
 /** One node of Swarm behind Traefik, for comparison with Enxame's gateway. Unlike Swarm's routing mesh, it needs no IPVS in the kernel. */
 import { spawn, type ChildProcess } from 'node:child_process';
-import type { TestCluster } from '../../harness/cluster.js';
 import { DockerdPeer } from '../dockerd.js';
 import { findTraefik } from './peers.js';
 
@@ -15,21 +14,37 @@ export interface Engine {
 
 export const words = (text: string): string[] => text.split(/\s+/);
 
-/** The options of `docker service create` that make Traefik route `host` to the demo image. */
-export function traefikLabels(host: string): string[] {
+/** The options of `docker service create` that make Traefik route `host` to the service's `port`. */
+export function traefikLabels(host: string, port: number): string[] {
   return [
-    `routers.demo.rule=Host(\`${host}\`)`,
-    'routers.demo.tls=true',
-    'services.demo.loadbalancer.server.port=8080',
-  ].flatMap((label) => ['--label', `traefik.http.${label}`]);
+    'enable=true',
+    `http.routers.site.rule=Host(\`${host}\`)`,
+    'http.routers.site.tls=true',
+    `http.services.site.loadbalancer.server.port=${port}`,
+  ].flatMap((label) => ['--label', `traefik.${label}`]);
+}
+
+interface SwarmOptions {
+  /** The address of one of Enxame's nodes. Swarm joins the bridge that it is on. */
+  beside: string;
+  /** The overlay network to create. */
+  network: string;
+  /** The docker command that loads the benchmark's image. */
+  loadImage: string[];
+  /** The end of a `docker run` command for a container of that image that keeps running. */
+  idleContainer: string;
 }
 
 export class SwarmWithTraefik {
   readonly #dockerd = new DockerdPeer();
   #traefik: ChildProcess | undefined;
 
-  /** Joins the cluster's bridge and creates the overlay `network`. Undefined if Traefik is not available. */
-  async start(cluster: TestCluster, network: string): Promise<Engine | undefined> {
+  get socket(): string {
+    return this.#dockerd.socket;
+  }
+
+  /** Resolves with undefined if Traefik is not available. */
+  async start({ beside, network, loadImage, idleContainer }: SwarmOptions): Promise<Engine | undefined> {
     const binary = await findTraefik();
     if (binary === undefined) return undefined;
     const dockerd = this.#dockerd;
@@ -39,22 +54,20 @@ export class SwarmWithTraefik {
       return stdout.trim();
     };
     await dockerd.start();
-    const address = await dockerd.joinBridge(cluster.addressOf(1));
+    const address = await dockerd.joinBridge(beside);
     await dockerd.initSwarm();
-    await docker(['load', '--quiet', '--input', cluster.demoImage('1')]);
+    await docker(loadImage);
     await docker(words(`network create --driver overlay --attachable ${network}`));
     // This container exists only so that Traefik can use its network namespace, which is on the overlay and has a
     // published port.
-    await docker(
-      words(
-        `run --detach --name proxy --network ${network} --no-healthcheck --publish 443:443 enxame/demo:1`,
-      ),
-    );
+    await docker(words(`run --detach --name proxy --network ${network} --publish 443:443 ${idleContainer}`));
     const pid = await docker(words('inspect --format {{.State.Pid}} proxy'));
     // Traefik polls for tasks every second instead of every 15 seconds, which is its fastest setting.
-    const options = words(`--entrypoints.websecure.address=:443 --global.checknewversion=false
-      --providers.swarm.endpoint=unix://${dockerd.socket} --providers.swarm.refreshSeconds=1`);
-    this.#traefik = spawn('nsenter', ['--target', pid, '--net', binary, ...options], { stdio: 'ignore' });
+    const options =
+      words(`--entrypoints.websecure.address=:443 --global.checknewversion=false --log.level=error
+      --providers.swarm.endpoint=unix://${dockerd.socket} --providers.swarm.refreshSeconds=1
+      --providers.swarm.exposedByDefault=false`);
+    this.#traefik = spawn('nsenter', ['--target', pid, '--net', binary, ...options], { stdio: 'inherit' });
     return { docker, addresses: [address] };
   }
 
