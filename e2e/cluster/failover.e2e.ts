@@ -145,7 +145,7 @@ describe('three managers', function () {
     }
   }
 
-  it('messages pass one way only, between the leader and a follower, then to the leader, then from it', () =>
+  it('keep accepting writes when messages to or from the leader pass in one direction only', () =>
     judged('one-way cuts', async (clients) => {
       const leader = await leaderInNamespace();
       const [one, other] = managers.filter((node) => node !== leader) as [number, number];

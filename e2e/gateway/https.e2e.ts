@@ -192,7 +192,7 @@ describe('certificates of the gateway', function () {
     await cluster.docker(['service', 'rm', 'busy']);
   });
 
-  it('come without the long pause after a retry, or once DNS has moved', async () => {
+  it('are ordered again without the usual delay when the user retries, or when the DNS record changes', async () => {
     const follower = await toFollower();
     pebble.route = async () => undefined;
     dns.names.add('retried.test').add('moved.test');

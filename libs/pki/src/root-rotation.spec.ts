@@ -194,7 +194,7 @@ describe('pki: a root that replaces another', function () {
     { type: 'ec', curve: 'P-384' },
     { type: 'rsa', bits: 2048 },
   ] as const) {
-    it(`may be the user's own, ${JSON.stringify(kind)}, and be replaced in turn`, async () => {
+    it(`can be supplied by the user (${JSON.stringify(kind)}), and can itself be replaced later`, async () => {
       const given = await ownRoot(kind);
       const own = await checkRootCa({ ...given, nowMs });
       const second = { ...own, crossSignedPem: await crossSign({ by: old, root: own, nowMs }) };

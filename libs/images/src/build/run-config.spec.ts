@@ -96,7 +96,7 @@ describe('image configuration by instructions', () => {
 });
 
 describe('arguments of a build', () => {
-  it('include the platforms: always in FROM, and in a stage that declares them', () => {
+  it('include the platform arguments, which FROM always sees and a stage must declare', () => {
     const host = { os: 'linux', architecture: 'amd64' };
     const args = BuildArgs.forFile(
       {},

@@ -125,7 +125,7 @@ describe('raft driver: a retried membership change', () => {
       },
     ],
   ] as [string, () => void][]) {
-    it(`is unavailable where a rule refuses it after the leader that was asked ${what}`, async () => {
+    it(`fails as unavailable if the retry is refused after the first leader ${what}`, async () => {
       host.leading = 'b';
       ask();
       lose();

@@ -77,7 +77,7 @@ describe('the feature gate', () => {
     expect(hasRow()).to.equal(false);
   });
 
-  it('rejects an old manager that asks to join just after the first write', async () => {
+  it('rejects an old manager that asks to join just after a newer feature was first used', async () => {
     const mark = {
       op: 'patch',
       table: 'clusters',

@@ -92,7 +92,7 @@ describe('a new leader with another clock', () => {
 
   for (const labels of [{}, { 'enxame.rollout': 'canary' }])
     for (const skewMs of [dayMs, -15_000, -dayMs])
-      it(`starts the deadline again, at ${skewMs} ms with ${JSON.stringify(labels)}`, () => {
+      it(`restarts a rollout's deadline, with a clock offset of ${skewMs} ms and labels ${JSON.stringify(labels)}`, () => {
         const world = withDeadline(labels);
         stopNode(world);
         update(world, 'demo:2');

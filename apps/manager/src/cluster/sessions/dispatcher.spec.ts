@@ -340,7 +340,7 @@ describe('the dispatcher', () => {
     }
   });
 
-  it('does not let a stream keep the only task from being replaced for its whole grace period', async () => {
+  it('does not wait the whole grace period for an open stream before the only task is replaced', async () => {
     const routes: ItemKind = { ...notes, audience: () => true, reaches: () => ['web' as never] };
     const { store, lead, time } = await newCluster(1_000, [routes]);
     const leader = await lead();

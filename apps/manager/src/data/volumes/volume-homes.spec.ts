@@ -338,7 +338,7 @@ describe('the home of data', () => {
       expect(warnings({ TaskTemplate, Labels: { 'enxame.volumes.exclusive': value } })).to.equal('');
   });
 
-  it('in anonymous volumes attracts the next task, but does not hold it', () => {
+  it('is preferred for the next task, but not required, if the data is in anonymous volumes', () => {
     deploy('db', [], { labels: {} });
     report('db', { container: { id: 'c' as never, pid: 1, hasAnonymousVolumes: true } });
     deploy('crowd', [], { replicas: 3, on: 'n1' });

@@ -112,7 +112,7 @@ describe('planning alerts', () => {
     expect([...story.pass(50, degraded), ...story.pass(300, down)]).to.deep.equal(['60 ops problem web']);
   });
 
-  it("reports an outage that an open alert explains to the destinations of the service's stack", () => {
+  it("tells a stack's destinations that its service is down, even if the cause already has an alert", () => {
     const story = new Story({ shop: { stacks: ['shop'] }, wiki: { stacks: ['wiki'] } });
     const [shop, wiki] = ['shop_db', 'wiki_db'].map((name) =>
       broken(name, { causeKey: 'node-2', severity: 'degraded' }),

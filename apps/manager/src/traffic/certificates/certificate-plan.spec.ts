@@ -131,7 +131,7 @@ describe('the plan of certificates', () => {
     expect(plan({ sites, certificates, nowMs: 90 * dayMs })).to.deep.equal({ issued: [['a.test']] });
   });
 
-  it("renews the cluster's certificates at two thirds, and those from a clock that was ahead", () => {
+  it("renews the cluster's certificates after two thirds of their lifetime, or if they are not valid yet", () => {
     const input = { sites: [{ names: ['a.test'] }], certificates: [stored('c', 'cluster', ['a.test'])] };
     expect(plan({ ...input, nowMs: 59 * dayMs })).to.deep.equal({ kept: { c: ['a.test'] } });
     for (const nowMs of [60 * dayMs, -1])

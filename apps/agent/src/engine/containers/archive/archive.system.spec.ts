@@ -197,7 +197,7 @@ describe('files of a container', () => {
     expect(lstatSync(join(folder, 'outside/secret')).nlink).to.equal(1);
   });
 
-  it('refuses on request to swap directories and files, and replaces a symlink rather than its target', async () => {
+  it('refuses to replace a directory with a file or the reverse if noOverwriteDirNonDir is set, and replaces a symlink rather than its target', async () => {
     const file = await tarOf([{ name: 'inner', content: 'x' }]);
     const strict = { noOverwriteDirNonDir: true };
     expect(await wordsOf(unpack(file, '/etc', strict))).to.match(

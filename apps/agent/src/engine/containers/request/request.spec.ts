@@ -86,7 +86,7 @@ describe('a container create request', () => {
     ['an empty entrypoint', { Entrypoint: [''], Cmd: ['x'] }, [null, ['x']]],
   ];
   for (const [what, body, [entrypoint, command]] of programs) {
-    it(`takes its program from image and client: ${what}`, () => {
+    it(`combines the entrypoint and command of the image and the client: ${what}`, () => {
       const shown = shownConfig(body, image, id);
       expect([shown.Entrypoint, shown.Cmd]).to.deep.equal([entrypoint, command]);
     });
