@@ -55,11 +55,14 @@ export class PluginRunner {
    */
   async pathOnNode(record: PluginRecord, path: string): Promise<string> {
     const { root, logs, propagated } = this.#placesOf(record);
-    if (path.startsWith(`${logFolder}/`)) return join(logs, path.slice(logFolder.length));
     const shared = record.config.PropagatedMount.replace(/\/+$/, '');
     const isShared = shared !== '' && (path === shared || path.startsWith(`${shared}/`));
-    const folder = isShared ? propagated : root;
-    const asked = join(folder, isShared ? path.slice(shared.length) : path);
+    const [mountPoint, folder] = path.startsWith(`${logFolder}/`)
+      ? [logFolder, logs]
+      : isShared
+        ? [shared, propagated]
+        : ['', root];
+    const asked = join(folder, path.slice(mountPoint.length));
     // A volume's directory exists only while the volume is mounted.
     const found = await realpath(asked).catch(() => asked);
     if (found === folder || found.startsWith(`${folder}/`)) return found;
