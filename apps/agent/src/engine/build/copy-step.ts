@@ -25,7 +25,7 @@ import { Readable } from 'node:stream';
 import type { BuildRules } from './build-rules.js';
 import { variablesIn } from './build-state.js';
 import type { BuildDependencies } from './dependencies.js';
-import { downloadFor, isUrl } from './download.js';
+import { downloadFor, isUrl, shownUrl } from './download.js';
 import { filesOf, filesWithParents, type FileStep } from './file-step.js';
 import { ownerOf } from './ownership.js';
 import { sha256Of, type FetchedSource } from './remote-context.js';
@@ -157,7 +157,7 @@ async function itemsOf(
     checkSum(bytes, checksum, path);
     step.onSource?.({ uri: path, digest: { sha256: sha256Of(bytes) } });
     if (name === '' && destination.endsWith('/') && !rules.copiesFreely) {
-      throw new EnxameError('invalid-argument', `cannot determine filename from url: ${path}`);
+      throw new EnxameError('invalid-argument', `cannot determine filename from url: ${shownUrl(path)}`);
     }
     // If the URL ends with a slash, BuildKit uses its last directory as the file name.
     const last = rules.copiesFreely ? decodeURIComponent(posix.basename(new URL(path).pathname)) : name;
@@ -178,7 +178,7 @@ export function checkSum(bytes: Buffer, wanted: string, url: string): void {
   if (digest !== wanted)
     throw new EnxameError(
       'invalid-argument',
-      `ADD failed: digest mismatch for ${url}: got ${digest}, expected ${wanted}`,
+      `ADD failed: digest mismatch for ${shownUrl(url)}: got ${digest}, expected ${wanted}`,
     );
 }
 

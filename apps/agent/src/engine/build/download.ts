@@ -20,13 +20,25 @@ export function isUrl(text: string): boolean {
   return /^https?:\/\//i.test(text);
 }
 
-/** Errors include the server's response, and the URL without its credentials and query, which may be secret. */
+/** Returns the URL for messages: without its credentials and query, which may be secret. */
+export function shownUrl(text: string): string {
+  if (isUrl(text) && URL.canParse(text)) {
+    const { origin, pathname } = new URL(text);
+    return `${origin}${pathname}`;
+  }
+  // A URL is often invalid because its password contains a slash, so remove everything up to the last @.
+  return text.replace(/\/\/.*@/s, '//').replace(/\?.*/s, '');
+}
+
+/** Errors include the server's response, and the URL as `shownUrl` returns it. */
 export async function download(outbound: Outbound, text: string, signal: AbortSignal): Promise<Download> {
   let url: URL;
   try {
     url = new URL(text);
   } catch (error) {
-    throw new EnxameError('invalid-argument', `invalid URL: ${JSON.stringify(text)}`, { cause: error });
+    throw new EnxameError('invalid-argument', `invalid URL: ${JSON.stringify(shownUrl(text))}`, {
+      cause: error,
+    });
   }
   const shown = `${url.origin}${url.pathname}`;
   try {

@@ -2,7 +2,7 @@
 import { digestOf, tarOfFile, type ImageWork, type Outbound, type SourceTree } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import { Readable } from 'node:stream';
-import { downloadFor, isUrl } from './download.js';
+import { downloadFor, isUrl, shownUrl } from './download.js';
 import { fetchRepository, gitPlaceOf, type RepositoryKeys } from './repository.js';
 
 export function sha256Of(bytes: Buffer): string {
@@ -41,10 +41,10 @@ export async function fetchContext(
     return { files, isDockerfile: false };
   }
   if (!isUrl(remote)) {
-    throw new EnxameError('invalid-argument', `the remote context is not a valid URL: ${remote}`);
+    throw new EnxameError('invalid-argument', `the remote context is not a valid URL: ${shownUrl(remote)}`);
   }
   const { bytes, contentType } = await downloadFor(
-    `error downloading remote context ${remote}`,
+    `error downloading remote context ${shownUrl(remote)}`,
     outbound,
     remote,
     signal,

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { BuildClient } from './build-client.js';
 import { openAgentSocket } from './ssh-socket.js';
+import { shownUrl } from './download.js';
 
 const run = promisify(execFile);
 const outputBytesMax = 16 * 1024 * 1024;
@@ -35,7 +36,7 @@ export function gitPlaceOf(text: string): GitPlace | undefined {
   if (query !== undefined && fragment !== '')
     throw new EnxameError(
       'invalid-argument',
-      `invalid repository URL ${text}: select a revision with either "?" or "#", not both`,
+      `invalid repository URL ${shownUrl(text)}: select a revision with either "?" or "#", not both`,
     );
   const [inFragment = '', folderInFragment = ''] = fragment.split(':', 2);
   const { ref = inFragment, folder = folderInFragment, commit } = placeInQuery(query ?? '');

@@ -16,7 +16,7 @@ import { EnxameError } from '#libs/model';
 import { buildkit } from '#libs/rpc';
 import { Readable } from 'node:stream';
 import { checkSum, extracted } from '../build/copy-step.js';
-import { downloadFor, isUrl } from '../build/download.js';
+import { downloadFor, isUrl, shownUrl } from '../build/download.js';
 import { sha256Of, type FetchParts } from '../build/remote-context.js';
 import { fetchRepository, gitPlaceOf } from '../build/repository.js';
 
@@ -88,7 +88,7 @@ async function fetched(
   if (place !== undefined) {
     const url = attrs['git.fullurl'] ?? place.url;
     if (!/^(?:(?:https?|git|ssh):\/\/|\w[\w.-]*@)/.test(url))
-      throw new EnxameError('invalid-argument', `invalid repository URL: ${url}`);
+      throw new EnxameError('invalid-argument', `invalid repository URL: ${shownUrl(url)}`);
     const onCommit = (sha1: string): void => onSource?.({ uri: url, digest: { sha1 } });
     const keepGitDir = attrs['git.keepgitdir'] === 'true';
     return fetchRepository(work, { ...place, url }, { keepGitDir, outbound, signal, onCommit, client });
