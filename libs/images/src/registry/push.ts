@@ -116,6 +116,15 @@ async function packed(
   return { digest, mediaType: mediaTypes.ociManifest, layers, indexes: [] };
 }
 
+/** Splits the content of an index, because a registry takes blobs and manifests at different endpoints. */
+export function blobsAndManifests(
+  content: readonly IndexedBlob[],
+): Record<'blobs' | 'manifests', IndexedBlob[]> {
+  const isManifest = ({ mediaType }: IndexedBlob): boolean =>
+    mediaType === mediaTypes.ociManifest || mediaType === mediaTypes.dockerManifest;
+  return { blobs: content.filter((each) => !isManifest(each)), manifests: content.filter(isManifest) };
+}
+
 /** Push to a repository. */
 class Push {
   readonly #client: RegistryClient;
@@ -173,11 +182,11 @@ class Push {
     signal: AbortSignal,
   ): Promise<void> {
     const { content } = this.#context.storage;
-    const isManifest = ({ mediaType }: IndexedBlob): boolean => mediaType === mediaTypes.ociManifest;
+    const { blobs, manifests } = blobsAndManifests(others);
     for (const { digest } of others) lease.hold(digest);
-    for (const { digest } of others.filter((blob) => !isManifest(blob)))
+    for (const { digest } of blobs)
       await this.blob({ digest, size: content.sizeOf(digest) ?? 0 }, shortId(digest), signal);
-    for (const { digest, mediaType } of [manifest, ...others.filter(isManifest)])
+    for (const { digest, mediaType } of [manifest, ...manifests])
       await this.manifest(await content.read(digest, manifestBytesMax), mediaType, digest);
   }
 
