@@ -292,8 +292,11 @@ static void describe(struct entry *entry, const struct header *header, struct sp
   read_numbers(entry, header, pax);
   if (entry->type == '0') {
     read_sparse(entry, header, pax);
-  } else if (entry->type != '5' && entry->type != '1') {
-    /* Symbolic links, devices and FIFOs have no content, whatever the size field says (as in Go's reader). */
+  } else if (header->type == 0 || (header->type >= '1' && header->type <= '6')) {
+    /*
+     * Links, directories, devices and FIFOs have no content, whatever the size field says (as in Go's reader). Only a
+     * regular file that counts as a directory because of its name keeps its size, so that its content is skipped.
+     */
     entry->size = 0;
   }
   memcpy(entry->xattrs, pax->xattrs, sizeof *pax->xattrs * (size_t)pax->xattr_count);

@@ -68,6 +68,17 @@ describe('enxame-unpack', () => {
     expect(readFileSync(join(root, 'after'), 'utf8')).to.equal('x');
   });
 
+  it('ignores the size field of directories and hard links', async () => {
+    await unpack([
+      { name: 'dir', type: '5', size: 512 },
+      { name: 'dir/file', content: 'one' },
+      { name: 'link', type: '1', link: 'dir/file', size: 3 },
+      { name: 'after', content: 'two' },
+    ]);
+    const contents = ['dir/file', 'link', 'after'].map((name) => readFileSync(join(root, name), 'utf8'));
+    expect(contents).to.deep.equal(['one', 'one', 'two']);
+  });
+
   /** Returns one line per file, with its type, mode, owner, and content or target. */
   function listing(dir = root, prefix = ''): string[] {
     return readdirSync(dir)
