@@ -135,10 +135,7 @@ function planInside({ config, user, node, env = [] }: PlanInput): LaunchOperatio
       ? [{ kind: 'hostname', name: config.hostname, domainName: config.domainName ?? '' } as const]
       : []),
     ...(ownNetwork ? [...defaultSysctls(config), ...interfaceSysctls(config)] : []),
-    ...Object.entries(config.sysctls).map(
-      ([name, value]) =>
-        ({ kind: 'sysctl', name: checkedSysctl(name, ownNetwork), value, optional: false }) as const,
-    ),
+    ...requestedSysctls(config),
     ...(ownNetwork ? [{ kind: 'loopback' } as const] : []),
     ...(config.init ? [{ kind: 'init' } as const] : []),
     ...planProcess({
@@ -252,18 +249,25 @@ const ipcSysctls = new Set([
   'kernel.shm_rmid_forced',
 ]);
 
-/** Allows only sysctls of the container's own namespaces. Any other would change the node. */
-function checkedSysctl(name: string, ownNetwork: boolean): string {
-  const dotted = name.replaceAll('/', '.');
-  const isOwn =
-    ipcSysctls.has(dotted) || dotted.startsWith('fs.mqueue.') || (ownNetwork && dotted.startsWith('net.'));
-  if (!isOwn || dotted.includes('..')) {
-    throw new EnxameError(
-      'invalid-argument',
-      `sysctl '${name}' is not allowed: it is not namespaced, so it would change the whole node`,
-    );
-  }
-  return name;
+/** Throws for a sysctl that is not in one of the container's namespaces, because it would change the node. */
+export function requestedSysctls(config: ContainerConfig): LaunchOperation[] {
+  return Object.entries(config.sysctls).map(([name, value]) => {
+    const dotted = name.replaceAll('/', '.');
+    const isIpc = ipcSysctls.has(dotted) || dotted.startsWith('fs.mqueue.');
+    if (isIpc && config.namespaces?.ipc === 'host')
+      throw new EnxameError(
+        'invalid-argument',
+        `sysctl '${name}' is not allowed in the host's IPC namespace`,
+      );
+    const isOwn = isIpc || (ownsNetwork(config) && dotted.startsWith('net.'));
+    if (!isOwn || dotted.includes('..')) {
+      throw new EnxameError(
+        'invalid-argument',
+        `sysctl '${name}' is not allowed: it is not namespaced, so it would change the whole node`,
+      );
+    }
+    return { kind: 'sysctl', name, value, optional: false };
+  });
 }
 
 /** Returns the size of the client's terminal, if the client has sent it. */
