@@ -7,6 +7,7 @@ const table = {
   relatime: { attribute: 0x0, option: 'relatime' },
   noatime: { attribute: 0x10, option: 'noatime' },
   strictatime: { attribute: 0x20, option: 'strictatime' },
+  nodiratime: { attribute: 0x80, option: 'nodiratime' },
   nosymfollow: { attribute: 0x200000, option: 'nosymfollow' },
 } as const;
 

@@ -14,23 +14,14 @@ const inverses: Readonly<Record<string, MountFlag>> = {
   dev: 'nodev',
   exec: 'noexec',
   atime: 'noatime',
+  diratime: 'nodiratime',
   nostrictatime: 'strictatime',
   norelatime: 'relatime',
   symfollow: 'nosymfollow',
 };
 const propagations = ['private', 'rprivate', 'slave', 'rslave', 'shared', 'rshared'] as const;
-/** Options that this runtime accepts and ignores: defaults, and rarely used ones such as `mand` and `nodiratime`. */
-const idle = new Set([
-  'defaults',
-  'async',
-  'loud',
-  'silent',
-  'nomand',
-  'mand',
-  'diratime',
-  'nodiratime',
-  'noiversion',
-]);
+/** Options that this runtime accepts and ignores: defaults, and rarely used ones such as `mand`. */
+const idle = new Set(['defaults', 'async', 'loud', 'silent', 'nomand', 'mand', 'noiversion']);
 /** For a bind that nobody may bind again. */
 const unbindables = ['unbindable', 'runbindable'] as const;
 

@@ -249,6 +249,8 @@ describe('bundle', () => {
       flags: ['nosuid'],
       data: ['size=1k', 'mode=755'],
     });
+    expect(read('nodiratime')).to.deep.equal({ ...plain, flags: ['nodiratime'] });
+    expect(read('nodiratime', 'diratime')).to.deep.equal(plain);
     expect(read('rbind', 'rprivate', 'rro')).to.deep.equal({
       ...plain,
       bind: 'rbind',
