@@ -22,6 +22,12 @@ describe('capabilities', () => {
     expect(resolveCapabilities({ add: [], drop: ['ALL'], privileged: true })).to.deep.equal(allCapabilities);
   });
 
+  it('are kept if they are both added and dropped, unless all are added', () => {
+    expect(resolve(['NET_ADMIN', 'KILL'], ['NET_ADMIN', 'KILL'])).to.deep.equal(resolve(['NET_ADMIN'], []));
+    expect(resolve(['ALL', 'KILL'], ['KILL'])).not.to.include('CAP_KILL');
+    expect(resolve(['ALL'], ['ALL', 'KILL'])).to.deep.equal(resolve(['ALL'], ['KILL']));
+  });
+
   it('are rejected if Linux does not know them', () => {
     expect(() => resolve(['FLY'], [])).to.throw('invalid capability to add: "FLY"');
   });

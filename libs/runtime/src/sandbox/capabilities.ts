@@ -70,8 +70,8 @@ export const sysResourceCapabilityNumber = names.indexOf('SYS_RESOURCE');
 
 /**
  * Returns a container's capabilities, sorted by number. A privileged container gets all, whatever the lists say. `ALL`
- * in either list stands for every capability. A name in both lists is dropped, but if `drop` has `ALL`, everything in
- * `add` is kept. Throws `invalid-argument` for a name that Linux does not have.
+ * in either list stands for every capability. As in Docker, a name in both lists is kept, unless `add` has `ALL`.
+ * Throws `invalid-argument` for a name that Linux does not have.
  */
 export function resolveCapabilities(options: {
   add: readonly string[];
@@ -81,12 +81,9 @@ export function resolveCapabilities(options: {
   if (options.privileged) return [...allCapabilities];
   const add = options.add.map((name) => canonicalName(name, 'capability to add'));
   const drop = options.drop.map((name) => canonicalName(name, 'capability to drop'));
-  const addsAll = add.includes('ALL');
-  const dropsAll = drop.includes('ALL');
-  const base = addsAll ? allCapabilities : dropsAll ? [] : defaultCapabilities;
-  const dropped = new Set(dropsAll ? [] : drop);
-  const chosen = new Set([...base, ...add].filter((name) => !dropped.has(name)));
-  return allCapabilities.filter((name) => chosen.has(name));
+  if (add.includes('ALL')) return allCapabilities.filter((name) => !drop.includes(name));
+  const kept = drop.includes('ALL') ? [] : defaultCapabilities.filter((name) => !drop.includes(name));
+  return allCapabilities.filter((name) => kept.includes(name) || add.includes(name));
 }
 
 function canonicalName(name: string, what: string): string {
