@@ -279,6 +279,16 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     expect(filesOf('user: "7:8"')).to.deep.equal([{ Name: '/id', UID: '7', GID: '8', Mode: 0o400 }]);
   });
 
+  it('warns that a private file becomes a config if it is too large for a secret', () => {
+    const warningsFor = (id: string): string =>
+      warningsOf(stackOf({ 'compose.yaml': withWeb('volumes: [./id:/id:ro]'), id })).join();
+    expect(warningsFor('private'.padEnd(500 * 1024))).to.include(
+      './id is private, but too large for a secret',
+    );
+    for (const id of ['private'.padEnd(500 * 1024 - 1), 'public'.padEnd(500 * 1024)])
+      expect(warningsFor(id)).not.to.include('too large');
+  });
+
   it('pins local data, for hooks too, unless the file asks for a directory on each node', () => {
     const volumes = `volumes: {data: , slot: {name: "a{{.Task.Slot}}"}, nfs: {driver_opts: {type: nfs, device: ":/a"}}, host: {driver_opts: {o: bind, device: /a}}}`;
     for (const [source, deploy, label] of [

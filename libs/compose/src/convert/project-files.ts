@@ -90,6 +90,10 @@ export function sendFile(
   const isKey = content.includes('PRIVATE KEY-----') || path.endsWith('.key');
   const isPrivate = (facts.mode & (isKey ? 0o004 : 0o044)) === 0;
   const kind = (isKey || isPrivate) && content.length < payloadBytesMax.secret ? 'secret' : 'config';
+  if ((isKey || isPrivate) && kind === 'config')
+    field.warn(
+      `${title} is private, but too large for a secret (${payloadBytesMax.secret / 1024} kB). It is sent as a config, whose content the API shows`,
+    );
   // The hash distinguishes files of the same name in different directories.
   const hash = shortHash(title);
   const name = `${resources.scoped(slug(basename(path))).slice(0, nameLengthMax - hash.length - 1)}-${hash}`;
