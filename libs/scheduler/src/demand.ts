@@ -1,5 +1,6 @@
 /** Requirements on a node, common to all tasks of a service and revision. */
 import {
+  bridgeNetwork,
   isNodeLocal,
   isWhollyEncrypted,
   type ClusterView,
@@ -64,8 +65,11 @@ function isOnEncrypted(view: ClusterView, service: Service, { taskTemplate }: Re
     ({ Target = '' }) => view.networks.get(Target) ?? view.networkByName(Target) ?? [],
   );
   const isPublished = (service.spec.EndpointSpec?.Ports?.length ?? 0) > 0;
-  // Count the ingress network if the service names no network, or publishes ports and is on a node-local network.
-  if (named.length === 0 || (isPublished && networks.some(({ spec }) => isNodeLocal(spec))))
+  const isOnOverlay = networks.some(({ spec }) => !isNodeLocal(spec));
+  const isOnNodeLocal = networks.length > 0 || named.some(({ Target }) => Target === bridgeNetwork);
+  // The allocator adds the ingress network if the service names no network, or publishes ports and is only on
+  // node-local networks.
+  if (named.length === 0 || (isPublished && isOnNodeLocal && !isOnOverlay))
     networks.push(...view.networksOfKind('ingress'));
   return networks.some(({ spec }) => isWhollyEncrypted(view.cluster, spec));
 }
