@@ -131,7 +131,10 @@ export type AppendResult =
    */
   | { accepted: false; rejectedPrev: number; hintIndex: number; hintTerm: number };
 
-/** `ref` identifies a request in the commands that answer it. The driver gives each request a unique number. */
+/**
+ * `ref` identifies a request in the commands that answer it. A proposal and a read may have the same ref. Refusing one
+ * then only makes the driver repeat the other, which is safe.
+ */
 export type Input =
   | { kind: 'start' }
   /**

@@ -150,3 +150,16 @@ describe('raft driver: a retried membership change', () => {
     }
   });
 });
+
+describe('raft driver: a leadership transfer', () => {
+  it('is not restarted when a proposal is refused meanwhile', async () => {
+    const host = new Host();
+    const calls = new Calls(host);
+    const transferred = calls.transferLeadership('b');
+    await settled();
+    const { ref } = host.steps[0] as Extract<Input, { kind: 'transfer' }>;
+    calls.refused({ kind: 'refused', ref: 1, reason: 'transferring', afterPersist: 0 });
+    calls.transferEnded(ref, 'aborted');
+    expect(await Promise.race([transferred.catch(String), settled()])).to.include('transfer timed out');
+  });
+});

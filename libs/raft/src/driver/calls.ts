@@ -36,6 +36,8 @@ interface Change {
 
 export class Calls {
   #nextRef = 1;
+  /** Starts far above the refs of proposals and reads, so that a refusal of one of those never settles a call. */
+  #nextCoreRef = 2 ** 52;
   #tickCount = 0;
   #tickWaiters: (() => void)[] = [];
   /** Requests to the core, by ref: changes that are not in the log yet, and transfers that have not ended. */
@@ -127,7 +129,7 @@ export class Calls {
       return Promise.resolve(new EnxameError('failed-precondition', rule));
     }
     return new Promise((settle) => {
-      const ref = this.#nextRef++;
+      const ref = this.#nextCoreRef++;
       this.#asked.set(ref, settle);
       this.#dependencies.step({ kind: 'propose-membership', ref, changes, transition: 'auto' });
     });
@@ -143,7 +145,7 @@ export class Calls {
     }
     if (to === this.#dependencies.id) return Promise.resolve('done');
     const transferring = new Promise<Outcome>((settle) => {
-      const ref = this.#nextRef++;
+      const ref = this.#nextCoreRef++;
       this.#asked.set(ref, settle);
       this.#dependencies.step({ kind: 'transfer', ref, to });
     }).finally(() => {
