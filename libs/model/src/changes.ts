@@ -68,6 +68,11 @@ export interface StoreEvent {
   index: number;
   atMs: number;
   changes: readonly AppliedChange[];
+  /**
+   * The leader's snapshot has replaced the store, so anything may have changed although `changes` is empty. This
+   * happens only on a manager that is not the leader.
+   */
+  isSnapshot?: true;
 }
 
 /** A read-only table. Later views return the same object as long as the table has not changed. */

@@ -40,11 +40,11 @@ export class StoreMachine {
   }
 
   /**
-   * Replaces the state without notifying listeners. Called at startup, and when this member has fallen behind and
-   * receives the leader's snapshot.
+   * Replaces the state. Called at startup, and when this member has fallen behind and receives the leader's snapshot.
    */
   *restore(chunks: Iterable<Uint8Array>): Generator<void, void> {
     this.#state = yield* decodeInSteps(chunks);
+    this.#emit({ index: this.#state.index, atMs: 0, changes: [], isSnapshot: true });
   }
 
   view(): StoreState {

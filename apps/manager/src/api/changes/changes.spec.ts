@@ -172,7 +172,7 @@ describe('lists and changes', function () {
     expect([await firstAfter(old), await firstAfter(1e9)]).to.deep.equal(['reset', 'reset']);
   });
 
-  it('notices a snapshot, which replaces the store without events', async () => {
+  it('notices a snapshot, which replaces the store without listing its changes', async () => {
     for (const isFollowedByEntry of [false, true]) {
       const store = new MemoryStore(await smallCluster());
       const history = new ChangeHistory(store);

@@ -43,7 +43,7 @@ export class GroupPeers {
     this.#tell();
     this.#follow();
     this.#unwatch = this.#options.store.watch((event) => {
-      if (event.changes.some((change) => change.table === 'nodes')) this.#follow();
+      if (event.isSnapshot || event.changes.some((change) => change.table === 'nodes')) this.#follow();
     });
   }
 

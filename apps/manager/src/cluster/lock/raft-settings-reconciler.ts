@@ -42,7 +42,8 @@ export class RaftSettingsReconciler {
     const { keys } = this.#opened;
     const needed = keys.filter((key, position) => position === 0 || inUse.has(key.id));
     if (needed.length < keys.length) this.#write({ ...this.#opened, keys: needed });
-    this.#stop = store.watch(({ changes }) => {
+    this.#stop = store.watch(({ changes, isSnapshot }) => {
+      if (isSnapshot) this.#follow(store.view().cluster);
       for (const change of changes) if (change.table === 'clusters') this.#follow(change.after);
     });
     this.#follow(store.view().cluster);

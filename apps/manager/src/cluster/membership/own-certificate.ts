@@ -69,11 +69,11 @@ export class OwnCertificate {
   start(): void {
     const { nodeIdentity, store, nodeId } = this.#options;
     if (nodeIdentity !== undefined) this.#renewal.follow(nodeIdentity);
-    this.#unwatch = store.watch(({ changes }) => {
+    this.#unwatch = store.watch(({ changes, isSnapshot }) => {
       const concerns = changes.some(
         ({ table, id }) => table === 'clusters' || (table === 'nodes' && id === nodeId()),
       );
-      if (concerns) this.look();
+      if (concerns || isSnapshot) this.look();
     });
     this.look();
   }
