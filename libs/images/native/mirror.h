@@ -91,7 +91,7 @@ struct exclusions exclusions_below(struct exclusions outer, const char *name);
 int open_folder(const char *path);
 /* Opens a directory for listing. Fails if it is nested too deeply, or is not on `device`. */
 int enter_folder(const struct original *from, dev_t device, int depth);
-/* The kernel gives each entry to only one of the threads that read the descriptor. */
+/* Returns the directory's next name. Threads may share the descriptor: the kernel gives each entry to only one. */
 const char *next_name(struct crew *crew, int folder, struct batch *batch);
 /* False if there is no such entry. */
 bool find_entry(int folder, const char *name, struct stat *status);

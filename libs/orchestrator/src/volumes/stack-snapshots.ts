@@ -35,7 +35,7 @@ export interface StackSnapshot extends ObjectMeta {
   state: 'taking' | 'kept' | 'discarded';
   /** The deployment that took the snapshot. Absent once the stack has been removed. */
   takenBy?: number;
-  /** The last deployment that had succeeded by then. */
+  /** The last deployment that had succeeded when the snapshot was taken. */
   dataOf?: number;
   /** The services that deployments had changed since `dataOf`, without succeeding. */
   changed: string[];

@@ -191,7 +191,7 @@ function externalProcess(operations: readonly LaunchOperation[]): unknown {
   };
 }
 
-/** A domain name has a field of its own only since version 1.1 of the specification. */
+/** Sets the domain name as a sysctl, because the OCI specification has no field for it before version 1.1. */
 function sysctlsOf(operations: readonly LaunchOperation[]): Record<string, string> {
   const domainName = finderOf(operations)('hostname')?.domainName ?? '';
   return {

@@ -7,7 +7,7 @@ import type { Operation, SequentialModel } from './operation.js';
 import { searchOrder } from './search.js';
 
 export interface Offence<Input, Output> {
-  /** In call order. No order of these operations gives their responses, whatever the `free` writes did. */
+  /** Listed in call order. No sequential order explains their responses, with or without the `free` writes. */
   operations: Operation<Input, Output>[];
   /** Writes whose timing does not matter for the violation. */
   free: Operation<Input, Output>[];

@@ -131,7 +131,7 @@ class Project {
           withImage(spec, `demo:${random.pick(['', '', 'bad', 'crash', 'flaky'])}${Name}`),
         );
       case 'hook':
-        // A hook has the mounts of its service, and need not have the label.
+        // A hook mounts the same volumes as its service, but may lack the service's labels.
         if (!isJob(spec))
           world.createService(withImage({ Name, TaskTemplate: spec.TaskTemplate, Mode: job }, 'demo:done'));
         return;

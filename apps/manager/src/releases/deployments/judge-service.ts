@@ -100,7 +100,7 @@ function hasStoppedServing(view: ClusterView, service: Readonly<Service>): boole
   return isDown && hasCompletedTask(view, service) && takesRequests(view, service);
 }
 
-/** A global service or job whose nodes take no tasks now. Its rollout waits for them without a limit. */
+/** Judges a global service or job if none of its nodes can take a task. Its rollout would wait for them forever. */
 function judgeWithoutNode(view: ClusterView, service: Readonly<Service>): Verdict | undefined {
   const { Mode: mode } = service.spec;
   if (!(mode?.Global ?? mode?.GlobalJob) || isScheduled(view, service)) return undefined;

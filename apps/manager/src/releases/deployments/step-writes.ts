@@ -208,7 +208,7 @@ function remove(transaction: Transaction, step: Step): Step {
   return done;
 }
 
-/** For a step that cannot start, because a run of its job from before the deployment has not ended. */
+/** Cancels a step that is waiting for an earlier run of its job to end, and removes that job. */
 export function stopAwaitedJob(transaction: Transaction, step: Step): Step {
   const job = transaction.view.services.get(step.objectId ?? '');
   if (job === undefined) return step;
