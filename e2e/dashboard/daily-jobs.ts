@@ -174,6 +174,30 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     for (const name of ['blog_mail', 'blog_web']) await cluster.ask(1, 'DELETE', `/services/${name}`);
   });
 
+  itAs('deployer', 'see that only the new version is left after a variable has crashed it', async () => {
+    await createService(cluster, 'fragile', {
+      script: '[ -z "$CRASH" ] && exec sleep 99999',
+      template: { RestartPolicy: { Delay: 600e9 } },
+      spec: { UpdateConfig: { Order: 'stop-first' } },
+    });
+    await cluster.allRunning('fragile', 1, waitMs);
+    await visit(page, 'services/fragile/variables');
+    await press('Add variable');
+    await page.getByLabel('Name').fill('CRASH');
+    await page.getByLabel('Value').fill('yes');
+    await press('Review');
+    await press('Apply');
+    await dialog().waitFor({ state: 'detached' });
+    await visit(page, 'services/fragile');
+    await shows('Paused', page.locator('.rollout'));
+    await shows('100%', page.locator('.versions > div').last());
+    await press('Abort');
+    await shows('Env.CRASH');
+    await press('Abort rollout');
+    await cluster.allRunning('fragile', 1, waitMs);
+    await cluster.ask(1, 'DELETE', '/services/fragile');
+  });
+
   itAs('deployer', 'change a variable, and back up and restore a volume', async () => {
     await createService(cluster, 'notes', {
       stack: 'notes',

@@ -70,13 +70,16 @@ describe('the plan of a change to a node', () => {
   });
 
   it('sends a service to its standby', () => {
-    start(pinned, volume);
+    start(pinned, { ...volume, Env: [imageVolume] });
     const copy = { atMs: 0, volumes: { data: 0 }, pauseMs: 0, durationMs: 0, sentBytes: 0 };
     const node = { id: 'n2' as NodeId, hostname: 'n2' };
     world.commit([standbys.put({ id: 's', volumes: ['data'], epoch: 1, node, copy, takesOver: true })]);
     expect(plan(drained)).to.deep.equal({
       effects: [noNewTasks, 'Tasks move: app to n2.'],
-      warnings: [briefly],
+      warnings: [
+        'the anonymous volumes of app are copied whole while it is down, unless a node is too old for that',
+        briefly,
+      ],
     });
   });
 

@@ -29,6 +29,7 @@ import {
   isScheduled,
   isWriter,
   localVolumesOf,
+  needsSeveralNodes,
   rolloutRules,
   TemplateComparison,
 } from '#libs/orchestrator';
@@ -200,6 +201,10 @@ function dataWarnings(
       isWritable && key.startsWith('bind:') ? key.slice('bind:'.length, -1) || '/' : [],
     );
     const hasAnonymous = task.status.container?.hasAnonymousVolumes && carriesAnonymousVolumes(view, task);
+    const anonymous =
+      hasStandby && !needsSeveralNodes(spec)
+        ? `the anonymous volumes of ${spec.Name} are copied whole while it is down, unless a node is too old for that`
+        : `${without} in its anonymous volumes`;
     return [
       ...volumes.map(
         (volume) =>
@@ -207,7 +212,7 @@ function dataWarnings(
           (isPerNode(spec) ? '' : `. To take it along, first run: enxame volume move ${volume} --to NODE`),
       ),
       ...paths.map((path) => `${without} in ${path}, unless the nodes share that path`),
-      ...(hasAnonymous ? [`${without} in its anonymous volumes`] : []),
+      ...(hasAnonymous ? [anonymous] : []),
     ];
   });
 }
