@@ -91,6 +91,16 @@ async function compare(
     theirs.push((await restic(...plain, 'backup', volume)).ms);
   }
 
+  const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+  const [oursMs, theirsMs] = [summarize(ours).median, summarize(theirs).median];
+  const share = (100 * Math.max(...written)) / volumeBytes;
+  const verdict = (isMet: boolean): string => (isMet ? '' : ' (not met)');
+  console.log(`  volume         ${formatBytes(volumeBytes)} in ${(folders * filesPerFolder).toLocaleString('en')} files
+  first backup   ${seconds(first[0]!.ms)}, plain restic ${seconds(first[1]!.ms)}
+  later backups  ${seconds(oursMs)}, plain restic ${seconds(theirsMs)}: ${(oursMs / theirsMs).toFixed(1)} times as long; aim at 10 GB: at most 2${verdict(oursMs <= 2 * theirsMs)}
+  disk writes    ${share.toFixed(2)}% of the volume; aim: under 5%${verdict(share < 5)}`);
+
+  // The figures come first, because this restore takes minutes.
   rmSync(join(outside, 'plain'), { recursive: true });
   env.RESTIC_PASSWORD = (await enxame('backup key volumes/uploads')).stdout.trim();
   const restored = join(outside, 'restored');
@@ -104,15 +114,7 @@ async function compare(
     restored,
   );
   await timed('diff', ['-r', restored, volume]);
-
-  const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
-  const [oursMs, theirsMs] = [summarize(ours).median, summarize(theirs).median];
-  const share = (100 * Math.max(...written)) / volumeBytes;
-  const verdict = (isMet: boolean): string => (isMet ? '' : ' (not met)');
-  console.log(`  volume         ${formatBytes(volumeBytes)} in ${(folders * filesPerFolder).toLocaleString('en')} files; plain restic restores it exactly
-  first backup   ${seconds(first[0]!.ms)}, plain restic ${seconds(first[1]!.ms)}
-  later backups  ${seconds(oursMs)}, plain restic ${seconds(theirsMs)}: ${(oursMs / theirsMs).toFixed(1)} times as long; aim at 10 GB: at most 2${verdict(oursMs <= 2 * theirsMs)}
-  disk writes    ${share.toFixed(2)}% of the volume; aim: under 5%${verdict(share < 5)}`);
+  console.log('  restore        plain restic restores the volume exactly');
 }
 
 /** Returns the total number of bytes written to the loop device that holds this directory. */

@@ -25,7 +25,7 @@ import type { ContainerRuntime, ContainerState, LocalVolume } from '#libs/runtim
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { withCommandOutput } from './command-output.js';
-import { prepareSource, type Source } from './prepare-source.js';
+import { checkSources, prepareSource, type Source, type UncheckedSource } from './prepare-source.js';
 import { uploadFiles, type Upload, type UploadDependencies } from './upload-files.js';
 
 export interface BackupDependencies extends UploadDependencies {
@@ -53,17 +53,23 @@ export async function backUp(
     volume: currentVolume(deps, each.name),
     repository: new Repository(each.repository, { signal, cacheDirectory, lowerWeight: deps.lowerWeight }),
   }));
-  // Check the repositories first, so that an unreachable target or a wrong key never pauses the service.
-  const sources: Source[] = [];
+  // Open the repositories first, so that an unreachable target or a wrong key never pauses the service.
+  const sources: UncheckedSource[] = [];
   for (const source of wantedSources) sources.push(await prepareSource(source, job, deps.nowMs()));
   const container = job.taskId && deps.runtime.get(containerIdOf(job.taskId));
+  // The check runs while the volumes are first scanned, because both take seconds if there are many files.
+  const checked = checkSources(sources, job);
+  const checkEnded = Promise.allSettled([checked]);
   let uploads: Upload[];
   try {
+    // Reading a whole repository may take hours, in which the scan's copies would only take up space.
+    if (sources.some(({ isSuspect }) => isSuspect)) await checked;
     uploads =
       job.command === undefined
-        ? await uploadFiles(deps, sources, job, signal)
-        : [await uploadOutput(deps, sources[0]!, container, job.command)];
+        ? await uploadFiles(deps, { sources, checked }, job, signal)
+        : [await uploadOutput(deps, (await checked)[0]!, container, job.command)];
   } catch (error) {
+    await checkEnded;
     // Free space now. The daily prune runs only after a successful backup, so a failed upload would otherwise leave the
     // target full for every volume.
     if (error instanceof ResticError && error.kind === 'full')

@@ -14,15 +14,15 @@ import { isShared, chooseLineToWrite, type Succession } from './choose-line.js';
 type Job = BackupJob<unknown>;
 type Wanted = Omit<Job['volumes'][number], 'repository'> & { repository: Repository; volume: LocalVolume };
 
-export type Source = Wanted &
-  Pick<Succession, 'place' | 'notice'> & {
-    /** For `repository.backup`. */
-    uploadOptions: { tags: string[]; force: boolean };
-    wasDamaged: boolean;
-    /** Damage that only the user can repair. */
-    unrepaired: string | undefined;
-    isShared: boolean;
-  };
+export type UncheckedSource = Wanted & Pick<Succession, 'place' | 'notice'> & { isShared: boolean };
+
+export type Source = UncheckedSource & {
+  /** For `repository.backup`. */
+  uploadOptions: { tags: string[]; force: boolean };
+  wasDamaged: boolean;
+  /** Damage that only the user can repair. */
+  unrepaired: string | undefined;
+};
 
 /**
  * A leader with version 0.6.0 sends no writer. Its backups then record none, and continue the line of backups without a
@@ -49,8 +49,8 @@ export async function clearLocks(
   return true;
 }
 
-export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Promise<Source> {
-  const { repository, mayBeLocked, isSuspect } = wanted;
+export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Promise<UncheckedSource> {
+  const { repository, mayBeLocked } = wanted;
   const { writer = unnamedWriter } = job;
   const snapshots = await repository.snapshots();
   const situation = { ...wanted, backups: backupsIn(snapshots), writer, nowMs };
@@ -58,18 +58,24 @@ export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Pr
   if (objection !== undefined && !job.isManual) throw new EnxameError('failed-precondition', objection);
   if (snapshots.length === 0) await repository.ensure();
   const hasBrokenLock = await clearLocks(repository, isShared(situation), mayBeLocked);
-  // Check the repository for damage, because the new backup reuses the data of earlier ones.
-  const damage = await findDamage(repository, isSuspect ? Infinity : 0);
-  const unrepaired = damage && (await prepareReupload(repository, damage));
-  const tags = job.writer === undefined ? [incompleteTag] : [incompleteTag, writerTag(writer.id)];
   return {
     ...wanted,
     place: job.writer === undefined ? {} : place,
     notice,
-    uploadOptions: { tags, force: damage !== undefined },
-    wasDamaged: damage !== undefined,
-    unrepaired,
     isShared: isShared(situation) || hasBrokenLock,
     shouldPrune: wanted.shouldPrune && !hasBrokenLock,
   };
+}
+
+/** Checks the repositories for damage, because a new backup reuses the data of earlier ones. */
+export async function checkSources(sources: readonly UncheckedSource[], { writer }: Job): Promise<Source[]> {
+  const tags = writer === undefined ? [incompleteTag] : [incompleteTag, writerTag(writer.id)];
+  const checked: Source[] = [];
+  for (const source of sources) {
+    const damage = await findDamage(source.repository, source.isSuspect ? Infinity : 0);
+    const unrepaired = damage && (await prepareReupload(source.repository, damage));
+    const wasDamaged = damage !== undefined;
+    checked.push({ ...source, uploadOptions: { tags, force: wasDamaged }, wasDamaged, unrepaired });
+  }
+  return checked;
 }

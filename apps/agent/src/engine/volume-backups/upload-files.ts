@@ -5,7 +5,7 @@ import type { VolumeStore } from '#libs/runtime';
 import { readdir } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import type { Snapshots } from '../volumes/snapshots.js';
-import type { Source } from './prepare-source.js';
+import type { Source, UncheckedSource } from './prepare-source.js';
 
 export interface UploadDependencies {
   volumes: Pick<VolumeStore, 'get'>;
@@ -19,12 +19,12 @@ export type Upload = { source: Source; id: string } & Omit<
 
 export function uploadFiles(
   deps: UploadDependencies,
-  sources: readonly Source[],
+  { sources, checked }: { sources: readonly UncheckedSource[]; checked: Promise<Source[]> },
   { maxPauseMs }: Pick<BackupJob<unknown>, 'maxPauseMs'>,
   signal: AbortSignal,
 ): Promise<Upload[]> {
   const exclude = new Map(sources.map((source) => [source.name, source.exclude]));
-  const request = { volumes: sources.map(({ name }) => name), exclude, maxPauseMs, signal };
+  const request = { volumes: sources.map(({ name }) => name), exclude, maxPauseMs, signal, ready: checked };
   return deps.snapshots.withView(request, async ({ takenAtMs, pauseMs, volumes }) => {
     const replaced = sources.find(
       ({ name, volume }) => deps.volumes.get(name)?.createdAtMs !== volume.createdAtMs,
@@ -36,7 +36,7 @@ export function uploadFiles(
       );
     const atMs = Math.floor(takenAtMs);
     const uploads: Upload[] = [];
-    for (const source of sources) {
+    for (const source of await checked) {
       const {
         directory,
         root,

@@ -21,6 +21,8 @@ export interface SnapshotRequest {
   exclude?: ReadonlyMap<string, readonly string[] | undefined>;
   maxPauseMs: number;
   signal: AbortSignal;
+  /** Work that runs beside the first pass. No writer is paused unless it succeeds. */
+  ready?: Promise<unknown>;
 }
 
 export interface VolumeSnapshot extends TreeSize {
@@ -233,11 +235,11 @@ export class Snapshots {
   /** Runs the live passes, and then the frozen pass. */
   async #capture(
     copier: Copier,
-    { action, trees, maxPauseMs, signal }: Work,
+    { action, trees, maxPauseMs, signal, ready }: Work,
   ): Promise<Pick<Snapshot, 'takenAtMs' | 'pauseMs'>> {
     const { runtime, nowMs } = this.#deps;
     try {
-      const expectedMs = await copyLive(copier, signal);
+      const expectedMs = await copyLive(copier, signal, ready);
       // The timing of short passes is mostly noise, and an attempt costs little, so give up only above one second.
       if (expectedMs > Math.max(frozenSpeedupMax * maxPauseMs, 1_000))
         throw new EnxameError(
@@ -325,8 +327,10 @@ async function bytesToCopy({ trees, scratch, signal }: Work): Promise<number> {
 export async function copyLive(
   copier: { pass(writers: 'live', signal: AbortSignal): Promise<{ workMs: number }> },
   signal: AbortSignal,
+  ready?: Promise<unknown>,
 ): Promise<number> {
   await copier.pass('live', signal);
+  await ready;
   let lastMs = Infinity;
   for (let count = 1; count < livePassesMax && lastMs > shortPassMs; count++) {
     const { workMs } = await copier.pass('live', signal);
