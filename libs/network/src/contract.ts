@@ -294,12 +294,9 @@ export interface NodeNetwork {
    */
   apply(program: NetworkProgram): Promise<void>;
   /** Interfaces of a task's container, for `ContainerConfig.network.interfaces`. */
-  interfacesFor(options: {
-    containerId: string;
-    serviceId?: ServiceId;
-    stack?: string | undefined;
-    networks: readonly TaskNetwork[];
-  }): ContainerInterface[];
+  interfacesFor(options: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[];
+  /** Tells the name server whose task a container is. The cluster lists a task only once it is healthy. */
+  rememberService(containerId: string, serviceId: ServiceId, stack: string | undefined): void;
   /** Like `apply`, for node-local networks. Before the first cluster program, it only stores the program. */
   applyLocal(program: LocalProgram): Promise<void>;
   /**

@@ -24,7 +24,12 @@ export interface TaskDependencies {
   images: Pick<ImageStore, 'pull'>;
   network: Pick<
     NodeNetwork,
-    'clusterNetworks' | 'interfacesFor' | 'withdraw' | 'countConnections' | 'requireFreePorts'
+    | 'clusterNetworks'
+    | 'interfacesFor'
+    | 'rememberService'
+    | 'withdraw'
+    | 'countConnections'
+    | 'requireFreePorts'
   >;
   /** Returns the connections that a container is serving, given its PID. */
   serverSockets(pid: number): Promise<readonly ServerSocket[]>;

@@ -1,7 +1,6 @@
 /** A task's network interfaces, with the driver options that its service sets. */
 import {
   bridgeNetwork,
-  stackLabel,
   type ContainerId,
   type ContainerInterface,
   type NetworkId,
@@ -24,12 +23,7 @@ export function placesOf(
   network: Pick<NodeNetwork, 'clusterNetworks' | 'interfacesFor'>,
   { containerId, task, revision }: PlacedTask,
 ): ContainerInterface[] {
-  const places = network.interfacesFor({
-    containerId,
-    serviceId: task.serviceId,
-    stack: revision.serviceLabels[stackLabel],
-    networks: task.networks,
-  });
+  const places = network.interfacesFor({ containerId, networks: task.networks });
   const asked = revision.taskTemplate.Networks?.filter(({ DriverOpts }) => DriverOpts) ?? [];
   if (asked.length === 0) return places;
   const known = network.clusterNetworks();

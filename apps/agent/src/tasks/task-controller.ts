@@ -13,6 +13,7 @@ import {
   isCommandRun,
   isTerminal,
   mayFollow,
+  stackLabel,
   taskStateOrder,
   type ContainerId,
   type FaultDomain,
@@ -77,6 +78,7 @@ export class TaskController {
     this.#revision = options.revision;
     this.#containerId = containerIdOf(options.task.id);
     this.#status = options.known ?? this.#adopted();
+    this.#tellNameServer();
     const domain: FaultDomain = {
       kind: 'task',
       name: options.task.id,
@@ -128,7 +130,15 @@ export class TaskController {
   update(task: TaskItem, revision: RevisionItem | undefined): void {
     this.#task = task;
     this.#revision = revision ?? this.#revision;
+    this.#tellNameServer();
     this.kick('assignment');
+  }
+
+  /** Also needed for a container that an earlier agent created, or its `db` might resolve to another stack's. */
+  #tellNameServer(): void {
+    const labels = this.#revision?.serviceLabels;
+    if (labels)
+      this.#deps.network.rememberService(this.#containerId, this.#task.serviceId, labels[stackLabel]);
   }
 
   /** Called when the task is no longer assigned to this node. Stops and removes its container. */

@@ -66,6 +66,7 @@ describe('tasks of a node', () => {
   let worker: TaskWorker;
   /** Plugins of services, and whether they are enabled. */
   const installed = new Map<ServiceId, boolean>();
+  const knownToNameServer = new Set<string>();
   let pluginsChanged = (): void => undefined;
   const lastResort = new LastResort();
 
@@ -115,6 +116,7 @@ describe('tasks of a node', () => {
       },
       network: {
         interfacesFor: () => [],
+        rememberService: (containerId) => void knownToNameServer.add(containerId),
         clusterNetworks: () => [],
         withdraw: async (taskId) => void withdrawn.push(taskId),
         countConnections: async () => {
@@ -489,6 +491,17 @@ describe('tasks of a node', () => {
     await eventually('failed', () => last()?.state === 'failed');
     expect(states()).to.deep.equal(['failed']);
     expect(runtime.calls).to.deep.equal(['create', 'run']);
+  });
+
+  it('tells the name server about a container that an earlier agent created', async () => {
+    assign(taskOf('ready'));
+    await eventually('ready', () => last()?.state === 'ready');
+    worker.close();
+    knownToNameServer.clear();
+    worker = startWorker();
+    assign(taskOf('running'));
+    await running();
+    expect([...knownToNameServer]).to.deep.equal([container]);
   });
 
   it('reports a container that exited while the agent was down', async () => {

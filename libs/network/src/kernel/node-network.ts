@@ -321,12 +321,11 @@ class KernelNodeNetwork implements NodeNetwork {
     if (program.peers.length > 1) await sleep(noticeMsMax);
   }
 
-  interfacesFor(request: {
-    containerId: string;
-    serviceId?: ServiceId;
-    stack?: string | undefined;
-    networks: readonly TaskNetwork[];
-  }): ContainerInterface[] {
+  rememberService(containerId: string, serviceId: ServiceId, stack: string | undefined): void {
+    this.#names.rememberService(containerId, serviceId, stack);
+  }
+
+  interfacesFor(request: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[] {
     const items = request.networks.map(({ networkId, address }) => {
       const item = this.#wanted.program?.networks.find((network) => network.id === networkId);
       if (!item)
@@ -339,7 +338,6 @@ class KernelNodeNetwork implements NodeNetwork {
     });
     const networkIds = request.networks.map((network) => network.networkId as string);
     for (const { address } of request.networks) this.#names.remember(address, networkIds);
-    if (request.serviceId) this.#names.rememberService(request.containerId, request.serviceId, request.stack);
     const { tag, linkLocalGateway: gateway } = this.#options;
     return taskInterfaces(items, { ...request, tag, gateway, mtu: this.#wanted.overlayMtu() });
   }
