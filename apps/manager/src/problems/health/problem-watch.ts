@@ -50,6 +50,7 @@ import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
 import { VolumeHomesService } from '../../data/volumes/volume-homes.service.js';
 import { clusterSettings, gatherNodes } from './cluster-health.js';
 import { NodePoll, storedMachineFacts } from './node-poll.js';
+import { ambiguousNameFindings } from './observations/ambiguous-names.js';
 import { Crashes, crashesKeptMs, killedProcesses } from './observations/crashes.js';
 import { endingCertificates } from './observations/ending-certificates.js';
 import { FailingRequests } from './observations/failing-requests.js';
@@ -188,6 +189,8 @@ export class ProblemWatch extends LeaderLoop {
         // `mayBeHidden` keeps a sent alert open.
         const findings =
           term === undefined ? [] : await this.#observe(term, view, nowMs, { withUnconfirmed: true });
+        // Suggestions start no alert, so the regular pass does not look for these.
+        findings.push(...ambiguousNameFindings(view));
         return { findings: findings.map(toObservation), restarts: term?.crashes.restarts(view, nowMs) ?? [] };
       });
     } catch (error) {

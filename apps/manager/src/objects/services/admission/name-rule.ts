@@ -2,6 +2,7 @@
 import {
   settingsOf,
   stackLabel,
+  type ClusterView,
   type NetworkId,
   type Objections,
   type RuleInput,
@@ -47,4 +48,26 @@ export function* ambiguousNameRule({ view, spec, before }: RuleInput): Objection
       }
     }
   }
+}
+
+/** Lists the names that lead a service to several others, none of which is in its own stack. Each has one such caller. */
+export function ambiguousNames(view: ClusterView): { name: string; caller: string; owners: string[] }[] {
+  const specs = Array.from(view.services.all(), ({ spec }) => spec);
+  const byName = new Map<string, Map<NetworkId, ServiceSpec[]>>();
+  for (const spec of specs)
+    for (const network of networksOf(spec))
+      for (const name of namesOn(network, spec)) {
+        const ownersOn = byName.get(name) ?? new Map<NetworkId, ServiceSpec[]>();
+        byName.set(name, ownersOn.set(network, [...(ownersOn.get(network) ?? []), spec]));
+      }
+  const areOfOneStack = (some: ServiceSpec[]): boolean => some.every((each) => isSameStack(each, some[0]!));
+  return [...byName].flatMap(([name, ownersOn]) => {
+    if (areOfOneStack([...ownersOn.values()].flat())) return [];
+    for (const caller of specs) {
+      const owners = networksOf(caller).flatMap((id) => ownersOn.get(id) ?? []);
+      if (owners.some((owner) => isSameStack(owner, caller)) || areOfOneStack(owners)) continue;
+      return { name, caller: caller.Name, owners: [...new Set(owners.map(({ Name }) => Name))].sort() };
+    }
+    return [];
+  });
 }
