@@ -86,6 +86,8 @@ export class DependencyGate {
     const live = input.view.tasksOfService(service.id).filter(isLive);
     const states = condition === 'started' ? ['starting', 'running'] : ['running'];
     if (live.some((task) => this.#isKnownTo(task, states))) return undefined;
+    if (live.some((task) => states.includes(task.status.state)))
+      return 'its node has not yet confirmed that it is still running';
     // A program that has completed also counts as started.
     if (live.length === 0 && whyIncomplete(new ServiceBoard(input, service)) === undefined)
       return condition === 'started' ? undefined : 'it has exited';
