@@ -296,7 +296,7 @@ export interface DesiredState {
  */
 export type Question =
   /** The agent allows the request once the service has a server in HAProxy that accepts connections. */
-  | { kind: 'hold'; serviceId: ServiceId }
+  | { kind: 'hold'; serviceId: ServiceId; client?: ClientConnection }
   /** `headers` are in lower case, and include the gateway's `X-Forwarded-*`. `target` is the path with the query. */
   | { kind: 'check'; checkId: string; method: string; target: string; headers: [string, string][] };
 
@@ -336,3 +336,13 @@ export interface RequestRecord {
   /** Present while the access log is on. */
   access?: { client: string; host: string; target: string; userAgent: string };
 }
+
+/** The TCP connection on which a request arrived. */
+export interface ClientConnection {
+  address: string;
+  port: number;
+  gatewayPort: number;
+}
+
+/** The status of a request whose client has left, as in nginx. */
+export const clientLeftStatus = 499;

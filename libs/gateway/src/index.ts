@@ -1,7 +1,14 @@
 export * from './contract.js';
 export { encodeVerdict, parseQuestion, verdictWaitMsMax } from './haproxy/ask.js';
 export { parseLog } from './haproxy/log-line.js';
-export { gatewayFiles, healthPath, mapFiles, routeOfBackend, taskOfServer } from './haproxy/names.js';
+export {
+  eventStreamNice,
+  gatewayFiles,
+  healthPath,
+  mapFiles,
+  routeOfBackend,
+  taskOfServer,
+} from './haproxy/names.js';
 export { filesOf, renderGateway } from './haproxy/render.js';
 export type { Declaration, DeclaredRoute } from './labels/declaration.js';
 export { anyHost, isOwnRoute, redirectTargetOf } from './labels/own-labels.js';

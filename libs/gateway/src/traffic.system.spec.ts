@@ -290,7 +290,12 @@ describe('traffic through a real HAProxy', () => {
     };
     expect((await send({ method: 'POST', body: 'x'.repeat(200_000) })).status).to.equal(200);
     await send();
-    expect(gateway.questions).to.deep.equal([1, 2].map(() => ({ kind: 'hold', serviceId: 'web' })));
+    const client = { address: '127.0.0.1', port: 0, gatewayPort: gateway.ports.https };
+    expect(
+      gateway.questions.map((each) =>
+        each.kind === 'hold' ? { ...each, client: { ...each.client, port: 0 } } : each,
+      ),
+    ).to.deep.equal([1, 2].map(() => ({ kind: 'hold', serviceId: 'web', client })));
   });
 
   describe('between revisions', () => {

@@ -30,9 +30,26 @@ export function planHandovers(board: ServiceBoard): void {
       // While the successor waits for a dependency, stopping this task would leave the service without one.
       const isLast = incoming.desiredState === 'ready' && board.isRunning(task) && !board.mustLeave(task);
       if (isLast && dependencies.waitOf(slot, incoming) !== undefined) continue;
-      if (mayStop(board, slot, incoming, task)) board.desire(task, 'shutdown');
+      if (!mayStop(board, slot, incoming, task)) continue;
+      if (isLast && isGatewayAway(board, task)) board.waitsForOtherService = true;
+      else board.desire(task, 'shutdown');
     }
   }
+}
+
+/**
+ * True if the task is the only one behind a route, and a gateway cannot be told to hold its requests at the moment. That
+ * gateway would keep sending them to the stopped task. Its node is back or down within a minute.
+ */
+function isGatewayAway(board: ServiceBoard, task: Readonly<Task>): boolean {
+  const labels = Object.keys(board.service.spec.Labels ?? {});
+  if (!labels.some((name) => /^(enxame|traefik)\.http\b/i.test(name))) return false;
+  if (board.tasks().some((other) => other.id !== task.id && isLive(other) && board.isRunning(other)))
+    return false;
+  return [...board.input.view.nodes.all()].some(
+    ({ status, description }) =>
+      description.gateway !== undefined && ['disconnected', 'unknown'].includes(status.state),
+  );
 }
 
 function mayStop(

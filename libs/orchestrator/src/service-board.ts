@@ -70,6 +70,7 @@ export class ServiceBoard {
   readonly run: RunOfBoard | undefined;
   /** On a service's own board: the boards of its runs. */
   readonly runs: ServiceBoard[] = [];
+  /** Also set while the service waits for a node that has none of its tasks. It is then planned in every pass. */
   waitsForOtherService = false;
   readonly #taskChanges: Change[] = [];
   readonly #templates: TemplateComparison;

@@ -17,6 +17,7 @@ import { HaproxyUpdater } from './haproxy-updater.js';
 import { ListenPorts } from './listen-ports.js';
 import { Quarantine } from './quarantine.js';
 import { BusyTasks, readRequests } from './requests-in-flight.js';
+import { StreamCloser } from './stream-closer.js';
 
 export type GatewayStatus = NodeDescription['gateway'];
 
@@ -35,6 +36,7 @@ export interface GatewayReconcilerOptions {
   avoided(assignment: GatewayAssignment): ReadonlySet<string>;
   /** Services whose requests are to be held. */
   paused(): ReadonlySet<ServiceId>;
+  heldMs(serviceId: ServiceId): number;
   statusChanged(): void;
   busyTasksChanged(): void;
   log: Log;
@@ -67,7 +69,12 @@ export class GatewayReconciler {
     this.#log = throttled(log);
     this.#updater = new HaproxyUpdater(haproxy, folder, log);
     this.#ports = new ListenPorts({ addresses: config.gatewayAddresses, network });
-    this.#busy = new BusyTasks({ read: () => readRequests(haproxy), changed: options.busyTasksChanged });
+    const streams = new StreamCloser({ haproxy, heldMs: options.heldMs });
+    this.#busy = new BusyTasks({
+      read: () => readRequests(haproxy),
+      changed: options.busyTasksChanged,
+      remaining: (requests) => void streams.close(requests),
+    });
     this.#reconciler = new Reconciler({
       name: 'gateway',
       run: () => this.#run(),

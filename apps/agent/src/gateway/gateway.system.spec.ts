@@ -8,9 +8,10 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { connect, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { TrafficCounter } from '../traffic/traffic-counter.js';
 import type { GatewayAssignment } from './assignment.js';
@@ -22,9 +23,14 @@ import { endpointsOf, webId } from './testing/example-items.js';
 describe("a node's gateway", function () {
   this.timeout(60_000);
   const unanswered: ServerResponse[] = [];
-  const task = createServer(({ url }, response) =>
-    url === '/slow' ? unanswered.push(response) : response.writeHead(url === '/sick' ? 500 : 200).end(),
-  );
+  const received: string[] = [];
+  const task = createServer(({ url = '' }, response) => {
+    received.push(url);
+    if (url === '/slow') unanswered.push(response);
+    else if (url === '/events') response.setHeader('content-type', 'text/event-stream').write('data: 1\n\n');
+    else if (url === '/download') response.write('first ', () => unanswered.push(response));
+    else response.writeHead(url === '/sick' ? 500 : 200).end();
+  });
   let assignment: GatewayAssignment;
   let address: string;
   let runDir: string;
@@ -201,6 +207,53 @@ describe("a node's gateway", function () {
       isReplacing = false;
       await Promise.all(clients);
       expect([...statuses]).to.deep.equal([200]);
+    });
+
+    const serveNext = () =>
+      gateway.apply({
+        ...assignment,
+        endpoints: [endpointsOf(['new'], (task.address() as AddressInfo).port)],
+      });
+    const untilHeld = (count: number) =>
+      eventually(`${count} held requests`, 20_000, async () => {
+        const sessions = await new Haproxy(new GatewayFolder(runDir), findHaproxy()).send(['show sess']);
+        return sessions.filter((line) => line.includes(' fe=http be=<NONE> ')).length === count;
+      });
+
+    it('drops a held request whose client has left', async () => {
+      await announce();
+      const leaving = connect(80, address);
+      leaving.write('POST /left HTTP/1.1\r\nhost: a\r\ncontent-length: 1\r\n\r\nx');
+      const stayed = post();
+      await untilHeld(2);
+      const answer = text(leaving.end());
+      await once(leaving, 'finish');
+      await serveNext();
+      expect([await stayed, (await answer).slice(0, 12)]).to.deep.equal(['200 ', 'HTTP/1.1 499']);
+      expect(received).not.to.include('/left');
+    });
+
+    it('closes an event stream, and lets a download finish', async () => {
+      const download = await fetch(`http://${address}/download`);
+      const events = await fetch(`http://${address}/events`);
+      await announce();
+      expect(await events.text().catch(() => 'closed')).to.equal('closed');
+      expect(gateway.busyTaskIds).to.deep.equal(['a']);
+      unanswered.pop()!.end('last');
+      expect(await download.text()).to.equal('first last');
+      await eventually('the task to be free', 20_000, () => gateway.busyTaskIds.length === 0);
+    });
+
+    it('keeps holding requests while the agent restarts', async () => {
+      await announce();
+      const early = post();
+      await untilHeld(1);
+      await gateway.stop();
+      const late = post();
+      await untilHeld(2);
+      startGateway();
+      await serveNext();
+      expect(await Promise.all([early, late])).to.deep.equal(['200 ', '200 ']);
     });
 
     it('answers 503 as soon as no task is expected', async () => {

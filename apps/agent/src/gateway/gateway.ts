@@ -3,7 +3,14 @@
  */
 import { findHaproxy } from '#libs/configuration';
 import { LogLimiter } from '#libs/files';
-import { targetFor, type EndpointsItem, type Question, type Target, type Verdict } from '#libs/gateway';
+import {
+  clientLeftStatus,
+  targetFor,
+  type EndpointsItem,
+  type Question,
+  type Target,
+  type Verdict,
+} from '#libs/gateway';
 import { throttled, type Log } from '#libs/log';
 import { memoized, type FaultDomains, type NodeConfig, type ServiceId } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
@@ -14,6 +21,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { TrafficCounter } from '../traffic/traffic-counter.js';
 import type { GatewayAssignment } from './assignment.js';
 import { PasswordChecker } from './basic-auth.js';
+import { ClosedConnections } from './closed-connections.js';
 import { ForwardAuthClient, sourceFor } from './forward-auth.js';
 import type { GatewayFolder } from './gateway-folder.js';
 import { GatewayReconciler, type GatewayStatus } from './gateway-reconciler.js';
@@ -53,6 +61,7 @@ export class Gateway {
   readonly #callbacks: HaproxyCallbacks;
   readonly #monitor: RequestMonitor;
   readonly #passwords = new PasswordChecker();
+  readonly #closed = new ClosedConnections();
   readonly #forwardAuth: ForwardAuthClient;
   readonly #held: HeldRequests;
   readonly #replacements: Replacements;
@@ -61,6 +70,8 @@ export class Gateway {
   #endpoints: ReadonlyMap<ServiceId, EndpointsItem> = new Map();
   #withdrawn: ReadonlySet<string> = new Set();
   #isOn = false;
+  /** True until the leader's first assignment. The saved one may be outdated. */
+  #isRestored = true;
   #healthCheckedAtMs = Number.NEGATIVE_INFINITY;
   #listener: GatewayListener | undefined;
   #unwatch: (() => void) | undefined;
@@ -98,7 +109,7 @@ export class Gateway {
     });
     this.#callbacks = new HaproxyCallbacks({
       folder,
-      answer: (question) => this.#answer(question),
+      answer: (question, gone) => this.#answer(question, gone),
       finished: (record) => {
         if (record.isHealthCheck) this.#healthCheckedAtMs = performance.now();
         else this.#monitor.finished(record);
@@ -116,6 +127,7 @@ export class Gateway {
       turnOff: () => this.#turnOff(),
       avoided: ({ endpoints }) => new Set([...this.#withdrawn, ...this.#monitor.ejected(endpoints)]),
       paused: () => this.#replacements.serviceIds,
+      heldMs: (serviceId) => this.#replacements.heldMs(serviceId),
       statusChanged: () => this.#listener?.statusChanged(),
       busyTasksChanged: () => this.#listener?.busyTasksChanged(),
       log,
@@ -154,7 +166,10 @@ export class Gateway {
 
   /** Undefined turns the gateway off. Resolves when no new request goes to a task that the assignment lacks. Never rejects. */
   apply(assignment: GatewayAssignment | undefined): Promise<void> {
+    const before = this.#endpoints;
     this.#take(assignment);
+    if (this.#isRestored) this.#replacements.catchUp(before, this.#endpoints);
+    this.#isRestored = false;
     if (assignment !== undefined) this.#saveTimer ??= setTimeout(() => this.#save(), saveDelayMs).unref();
     return this.#reconciler.apply(assignment).then(() => this.#held.recheck());
   }
@@ -172,10 +187,11 @@ export class Gateway {
   /** Called when the agent exits. HAProxy keeps serving, unless it was turned off first. */
   async stop(): Promise<void> {
     this.#unwatch?.();
-    this.#replacements.stop();
+    // The holds end last, or their requests would get 503 and not wait for the next agent.
     await this.#reconciler.stop();
     this.#save();
     this.#turnOff();
+    this.#replacements.stop();
   }
 
   #take(assignment: GatewayAssignment | undefined): void {
@@ -205,16 +221,20 @@ export class Gateway {
 
   #turnOff(): void {
     this.#isOn = false;
-    this.#held.stop();
     this.#callbacks.stop();
+    this.#held.stop();
     this.#monitor.stop();
     this.#haproxyLog.stop();
     this.#passwords.stop();
     this.#forwardAuth.stop();
   }
 
-  async #answer(question: Question): Promise<Verdict> {
-    if (question.kind === 'hold') return this.#held.hold(question.serviceId);
+  async #answer(question: Question, gone: AbortSignal): Promise<Verdict> {
+    if (question.kind === 'hold') {
+      const verdict = await this.#held.hold(question.serviceId, gone);
+      const hasLeft = verdict.isAllowed && question.client && (await this.#closed.has(question.client));
+      return hasLeft ? { isAllowed: false, status: clientLeftStatus } : verdict;
+    }
     const [check] = this.#reconciler.states.flatMap(({ checks }) => checks.get(question.checkId) ?? []);
     if (check === undefined) return unavailable;
     if (check.kind === 'forward-auth') return this.#forwardAuth.ask(check, question);
@@ -228,6 +248,8 @@ export class Gateway {
   async #verdictOnHeld(serviceId: ServiceId): Promise<Verdict | undefined> {
     if (this.#replacements.has(serviceId)) return undefined;
     if (this.#canSleep(serviceId)) return (await this.#accepts(serviceId)) ? { isAllowed: true } : undefined;
+    // An agent that was killed may not have saved the start of a hold, so only the leader can say that it is over.
+    if (this.#isRestored) return undefined;
     return this.#endpoints.get(serviceId)?.endpoints.length ? { isAllowed: true } : unavailable;
   }
 
@@ -237,8 +259,10 @@ export class Gateway {
    */
   async #accepts(serviceId: ServiceId): Promise<boolean> {
     const { applied } = this.#reconciler;
-    if (!this.#endpoints.get(serviceId)?.endpoints.length) return false;
-    const [endpoint] = applied?.endpoints.find(({ id }) => id === serviceId)?.endpoints ?? [];
+    const current = new Set(this.#endpoints.get(serviceId)?.endpoints.map(({ taskId }) => taskId));
+    const endpoint = applied?.endpoints
+      .find(({ id }) => id === serviceId)
+      ?.endpoints.find(({ taskId }) => current.has(taskId));
     if (applied === undefined || endpoint === undefined) return false;
     const ports = new Set(
       targetsOf(applied, serviceId).flatMap(

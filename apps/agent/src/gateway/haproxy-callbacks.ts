@@ -26,7 +26,8 @@ const failed: Verdict = { isAllowed: false, status: 500 };
 
 export interface HaproxyCallbacksOptions {
   folder: GatewayFolder;
-  answer(question: Question): Promise<Verdict>;
+  /** `gone` aborts when HAProxy closes the connection. */
+  answer(question: Question, gone: AbortSignal): Promise<Verdict>;
   finished(record: RequestRecord): void;
   challenges(): ReadonlyMap<string, ChallengeItem>;
   faults: FaultDomains;
@@ -96,7 +97,9 @@ export class HaproxyCallbacks {
       const question = parseQuestion(received);
       if (question === undefined) return;
       socket.off('data', read);
-      void answer(question)
+      const gone = new AbortController();
+      socket.once('close', () => gone.abort());
+      void answer(question, gone.signal)
         .catch((error: unknown) => {
           log('warn', 'the gateway cannot authenticate a request', { error });
           return failed;

@@ -33,7 +33,8 @@ export class HeldRequests {
     this.#options = options;
   }
 
-  hold(serviceId: ServiceId): Promise<Verdict> {
+  /** `gone` aborts when nobody waits for the verdict any more. */
+  hold(serviceId: ServiceId, gone?: AbortSignal): Promise<Verdict> {
     const { counted, limits = limitsDefault } = this.#options;
     const known = this.#services.get(serviceId);
     const waiting = known ?? new Set();
@@ -41,13 +42,14 @@ export class HeldRequests {
       return Promise.resolve(unavailable);
     return new Promise((resolve) => {
       const release = (verdict: Verdict): void => {
+        if (!waiting.delete(release)) return;
         clearTimeout(timer);
-        waiting.delete(release);
         this.#total--;
         counted(serviceId, waiting.size);
         resolve(verdict);
       };
       const timer = setTimeout(release, limits.waitMsMax, unavailable);
+      gone?.addEventListener('abort', () => release(unavailable));
       waiting.add(release);
       this.#total++;
       counted(serviceId, waiting.size);

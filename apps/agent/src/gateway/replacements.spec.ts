@@ -33,6 +33,20 @@ describe('the hold during a replacement', () => {
     await untilEnded();
   });
 
+  it('begins after a restart of the agent that missed the whole replacement', () => {
+    const isHeldWith = (taskIds: string[]): boolean => {
+      const replacements = new Replacements({ accepts: async () => false, ended: () => undefined });
+      replacements.catchUp(
+        new Map([[webId, endpointsOf(['old'])]]),
+        new Map([[webId, endpointsOf(taskIds)]]),
+      );
+      const isHeld = replacements.has(webId);
+      replacements.stop();
+      return isHeld;
+    };
+    expect([['new'], ['old'], ['old', 'new'], []].map(isHeldWith)).to.deep.equal([true, false, false, false]);
+  });
+
   it('ends at once when the next task fails', () => {
     const { isHeldAfter } = setUp();
     expect([announced, endpointsOf([])].map(isHeldAfter)).to.deep.equal([true, false]);

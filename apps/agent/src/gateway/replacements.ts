@@ -19,7 +19,7 @@ export interface ReplacementsOptions {
 
 export class Replacements {
   readonly #options: ReplacementsOptions;
-  readonly #held = new Map<ServiceId, NodeJS.Timeout>();
+  readonly #held = new Map<ServiceId, { timer: NodeJS.Timeout; sinceMs: number }>();
   /**
    * The replacements that the leader last announced. A hold that has timed out does not restart while its service stays
    * in this set.
@@ -38,6 +38,24 @@ export class Replacements {
     return this.#held.has(serviceId);
   }
 
+  /** Zero if the service's requests are not held. */
+  heldMs(serviceId: ServiceId): number {
+    const hold = this.#held.get(serviceId);
+    return hold === undefined ? 0 : performance.now() - hold.sinceMs;
+  }
+
+  /**
+   * Holds the requests of the services whose tasks were all replaced while the agent was away, until the new tasks
+   * accept connections.
+   */
+  catchUp(before: ReadonlyMap<ServiceId, EndpointsItem>, now: ReadonlyMap<ServiceId, EndpointsItem>): void {
+    for (const { id, endpoints } of now.values()) {
+      const known = new Set(before.get(id)?.endpoints.map(({ taskId }) => taskId));
+      const areAllNew = endpoints.length > 0 && !endpoints.some(({ taskId }) => known.has(taskId));
+      if (known.size > 0 && areAllNew && !this.#held.has(id)) void this.#hold(id);
+    }
+  }
+
   follow(items: ReadonlyMap<ServiceId, EndpointsItem>): void {
     const before = this.#announced;
     this.#announced = new Set(
@@ -49,7 +67,7 @@ export class Replacements {
   }
 
   stop(): void {
-    for (const timer of this.#held.values()) clearTimeout(timer);
+    for (const { timer } of this.#held.values()) clearTimeout(timer);
     this.#held.clear();
     this.#announced = new Set();
   }
@@ -57,8 +75,8 @@ export class Replacements {
   async #hold(id: ServiceId): Promise<void> {
     const { accepts, holdMsMax = holdMsMaxDefault } = this.#options;
     const timer = setTimeout(() => this.#end(id), holdMsMax).unref();
-    this.#held.set(id, timer);
-    const isCurrent = (): boolean => this.#held.get(id) === timer;
+    this.#held.set(id, { timer, sinceMs: performance.now() });
+    const isCurrent = (): boolean => this.#held.get(id)?.timer === timer;
     // The announcement is checked twice, in case another replacement began during the probe.
     while (isCurrent() && (this.#announced.has(id) || !(await accepts(id)) || this.#announced.has(id)))
       await sleep(pollMs, undefined, { ref: false });
@@ -66,7 +84,7 @@ export class Replacements {
   }
 
   #end(id: ServiceId): void {
-    clearTimeout(this.#held.get(id));
+    clearTimeout(this.#held.get(id)?.timer);
     this.#held.delete(id);
     this.#options.ended();
   }

@@ -6,6 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Haproxy } from './haproxy.js';
 
 export interface RequestInFlight {
+  /** The name of the request in the worker's commands. */
+  id: string;
   worker: number;
   isInOldWorker: boolean;
   route: string;
@@ -25,13 +27,13 @@ const awaitsHeaders = 0x400000;
  * number of routes. Pure.
  */
 export function parseSessions(output: string, worker: number, isInOldWorker: boolean): RequestInFlight[] {
-  const lines = output.matchAll(/ be=(\S+) srv=(\S+)(?:.* rp\[[^\]]*an=([\da-f]+)h)?/g);
-  return Array.from(lines).flatMap(([, backend = '', server = '', analysers = '0']) => {
+  const lines = output.matchAll(/^(\w+):.*? be=(\S+) srv=(\S+)(?:.* rp\[[^\]]*an=([\da-f]+)h)?/gm);
+  return Array.from(lines).flatMap(([, id = '', backend = '', server = '', analysers = '0']) => {
     const isWaiting = (Number.parseInt(analysers, 16) & awaitsHeaders) !== 0;
     const route = routeOfBackend(backend);
     return route === undefined
       ? []
-      : { worker, isInOldWorker, ...route, ...taskOfServer(server), ...(isWaiting && { isWaiting }) };
+      : { id, worker, isInOldWorker, ...route, ...taskOfServer(server), ...(isWaiting && { isWaiting }) };
   });
 }
 
@@ -67,6 +69,8 @@ const followMsMax = 250;
 export interface BusyTasksOptions {
   read(): Promise<readonly RequestInFlight[]>;
   changed(): void;
+  /** Called after each check with the requests that the removed tasks still have. */
+  remaining?(requests: readonly RequestInFlight[]): void;
 }
 
 /**
@@ -151,6 +155,7 @@ export class BusyTasks {
     }
     for (const [taskId, serviceId] of before) if (undecided.has(serviceId)) busy.set(taskId, serviceId);
     this.#busy = busy;
+    this.#options.remaining?.(requests.filter(({ taskId }) => taskId !== undefined && busy.has(taskId)));
     if (busy.size !== before.size || [...busy.keys()].some((taskId) => !before.has(taskId)))
       this.#options.changed();
   }

@@ -1,17 +1,19 @@
 /**
  * The protocol between HAProxy's Lua actions and the agent. Both messages are a first line, header lines and an empty line:
  *
- *     hold BACKEND                      allow
- *     check CHECK_ID METHOD TARGET      deny STATUS BODY_BYTES      (the body follows the empty line)
+ *     hold BACKEND ADDRESS PORT GATEWAY_PORT      allow
+ *     check CHECK_ID METHOD TARGET                deny STATUS BODY_BYTES      (the body follows the empty line)
  *
  * The headers after `allow` are for the request. A line that starts with `+:` holds a cookie for the response.
  */
 import { invalidArgument } from '#libs/model';
-import type { Question, Verdict } from '../contract.js';
+import { clientLeftStatus, type Question, type Verdict } from '../contract.js';
 import { gatewayFiles, routeOfBackend } from './names.js';
 
 /** HAProxy gives up after this long, so the agent should answer earlier. */
 export const verdictWaitMsMax = { hold: 300_000, check: 35_000 } as const;
+/** While the agent is away, each of HAProxy's threads keeps holding this many requests, for this long. */
+const agentAway = { requestsMax: 1_000, waitMsMax: 60_000, pollMs: 250 };
 /** An answer has to fit into one of HAProxy's buffers. A longer body is left out. */
 const verdictBodyBytesMax = 16_000;
 const framingHeaders = ['connection', 'content-length', 'keep-alive', 'transfer-encoding', 'upgrade'];
@@ -21,14 +23,23 @@ export function parseQuestion(received: Buffer): Question | undefined {
   const end = received.indexOf('\r\n\r\n');
   if (end < 0) return undefined;
   const [first = '', ...lines] = received.toString('latin1', 0, end).split('\r\n');
-  const [kind, subject = '', method = '', target = ''] = first.split(' ');
+  const [kind, subject = '', ...words] = first.split(' ');
   const serviceId = routeOfBackend(subject)?.serviceId;
-  if (kind === 'hold' && serviceId !== undefined) return { kind, serviceId };
+  if (kind === 'hold' && serviceId !== undefined) {
+    // A request that came through a Unix socket has no client, and neither has one from an older worker.
+    const [address, port, gatewayPort] = words;
+    return {
+      kind,
+      serviceId,
+      ...(address && { client: { address, port: Number(port), gatewayPort: Number(gatewayPort) } }),
+    };
+  }
   if (kind !== 'check') throw invalidArgument('HAProxy sent the agent a request of an unknown type');
   const headers = lines.map((line): [string, string] => {
     const colon = line.indexOf(':');
     return [line.slice(0, colon), line.slice(colon + 1).trim()];
   });
+  const [method = '', target = ''] = words;
   return { kind, checkId: subject, method, target, headers };
 }
 
@@ -86,8 +97,34 @@ local function refuse(txn, verdict)
   txn:done(reply)
 end
 
+local away = nil
+
+-- Asks again while the agent restarts.
+local function await_release(question)
+  local counted = nil
+  while true do
+    local verdict = ask(question, ${verdictWaitMsMax.hold / 1_000})
+    if verdict then
+      away = nil
+      return verdict
+    end
+    away = away or { ends = core.now().sec + ${agentAway.waitMsMax / 1_000}, requests = 0 }
+    if counted ~= away then
+      if away.requests >= ${agentAway.requestsMax} then return nil end
+      counted, away.requests = away, away.requests + 1
+    end
+    if core.now().sec >= away.ends then return nil end
+    core.msleep(${agentAway.pollMs})
+  end
+end
+
 core.register_action("hold", { "http-req" }, function(txn)
-  local verdict = ask("hold " .. txn:get_var("txn.route") .. "\r\n\r\n", ${verdictWaitMsMax.hold / 1_000})
+  -- HAProxy abandons this function when an HTTP/2 client leaves, and the variable then stays set.
+  txn:set_var("req.abandoned", true)
+  local client = txn.sf:fc_src() .. " " .. txn.sf:fc_src_port() .. " " .. txn.sf:fc_dst_port()
+  local verdict = await_release("hold " .. txn:get_var("txn.route") .. " " .. client .. "\r\n\r\n")
+  txn:unset_var("req.abandoned")
+  if verdict and verdict.status == ${clientLeftStatus} then return refuse(txn, verdict) end
   -- A browser goes on to the backend, which has the error page.
   local is_browser = txn.sf:req_fhdr("accept"):find("text/html", 1, true)
   if verdict and not verdict.allowed and not is_browser then refuse(txn, verdict) end

@@ -1,5 +1,5 @@
 /** The sections that every gateway has: they accept a request and choose its backend. */
-import type { GatewayHost, GatewayItem, Scheme } from '../contract.js';
+import { clientLeftStatus, type GatewayHost, type GatewayItem, type Scheme } from '../contract.js';
 import { pathBytesMax } from '../rules/values.js';
 import { bucketCookie, bucketCount, versionHeader } from './backends.js';
 import { choiceRules } from './choice-rules.js';
@@ -7,6 +7,7 @@ import { errorRules, taskFailurePages } from './error-pages.js';
 import { logRules } from './log-line.js';
 import { badRequest, requestSyntaxRules, responseSyntaxRules, urlSyntaxRules } from './message-syntax.js';
 import {
+  eventStreamNice,
   gatewayFiles,
   healthBackend,
   healthPath,
@@ -24,6 +25,8 @@ interface Context {
   settings: GatewayItem;
 }
 
+/** For backends: a client that has closed only its sending side still gets its response. */
+const keepsHalfClosed = 'no option abortonclose';
 const ports = { http: 80, https: 443 } as const;
 const origin = '^(?:https?://[^/?#]++)?+';
 /** A URL whose path reads the same for every server: ASCII without escapes, dot segments, empty segments or parameters. */
@@ -78,19 +81,25 @@ export function fixedSections({ host, settings }: Context, choices: RouteMap['ch
       'option idle-close-on-response',
       'option dontlognull',
       'option http-ignore-probes',
+      // Lets a frontend notice that the HTTP/2 client of a held request has left. Only a defaults section can give it this option.
+      'option abortonclose',
     ]),
     ...schemes.flatMap((scheme) => [
       frontend({ host, settings }, scheme, conditional),
       // An old worker gets no updates about tasks, so it passes its clients' requests to the current worker.
       section(`backend successor-${scheme}`, [
         'option http-server-close',
+        keepsHalfClosed,
         `server successor unix@next-${scheme}.sock send-proxy-v2`,
       ]),
     ]),
     ...(schemes.includes('https') ? tlsChallengeSections({ host, settings }) : []),
     host.httpChallengeSocket === undefined
       ? ''
-      : section('backend http-challenge', [`server agent unix@${word(host.httpChallengeSocket)}`]),
+      : section('backend http-challenge', [
+          keepsHalfClosed,
+          `server agent unix@${word(host.httpChallengeSocket)}`,
+        ]),
     section(`backend ${notFoundBackend}`, errorRules(404)),
     section(`backend ${healthBackend}`, [
       'http-after-response set-header cache-control no-store',
@@ -249,6 +258,7 @@ function plainHttpRules({ binds }: GatewayHost): string[] {
 function holdingRules(): string[] {
   return [
     `http-request lua.hold if { ${isIn(mapFiles.holds, 'var(txn.route)')} } { var(txn.route),nbsrv eq 0 } || { ${isIn(mapFiles.paused, 'var(txn.route)')} }`,
+    `http-request return status ${clientLeftStatus} if { var(req.abandoned) -m found }`,
     'http-request allow if { stopping }',
   ];
 }
@@ -278,12 +288,17 @@ function tlsChallengeSections({ host, settings }: Context): string[] {
       ...host.binds.https.map((address) => `bind ${address}`),
       ...trustedAcl(settings),
       proxyProtocolRule(settings),
+      keepsHalfClosed,
       'tcp-request inspect-delay 5s',
       'tcp-request content accept if { req.ssl_hello_type 1 }',
       'use_backend tls-challenge if { req.ssl_alpn acme-tls/1 }',
       'server https unix@tls.sock send-proxy-v2',
     ]),
-    section('backend tls-challenge', ['mode tcp', `server agent unix@${word(host.tlsChallengeSocket)}`]),
+    section('backend tls-challenge', [
+      'mode tcp',
+      keepsHalfClosed,
+      `server agent unix@${word(host.tlsChallengeSocket)}`,
+    ]),
   ];
 }
 
@@ -320,5 +335,6 @@ export function routeDefaults(settings: GatewayItem): string {
     'http-request add-header x-forwarded-port %[fe_id] unless { req.fhdr(x-forwarded-port) -m found }',
     // Once the response has begun, an event stream may be idle for a long time.
     'http-response set-timeout server 1h',
+    `http-response set-nice ${eventStreamNice} if { res.fhdr(content-type) -i -m beg text/event-stream }`,
   ]);
 }

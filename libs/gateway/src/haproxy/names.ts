@@ -64,3 +64,6 @@ export function taskOfServer(server: string): { taskId: TaskId; revisionId: Revi
   const [taskId, revisionId] = server.split('.');
   return revisionId ? { taskId: taskId as TaskId, revisionId: revisionId as RevisionId } : undefined;
 }
+
+/** The scheduling priority that marks an event stream. `show sess` shows a request's priority, but not its headers. */
+export const eventStreamNice = 1;

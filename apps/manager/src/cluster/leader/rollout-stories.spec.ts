@@ -157,7 +157,11 @@ class Stage {
         world.commit([{ op: 'patch', table: 'nodes', id, fields }]);
         return world.settle();
       }
+      case 'gateway':
+        return world.patchNode(id, { description: { ...node.description, gateway: { ports: [80] } } });
       case 'unknown':
+      case 'disconnected':
+      case 'ready':
         return world.patchNode(id, { status: { ...node.status, state: verb } });
       case 'silent':
         return world.agents.disconnect(world.view, id);

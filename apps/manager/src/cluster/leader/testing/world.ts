@@ -210,7 +210,7 @@ export class World {
     return id;
   }
 
-  patchNode(id: NodeId, fields: Partial<Pick<Node, 'spec' | 'status'>>): void {
+  patchNode(id: NodeId, fields: Partial<Pick<Node, 'spec' | 'status' | 'description'>>): void {
     this.commit([{ op: 'patch', table: 'nodes', id, fields }]);
     this.settle();
   }
