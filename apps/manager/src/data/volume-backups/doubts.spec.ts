@@ -78,6 +78,13 @@ describe('doubts about the backups of a volume', () => {
       madeBy06(backup(20, 0)),
       listedAsOwn(good, backup(20, 0)),
     ],
+    [
+      'a collapse before the first listing',
+      'collapsed 10',
+      unread,
+      made(backup(20, 0)),
+      listedAsOwn(good, backup(20, 0)),
+    ],
     ['a change from files to a dump', undefined, made(good), made(backup(20, 1, 'command'))],
     [
       'a restore of an early, small backup',

@@ -120,8 +120,11 @@ export function afterBackup(
   { atMs, kind, sizeBytes, sequence }: KnownBackup,
   { nowMs, accepts }: { nowMs: number; accepts: boolean },
 ): Knowledge {
+  // If the target could never be read, the next listing must still compare this backup with the earlier ones.
+  const isUnread = record?.listing?.error !== undefined && record.listing.latest === undefined;
+  const latest = { atMs, kind, sizeBytes, ...(sequence && { sequence }) };
   const fields = {
-    listing: { atMs: nowMs, latest: { atMs, kind, sizeBytes, ...(sequence && { sequence }) } },
+    listing: isUnread ? record.listing : { atMs: nowMs, latest },
     baseline: undefined,
   };
   const [good, doubt] = [referenceOf(record), record?.doubt];
