@@ -12,7 +12,6 @@ import { ProblemWatch } from '../health/problem-watch.js';
 import { addEvidence } from '../health/task-evidence.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { destinations, openAlerts } from './alert-tables.js';
-import { muteFindings } from './mute-findings.js';
 import { AlertPlanner } from './plan-alerts.js';
 
 const tasksAskedMax = 32;
@@ -30,7 +29,6 @@ export class AlertLoop extends LeaderLoop {
     @Inject(EngineClient) private readonly client: EngineClient,
   ) {
     super({ store: leaderStore, clock, log, name: 'alerts', failure: 'cannot queue alerts' });
-    watch.addSource(muteFindings);
     watch.addSource((view) =>
       [...destinations.rows(view).all()].flatMap(({ name, failure }) => {
         if (failure === undefined) return [];
