@@ -232,7 +232,7 @@ describe('a standby', function () {
     expect(await digests((name) => there.sourceOf(`${name}-old`))).to.deep.equal(await original());
   });
 
-  it('is pruned only on a node that has left its cluster, and only with all named volumes', async () => {
+  it('becomes volumes by a prune of all named volumes on a node that has left its cluster', async () => {
     await round();
     const isLeftAfter = async (isAlone: boolean, filters: object): Promise<boolean> => {
       const cluster = { neededVolumes: async () => [], isAlone: () => isAlone };
@@ -247,7 +247,9 @@ describe('a standby', function () {
     expect(await isLeftAfter(false, all)).to.equal(true);
     expect(await isLeftAfter(true, {})).to.equal(true);
     expect(await isLeftAfter(true, { ...all, 'label!': ['keep'] })).to.equal(true);
-    expect(await isLeftAfter(true, all)).to.equal(false);
+    for (let prune = 0; prune < 2; prune++) expect(await isLeftAfter(true, all)).to.equal(false);
+    const kept = (name: string) => there.list().find((each) => each.name.startsWith(`${name}-standby-`))!;
+    expect(await digests((name) => kept(name).source)).to.deep.equal(await original());
   });
 
   it('finishes a committed round before it is promoted', async () => {

@@ -1,20 +1,20 @@
 /**
  * A node that leaves its cluster keeps its standbys, like its volumes: it may join again, and one of them may be the only
- * copy. Only a prune on a node without a cluster removes them.
+ * copy. A prune on a node without a cluster turns them into volumes, which the user can read, or remove by name.
  */
-import type { VolumeStore } from '#libs/runtime';
-import { randomUUID } from 'node:crypto';
-import { existsSync, renameSync } from 'node:fs';
-import { measureTree, removeVolumeTree } from './volume-tree.js';
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { StandbyStore } from '../standbys/standby-store.js';
 
-/** Returns the number of bytes freed. */
-export async function removeAllStandbys(volumes: Pick<VolumeStore, 'scratchOf'>): Promise<number> {
-  const folder = volumes.scratchOf('standbys');
-  if (!existsSync(folder)) return 0;
-  // A copy that is partly removed must not count as complete. The next start removes what a crash leaves of it.
-  const leaving = `${folder}-${randomUUID()}`;
-  renameSync(folder, leaving);
-  const { bytes } = await measureTree(leaving);
-  await removeVolumeTree(leaving);
-  return bytes;
+/** A standby that was never complete is deleted. */
+export async function turnStandbysIntoVolumes(
+  deps: ConstructorParameters<typeof StandbyStore>[0],
+): Promise<void> {
+  const folder = deps.volumes.scratchOf('standbys');
+  const store = new StandbyStore(deps);
+  for (const id of existsSync(folder) ? readdirSync(folder) : []) {
+    const time = statSync(join(folder, id)).mtime.toISOString().replace(/\D/g, '');
+    await store.keep(id, `-standby-${time}`);
+    await store.discard(id);
+  }
 }

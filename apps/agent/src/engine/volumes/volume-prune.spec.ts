@@ -1,4 +1,5 @@
 import type { ApiRequest, ApiResponse } from '#libs/docker-api';
+import type { NodeId } from '#libs/model';
 import type { LocalVolume } from '#libs/runtime';
 import { expect } from 'chai';
 import { volumeRoutes, type VolumeRouteDependencies } from './volume-routes.js';
@@ -9,6 +10,11 @@ async function pruneAll(needed: string[] | undefined): Promise<string[]> {
   const all: LocalVolume[] = [
     { ...base, name: 'plain' },
     { ...base, name: 'needed' },
+    ...['replaced', 'snapshot', 'diverged', 'standby'].map((kind) => ({
+      ...base,
+      name: `db-${kind}-20260102030405678`,
+    })),
+    { ...base, name: 'moved', notes: { movedTo: 'node-2' as NodeId } },
     { ...base, name: 'cloud-disk', driver: 'ebs' },
   ];
   const outcome: string[] = [];
@@ -35,7 +41,7 @@ async function pruneAll(needed: string[] | undefined): Promise<string[]> {
 }
 
 describe('docker volume prune --all', () => {
-  it("keeps a plugin's volumes, and those that the leader names", async () => {
+  it("keeps a plugin's volumes, the copies that were set aside, and those that the leader names", async () => {
     expect(await pruneAll(['needed'])).to.deep.equal(['plain']);
   });
 

@@ -17,7 +17,7 @@ import { randomBytes } from 'node:crypto';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import type { Notify } from '../events/notices.js';
 import { flagOf } from '../images/index.js';
-import { removeAllStandbys } from './left-standbys.js';
+import { turnStandbysIntoVolumes } from './left-standbys.js';
 import { presentVolume, volumeLabels } from './volume-view.js';
 
 export class VolumeCreateDto {
@@ -170,6 +170,11 @@ function nameMatches(name: string, pattern: string): boolean {
   }
 }
 
+/** Data that a restore, a snapshot, a failover or a move has set aside. It may be the only copy, so it is removed only by name. */
+function isKeptCopy({ name, notes }: LocalVolume): boolean {
+  return /-(replaced|snapshot|diverged|standby)-\d{8,}$/.test(name) || notes?.movedTo !== undefined;
+}
+
 async function prune(
   deps: VolumeRouteDependencies,
   filters: Filters,
@@ -188,7 +193,7 @@ async function prune(
     .list()
     // Docker prunes only plain local volumes. Removing a plugin's volume could delete a disk that other nodes use.
     .filter(({ driver, options = {} }) => driver === undefined && Object.keys(options).length === 0)
-    .filter((volume) => (all || volume.anonymous) && isUnused(volume))
+    .filter((volume) => (all || volume.anonymous) && isUnused(volume) && !isKeptCopy(volume))
     .filter((volume) => isPrunable({ labels: volumeLabels(volume), createdAtMs: volume.createdAtMs }));
   const named = candidates.filter(({ anonymous }) => !anonymous).map(({ name }) => name);
   const needed = deps.cluster === undefined ? [] : await deps.cluster.neededVolumes(named);
@@ -211,7 +216,7 @@ async function prune(
   }
   // The labels of standbys are not known here, so any filter by label spares them.
   if (all && deps.cluster?.isAlone() && !filters.has('label') && !filters.has('label!'))
-    reclaimed += await removeAllStandbys(volumes);
+    await turnStandbysIntoVolumes(deps);
   notify({ type: 'volume', action: 'prune', id: '', attributes: { reclaimed: String(reclaimed) } });
   return { VolumesDeleted: deleted, SpaceReclaimed: reclaimed };
 }
