@@ -11,6 +11,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
+import { endedByItself } from '../task-predicates.js';
 import { keepsHistory, recordSpecChange } from './history.js';
 import { archiveOldest } from './lookup.js';
 import { amended, appended, isProven, latestOf, type Failure, type RecordFields } from './record.js';
@@ -170,5 +171,9 @@ function isPreviousBetter(
   const { state, kind } = latestOf(service);
   if (kind === 'rollback' || state === 'untried') return false;
   if (state === 'failed' || nextRevisionId === revisionId) return true;
-  return view.tasksOfService(id).some((task) => task.revisionId === previousRevisionId && isWanted(task));
+  // An update that is cut short has shown no more than the version before it, unless that one has crashed or never ran.
+  const earlier = view.tasksOfService(id).filter((task) => task.revisionId === previousRevisionId);
+  const ranWell =
+    earlier.some(({ status }) => status.state === 'running' || status.upMs) && !earlier.some(endedByItself);
+  return earlier.some(isWanted) || (state === 'running' && ranWell);
 }
