@@ -262,7 +262,7 @@ export interface Service extends ObjectMeta {
   stableRevisionId?: RevisionId;
   /**
    * Writer: a deployment that gives the service up. While this is its revision, no further task starts. A job's running
-   * tasks go on, and those of other services stop. Any update ends the halt.
+   * tasks go on, and those of other services and of cron jobs stop. Any update ends the halt.
    */
   haltedRevisionId?: RevisionId;
   /** Derived from the latest rollout and written with it, for Docker's clients and for managers before 0.7.0. */

@@ -55,7 +55,7 @@ export interface Rollout {
   /** For a rollback: the ID of the rollout that it undoes, and why. */
   undoes?: string;
   cause?: string;
-  /** Set by a stack's undo if both versions update start-first and the spec names no order for rollbacks. */
+  /** Set by a stack's undo or cancel if both versions update start-first and the spec names no order for rollbacks. */
   order?: 'start-first';
   startedAtMs: number;
   endedAtMs?: number;

@@ -1,6 +1,7 @@
 /** Asks the cluster whether it would accept the whole plan, so that a rejection comes before the first change. */
 import type { ApiClient, Operations } from '#libs/api-client';
 import { unexpectedWarnings, type Leftover, type Plan, type Position, type Warning } from '#libs/compose';
+import { giversFirst } from '#libs/compose/changes';
 import { inComposeTerms } from './compose-advice.js';
 
 type DryRun = Operations['planServices']['response'];
@@ -42,7 +43,8 @@ function changingIn({ services }: Plan): Plan['services'] {
 }
 
 function dryRun(api: ApiClient, plan: Plan, departed: readonly Leftover[]): Promise<DryRun> {
-  const services = changingIn(plan).map(({ spec }) => ({ ...spec }));
+  const ordered = giversFirst(changingIn(plan), ({ live, spec }) => ({ before: live?.Spec, after: spec }));
+  const services = ordered.map(({ spec }) => ({ ...spec }));
   const first = departed.filter(({ isInTheWay }) => isInTheWay);
   const recreated = plan.services.flatMap(({ action, spec }) => (action === 'recreate' ? spec.Name : []));
   const payloads = (wanted: string) =>

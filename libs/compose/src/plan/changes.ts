@@ -29,3 +29,33 @@ export function takesOver(taker: SpecChange, giver: SpecChange): boolean {
     (giver.before ? mountedDataOf(giver.before) : []).some(({ name }) => passes((spec) => writes(spec, name)))
   );
 }
+
+/**
+ * Sorts changes so that a service that gives up a published port comes before the one that takes it. `needs` returns the
+ * items that must come before an item in any case. They must not form a cycle.
+ */
+export function giversFirst<T>(
+  items: readonly T[],
+  changeOf: (item: T) => SpecChange,
+  needs: (item: T) => T[] = () => [],
+): T[] {
+  const earlier = new Map(items.map((item) => [item, needs(item)]));
+  for (const giver of items) {
+    const { before, after } = changeOf(giver);
+    const given = publishedPortsOf(before).filter((port) => !publishedPortsOf(after).includes(port));
+    if (given.length === 0) continue;
+    const ahead = new Set([giver]);
+    for (const item of ahead) for (const next of earlier.get(item)!) ahead.add(next);
+    for (const taker of items)
+      if (!ahead.has(taker) && publishedPortsOf(changeOf(taker).after).some((port) => given.includes(port)))
+        earlier.get(taker)!.push(giver);
+  }
+  const sorted = new Set<T>();
+  const visit = (item: T): void => {
+    if (sorted.has(item)) return;
+    earlier.get(item)!.forEach(visit);
+    sorted.add(item);
+  };
+  items.forEach(visit);
+  return [...sorted];
+}

@@ -14,10 +14,11 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { planJob } from '../job.js';
+import { isHalted, planJob } from '../job.js';
 import { planRestarts } from '../restart.js';
 import { ServiceBoard, type RunOfBoard } from '../service-board.js';
 import { hasEnded, isDone, isLive, isUnplaceable } from '../task-predicates.js';
+import { holdOn } from '../volumes/stack-snapshots.js';
 import { RunHistory, runsKeptMax } from './history.js';
 import { readCron, type CronJob } from './labels.js';
 import { hasLostSchedule, removalMark } from './removed-schedule.js';
@@ -34,6 +35,8 @@ import {
 import { formatInstant, latestTime, nextTime } from './times.js';
 
 const reasonLengthMax = 300;
+const newerThanData =
+  'an undo has set the data back, and this version is newer. Repeat the undo, or deploy again';
 
 /**
  * Returns false if the other planners must handle the service's tasks: it has no schedule, and does not stay stopped
@@ -54,7 +57,11 @@ export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[
   if (job === undefined || managersWithout(input.view, cronFeature).length > 0) return true;
 
   const history = new RunHistory(input, service, job);
-  for (const run of history.running) continueRun(history, run, boards.of(run));
+  for (const run of history.running) {
+    if (isHalted(service)) history.end(run, 'failed', newerThanData);
+    else if (isLeftBehind(boards.of(run))) history.end(run, 'failed', 'an undo has replaced its version');
+    else continueRun(history, run, boards.of(run));
+  }
   endOverdueRuns(board, history, job);
   const start = startOf(input.view, service, job);
   if (start.change !== undefined) board.write([start.change]);
@@ -68,6 +75,11 @@ export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[
   history.trim();
   board.write(history.changes);
   return true;
+}
+
+/** True if an undo with data has replaced the run's version. The run would otherwise go on when the undo ends. */
+function isLeftBehind(board: ServiceBoard): boolean {
+  return board.tasks().some((task) => !isDone(task) && holdOn(board.input.view, task)?.allowsCurrent);
 }
 
 /** Deletes the cron records of a service that was removed or no longer has a schedule. */
@@ -125,7 +137,7 @@ function handledUntilMs(sinceMs: number, runs: readonly Readonly<CronRun>[]): nu
  * run, and the others are recorded as skipped.
  */
 function startDueRun(
-  { input: { nowMs } }: ServiceBoard,
+  { input: { nowMs }, service }: ServiceBoard,
   { job: { schedule }, history, boards }: { job: CronJob; history: RunHistory; boards: RunBoards },
   afterMs: number,
 ): void {
@@ -150,7 +162,7 @@ function startDueRun(
     const reason = whyStalled(boards.of(run));
     if (reason !== undefined) history.end(run, 'failed', reason);
   }
-  const run = history.start(at(latestMs));
+  const run = isHalted(service) ? history.skip(at(latestMs), newerThanData) : history.start(at(latestMs));
   if (run.state === 'running') continueRun(history, run, boards.of(run));
 }
 

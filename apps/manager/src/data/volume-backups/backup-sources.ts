@@ -21,6 +21,7 @@ import {
   distinctNodes,
   isPerNode,
   isLostVolume,
+  lostVolumes,
   resolveNode,
   servicesMounting,
   volumeHomes,
@@ -120,7 +121,9 @@ export function sourceNodeOf(
   const subject = `volume ${volumes.join(' and ')}`;
   const lost = volumes.find((name) => isLostVolume(view, name));
   if (lost !== undefined)
-    throw refusal(`volume ${lost} has no data until it is restored: enxame volume restore ${lost}`);
+    throw refusal(
+      `volume ${lost} has no data until it is restored: ${lostVolumes.rows(view).get(lost)?.command ?? `enxame volume restore ${lost}`}`,
+    );
   const nodes = distinctNodes(view, [...found, ...volumes.flatMap((name) => dataNodesOf(view, name))]);
   const [node] = nodes;
   if (node === undefined) throw new EnxameError('not-found', `no reachable node has ${subject}`);

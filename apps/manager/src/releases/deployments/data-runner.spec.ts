@@ -271,7 +271,11 @@ describe('the data of a deployment', () => {
     for (const event of ['clone node-2', 'before shop_a'])
       it(`changes nothing after a failure at "${event}"`, async () => {
         nodes.hook = (each) => each === event && fail();
-        expect((await undo()).notes).to.deep.equal(['No service and no data was changed.']);
+        expect((await undo()).notes).to.deep.equal([
+          event.startsWith('clone')
+            ? 'No service and no data was changed.'
+            : 'No data was changed. The services that were stopped start again in the same version.',
+        ]);
         expect([image(), contents().join(), lost(), nodes.staged.size]).to.deep.equal([
           'db:2',
           'new,new,new',

@@ -104,7 +104,9 @@ export class DataRunner extends LeaderLoop {
       const verb = row.data!.action === 'snapshot' ? 'take' : 'restore';
       const result =
         marks.length === 0
-          ? 'No service and no data was changed.'
+          ? row.data!.isStopping
+            ? 'No data was changed. The services that were stopped start again in the same version.'
+            : 'No service and no data was changed.'
           : `The data may be partly restored, so the tasks that mount it stay stopped. To finish, run: ${finishCommand(row)}`;
       const text = `cannot ${verb} the snapshot: ${describeError(error).replace(/cannot take a snapshot of [^:]+: /, '')}`;
       return {

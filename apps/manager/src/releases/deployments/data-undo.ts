@@ -1,11 +1,10 @@
 /** Plans the part of an undo that restores a snapshot, and keeps services stopped meanwhile. Pure. */
 import { mountedDataOf } from '#libs/compose/changes';
-import { formatSpan, isJob, isWanted, type Change, type ClusterView, type Service } from '#libs/model';
+import { formatSpan, isWanted, type Change, type ClusterView, type Service } from '#libs/model';
 import {
   dataNodesOf,
   heldServices,
   holdOn,
-  isScheduled,
   isLostVolume,
   keptSnapshots,
   lostVolumes,
@@ -157,6 +156,15 @@ function requireSnapshot(
   );
 }
 
+/** Throws while an undo has restored only some of the stack's volumes, because no task that mounts them can start. */
+export function requireWholeData(view: ClusterView, stack: string): void {
+  for (const { name } of historyOf(view, stack).flatMap(({ data }) => data?.volumes ?? [])) {
+    const command = lostVolumes.rows(view).get(name)?.command;
+    if (command !== undefined)
+      throw refusal(`the data of ${stack} may be partly restored. To finish that, run: ${command}`);
+  }
+}
+
 /** Stopping a migration is the user's decision. */
 export function requireNoJob(view: ClusterView, stack: string): void {
   const { Name } = servicesOf(view, stack).find((service) => isRunningJob(view, service))?.spec ?? {};
@@ -238,7 +246,7 @@ function keepNewerStopped(
   steps: readonly Step[],
 ): Change[] {
   const service = view.services.get(id);
-  if (service === undefined || isJob(service.spec) || isScheduled(view, service)) return [];
+  if (service === undefined || runsOnce(view, service.spec)) return [];
   if (!steps.some(({ kind, name }) => kind === 'service' && name === service.spec.Name)) return [];
   if (!allowsCurrent) return [halt(service)];
   return view

@@ -50,6 +50,10 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
       state: 'failed',
       text: `it exited with code 0, and its restart policy leaves it down. Set restart: always, or run "docker service update --force ${service.spec.Name}"`,
     };
+  // A paused rollout stays `failed` when it is rolled back.
+  const isTakenBack =
+    rollout?.state === 'failed' && !step.isJob && latestRollout(view, service).undoes === rollout.id;
+  if (rollout?.state === 'rolled-back' || isTakenBack) return judgeRollback(view, service, rollout);
   switch (rollout?.state) {
     case 'running': {
       const withoutNode = judgeWithoutNode(view, service);
@@ -76,23 +80,24 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
         : !isPaused(service) && liveTasks(view, service).length > 0;
       return { state: mayRecover ? 'failing' : 'failed', text: causeOf(rollout) };
     }
-    case 'rolled-back': {
-      const back = latestRollout(view, service);
-      const cause = causeOf(rollout);
-      if (back.undoes !== rollout.id || back.state === 'succeeded' || back.state === 'untried')
-        return { state: 'rolled-back', text: `rolled back: ${cause}` };
-      if (back.state !== 'running')
-        return { state: 'failed', text: `${cause}; the rollback failed too: ${causeOf(back)}` };
-      return {
-        state: 'running',
-        text: `rolling back: ${cause}`,
-        isBlocked: Boolean(blockageOf(view, service)),
-      };
-    }
     case 'superseded':
     case undefined:
       return { state: 'failed', text: 'changed by somebody else', isOverridden: true };
   }
+}
+
+function judgeRollback(view: ClusterView, service: Readonly<Service>, rollout: Rollout): Verdict {
+  const back = latestRollout(view, service);
+  const cause = causeOf(rollout);
+  if (back.undoes !== rollout.id || back.state === 'succeeded' || back.state === 'untried')
+    return { state: 'rolled-back', text: `rolled back: ${cause}` };
+  if (back.state !== 'running')
+    return { state: 'failed', text: `${cause}; the rollback failed too: ${causeOf(back)}` };
+  return {
+    state: 'running',
+    text: `rolling back: ${cause}`,
+    isBlocked: Boolean(blockageOf(view, service)),
+  };
 }
 
 function hasStoppedServing(view: ClusterView, service: Readonly<Service>): boolean {

@@ -41,12 +41,17 @@ describe("an undo's notes about mounts", () => {
     const step: Step = { stage: 'services', kind: 'service', name: 'db', action, state: 'queued', text: '' };
     return mountNotes(transaction.view, [step], wanted ? [{ spec: wanted, after: [] }] : []);
   }
-  const lost = ['Data is lost: the anonymous volumes that service db has now are deleted.'];
 
-  it("warn of anonymous volumes that are deleted, also of an image's", () => {
-    expect(notes('remove', specOf(), undefined, true)).to.deep.equal(lost);
-    expect(notes('recreate', specOf(''), specOf(''), true)).to.deep.equal(lost);
-    expect(notes('update', specOf(''), specOf(), true)).to.deep.equal(lost);
+  it("say what happens to anonymous volumes, also to an image's", () => {
+    expect(notes('remove', specOf(), undefined, true)).to.deep.equal([
+      'Service db is stopped instead of removed, so that its anonymous volumes stay. To delete them, run: docker service rm db',
+    ]);
+    expect(notes('recreate', specOf(''), specOf(''), true)).to.deep.equal([
+      'Service db never came up in its new mode, and its new anonymous volumes are deleted.',
+    ]);
+    expect(notes('update', specOf(''), specOf(), true)).to.deep.equal([
+      'Service db no longer mounts an anonymous volume, which stays until the service is removed.',
+    ]);
     expect([...notes('update', specOf(''), specOf(''), true), ...notes('remove', specOf())]).to.deep.equal(
       [],
     );

@@ -16,12 +16,13 @@ export function mountNotes(
     const [dropped, added] = [onlyIn(live?.spec, wanted), onlyIn(wanted, live?.spec)];
     const isAnonymous = (data: { kind: string }): boolean => data.kind === 'anonymous';
     // Only the nodes know of an image's `VOLUME`.
-    const losesData =
-      live && usesAnonymousVolumes(view, live.id) && (action !== 'update' || dropped.some(isAnonymous));
+    const hasAnonymous = live !== undefined && usesAnonymousVolumes(view, live.id);
     const named = (all: typeof added): typeof added => all.filter((data) => !isAnonymous(data));
     return [
-      ...(losesData ? [`Data is lost: the anonymous volumes that service ${name} has now are deleted.`] : []),
-      ...(added.some(isAnonymous) ? [`Service ${name} starts with empty anonymous volumes.`] : []),
+      ...(hasAnonymous ? anonymousNotes(name, action, dropped.some(isAnonymous)) : []),
+      ...(added.some(isAnonymous) && !hasAnonymous
+        ? [`Service ${name} starts with empty anonymous volumes.`]
+        : []),
       ...named(dropped).map(
         (data) => `Service ${name} no longer mounts ${data.name}. Its data stays where it is.`,
       ),
@@ -32,6 +33,18 @@ export function mountNotes(
       ),
     ];
   });
+}
+
+function anonymousNotes(name: string, action: Step['action'], dropsMount: boolean): string[] {
+  if (action === 'remove')
+    return [
+      `Service ${name} is stopped instead of removed, so that its anonymous volumes stay. To delete them, run: docker service rm ${name}`,
+    ];
+  if (action === 'recreate')
+    return [`Service ${name} never came up in its new mode, and its new anonymous volumes are deleted.`];
+  return dropsMount
+    ? [`Service ${name} no longer mounts an anonymous volume, which stays until the service is removed.`]
+    : [];
 }
 
 /** The writable data that `spec` mounts and `other` does not. */

@@ -12,6 +12,7 @@ import { planHolds } from './data-undo.js';
 import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
+import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
 import { plainly } from './service-steps.js';
 import {
@@ -72,7 +73,12 @@ export function planDeployment(
   const steps =
     transaction.changes.length > 0
       ? advanced
-      : advanced.map((step) => stopIfGivenUp(transaction, advanced, step) ?? step);
+      : advanced.map(
+          (step) =>
+            endPausedUpdate(transaction, deployment, advanced, step) ??
+            stopIfGivenUp(transaction, advanced, step) ??
+            step,
+        );
   const fields: Fields = {
     steps,
     state: 'running',

@@ -2,6 +2,7 @@
  * Turns a request into a deployment's record. The request's networks, secrets and configs are stored in the same
  * transaction, because they affect no running task. Pure.
  */
+import { giversFirst } from '#libs/compose/changes';
 import { parseRegistryAuth } from '#libs/docker-api';
 import {
   EnxameError,
@@ -91,13 +92,7 @@ export function planSubmission(
   const removals = (request.remove ?? []).flatMap((removal) => stepToRemove(view, stack, removal, sent));
   const stepsFor = (services: readonly DeployedService[]): Step[] => [
     ...removals.filter(({ stage }) => stage === 'make-way'),
-    ...inOrder(
-      withSiteOrder(
-        view,
-        services.map((service) => serviceStep(view, stack, service)),
-        services,
-      ),
-    ),
+    ...orderedSteps(view, stack, services),
     ...removals.filter(({ stage, kind }) => stage === 'prune' && kind === 'service'),
     ...removals.filter(({ kind }) => kind !== 'service'),
   ];
@@ -137,6 +132,18 @@ export function planSubmission(
     request,
   );
   return { record, changes: transaction.changes };
+}
+
+/** A step waits for a port only if an earlier step releases it. */
+function orderedSteps(view: ClusterView, stack: string, services: readonly DeployedService[]): Step[] {
+  const unordered = services.map((service) => serviceStep(view, stack, service));
+  const steps = new Map(inOrder(withSiteOrder(view, unordered, services)).map((step) => [step.name, step]));
+  const specs = new Map(services.map(({ spec }) => [spec.Name, spec]));
+  return giversFirst(
+    [...steps.values()],
+    ({ name }) => ({ before: view.serviceByName(name)?.spec, after: specs.get(name) }),
+    ({ after = [] }) => after.map(({ name }) => steps.get(name)!),
+  );
 }
 
 /** A deployment that replaces one that waits for promotion is the one that releases its changes. */

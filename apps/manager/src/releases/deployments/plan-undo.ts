@@ -15,13 +15,14 @@ import {
   latestRollout,
   restoredSpec,
   stableVersion,
+  usesAnonymousVolumes,
 } from '#libs/orchestrator';
 import type { NetworkCreateDto } from '../../objects/networks/network-create.dto.js';
 import { checkedNetworkSpec } from '../../objects/networks/network-rules.js';
 import { newVersionChanges } from '../../objects/secrets-and-configs/payload-versions.js';
 import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
 import { planRemoval, type WriteContext } from '../../objects/services/service-changes.js';
-import { earlierMigration, finishCommand, planDataUndo, restoreStep } from './data-undo.js';
+import { earlierMigration, finishCommand, planDataUndo, requireWholeData, restoreStep } from './data-undo.js';
 import {
   historyOf,
   type DeployedService,
@@ -33,9 +34,10 @@ import {
 import { addRecord, requireTurn, undoTarget, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
+import { isParked } from './parked-services.js';
 import type { Submission } from './plan-submission.js';
 import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
-import { snapshotFor } from './snapshot-rules.js';
+import { refusal, snapshotFor } from './snapshot-rules.js';
 import { contentOf, differencesOf, isPartOf, loginOf, runsOnce } from './stack-content.js';
 import { Transaction } from './transaction.js';
 import { withUndoOrder } from './undo-order.js';
@@ -56,6 +58,7 @@ export interface Undo extends Submission {
 export function planUndo(context: WriteContext, stack: string, request: UndoRequest): Undo {
   const { view: before } = context;
   requireTurn(before, stack, request);
+  if (!request.withData) requireWholeData(before, stack);
   const target = undoTarget(before, stack, request.to);
   const since = historyOf(before, stack).filter(({ number }) => number > target.number);
   // An undo adjusts some labels. A repeated undo reuses the previous undo's content, so that it produces the same
@@ -116,8 +119,10 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   ];
   const services = tryOut(transaction, 'undo', stepsFor(wanted), wanted);
   const steps = stepsFor(services);
-  notes.push(...mountNotes(view, steps, services));
-  const data = dataUndo && restoreStep(view, dataUndo, steps);
+  requireKeptVolumes(view, steps);
+  const ofMounts = mountNotes(view, steps, services);
+  notes.push(...ofMounts);
+  const data = dataUndo && restoreStep(view, { ...dataUndo, notes: [...dataUndo.notes, ...ofMounts] }, steps);
   const record = addRecord(
     transaction,
     before,
@@ -145,6 +150,17 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   );
   const hasChanges = hasPrepared || data !== undefined || steps.some(({ action }) => action !== 'keep');
   return { record, changes: transaction.changes, target, hasChanges };
+}
+
+/** Changing a service's mode removes the service, and with it the anonymous volumes that a working version has filled. */
+function requireKeptVolumes(view: ClusterView, steps: readonly Step[]): void {
+  for (const { name, action } of steps) {
+    const live = action === 'recreate' ? view.serviceByName(name) : undefined;
+    if (live && usesAnonymousVolumes(view, live.id) && stableVersion(view, live) !== undefined)
+      throw refusal(
+        `service ${name} would be created again in another mode, and lose its anonymous volumes. If you do not need their data, first run "docker service rm ${name}"`,
+      );
+  }
 }
 
 function migrationNotes(
@@ -236,11 +252,11 @@ function specToRestore(
   networkIds: ReadonlyMap<string, string>,
   jobs: readonly DeployedService[],
 ): ServiceSpec {
-  const live = view.serviceByName(earlier.Name)?.spec;
+  const live = view.serviceByName(earlier.Name);
   const spec = withoutUnmetJobs(view, withPayloadIds(view, earlier), jobs);
   for (const network of spec.TaskTemplate.Networks ?? [])
     network.Target = networkIds.get(network.Target ?? '') ?? network.Target;
-  return live === undefined ? spec : restoredSpec('stack-undo', live, spec);
+  return live === undefined || isParked(live) ? spec : restoredSpec('stack-undo', live.spec, spec);
 }
 
 /**
@@ -323,6 +339,7 @@ function changesOf(
   const live = view.serviceByName(spec.Name)?.spec;
   const differences = live ? differencesOf(view, live, spec) : [];
   if (live === undefined || differences.length === 0) return [];
+  if (isParked(view.serviceByName(spec.Name)!)) return [{ name: spec.Name, differences }];
   const unlike = history
     .flatMap(({ content }) => content.services.filter((each) => each.spec.Name === spec.Name))
     .map((each) => differencesOf(view, live, each.spec).map(({ field }) => field));

@@ -80,7 +80,7 @@ export function writeService(
  * Returns `start-first` if both versions use it for updates and `wanted` sets no rollback order. Docker's rollbacks
  * default to stop-first, but an undo is a deployment, and should keep serving as an update would.
  */
-function undoOrder(live: ServiceSpec, wanted: ServiceSpec): 'start-first' | undefined {
+export function undoOrder(live: ServiceSpec, wanted: ServiceSpec): 'start-first' | undefined {
   const startsFirst = [live, wanted].every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first');
   return startsFirst && !wanted.RollbackConfig?.Order ? 'start-first' : undefined;
 }

@@ -15,11 +15,14 @@ import { createHash } from 'node:crypto';
 import type { Named } from '../../api/routing/index.js';
 import { isOldVersion } from '../../objects/secrets-and-configs/payload-versions.js';
 import type { DeployedService, StackContent } from './deployment-table.js';
+import { isParked } from './parked-services.js';
 
 export const isPartOf = (stack: string, { Labels }: Named): boolean => Labels?.[stackLabel] === stack;
 
 export function servicesOf(view: ClusterView, stack: string): Readonly<Service>[] {
-  return [...view.services.all()].filter(({ spec }) => isPartOf(stack, spec) && !isCommandRun(spec));
+  return [...view.services.all()].filter(
+    (service) => isPartOf(stack, service.spec) && !isCommandRun(service.spec) && !isParked(service),
+  );
 }
 
 export function loginOf(view: ClusterView, service: Readonly<Service> | undefined): DeployedService['auth'] {

@@ -1,6 +1,6 @@
 /** The leader's writes to start, retry and withdraw a step. Each function returns the updated step. Pure. */
-import { EnxameError, isEnxameError, isWanted, type Change, type Service } from '#libs/model';
-import { findRollout, isHalted, stableVersion } from '#libs/orchestrator';
+import { EnxameError, isEnxameError, isWanted, type Change, type Service, type ServiceId } from '#libs/model';
+import { findRollout, isHalted, stableVersion, usesAnonymousVolumes } from '#libs/orchestrator';
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import { userOf } from '../../objects/networks/network-users.js';
 import { abortTarget } from '../rollouts/rollout-commands.js';
@@ -19,14 +19,16 @@ import {
   mayRunAgain,
   needsAnotherTry,
 } from './judge-service.js';
-import { plainly, writeService } from './service-steps.js';
+import { isParked, planParking } from './parked-services.js';
+import { plainly, undoOrder, writeService } from './service-steps.js';
 import { fingerprintOf } from './stack-content.js';
 import { Transaction } from './transaction.js';
 
 export function startStep(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
   return attempt(
     transaction,
-    (draft) => (step.action === 'remove' ? remove(draft, step) : startService(draft, deployment, step)),
+    (draft) =>
+      step.action === 'remove' ? remove(draft, deployment, step) : startService(draft, deployment, step),
     (error) => {
       const verb = {
         create: 'create',
@@ -79,7 +81,7 @@ function startService(
   if (live && step.action === 'keep' && !isChanged && !needsAnotherTry(transaction.view, live))
     return { ...step, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
   const service = content.services.find(({ spec }) => spec.Name === step.name)!;
-  const isNew = live === undefined || step.action === 'recreate' || isHalted(live);
+  const isNew = live === undefined || step.action === 'recreate' || isHalted(live) || isParked(live);
   const { spec, warnings, rolloutId } = writeService(transaction, kind, service);
   return {
     ...step,
@@ -184,12 +186,16 @@ export function stopIfGivenUp(
   return { ...step, text: `${step.text}; it is stopped until the next deployment` };
 }
 
-function remove(transaction: Transaction, step: Step): Step {
+function remove(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
   const { context, view } = transaction;
   const { kind, objectId: id = '' } = step;
   const object = view[`${kind}s`].get(id);
   const done: Step = { ...step, state: 'done', text: 'removed', hasWritten: true };
   if (object === undefined) return done;
+  if (kind === 'service' && deployment.kind === 'undo' && usesAnonymousVolumes(view, id as ServiceId)) {
+    transaction.add(planParking(context, object as Readonly<Service>));
+    return { ...done, text: 'stopped, and kept for its anonymous volumes' };
+  }
   if (kind === 'service') transaction.add(planRemoval(context, object as Readonly<Service>));
   else if (kind === 'network') {
     const network = view.networks.get(id)!;
@@ -259,7 +265,8 @@ export function withdraw(
       if (isOpenJob) return haltJob(draft, step);
       if (step.isJob || step.isNew || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
       const target = (rollout.state === 'running' ? abortTarget : rollbackTarget)(view, service);
-      accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled' }));
+      const order = undoOrder(service.spec, target.spec);
+      accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled', order }));
       return { ...ended('the update is rolled back'), ...(state === 'failed' && { state: 'rolled-back' }) };
     },
     (error) => ended(`cannot roll back: ${plainly(error)}`),

@@ -7,6 +7,7 @@ import { takesOver } from '#libs/compose/changes';
 import { settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
 import type { DeployedService, Dependency, Step } from './deployment-table.js';
 import { isUp } from './judge-service.js';
+import { isParked } from './parked-services.js';
 
 /**
  * `versions` lists the stack's services in the undone deployments and in the target. Only their dependencies are used.
@@ -36,11 +37,14 @@ export function withUndoOrder(
   for (const { spec, after: own } of versions)
     declared.set(spec.Name, [...(declared.get(spec.Name) ?? []), ...own]);
   const needs = new Map(changing.map(({ name }) => [name, reachedFrom(name, declared)]));
-  const down = new Set(
+  const missing = new Set(
     changing.filter(({ name }) => {
       const live = view.serviceByName(name);
-      return restarts || live === undefined || !isUp(view, live);
+      return live === undefined || isParked(live);
     }),
+  );
+  const down = new Set(
+    changing.filter((step) => restarts || missing.has(step) || !isUp(view, view.serviceByName(step.name)!)),
   );
 
   order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
@@ -48,7 +52,7 @@ export function withUndoOrder(
   order((first, second) => down.has(first) && needs.get(second.name)!.has(first.name), false);
   order((taker, giver) => takesSite(changeOf(taker), changeOf(giver)), false);
   // Recreate pruned services early: the old versions may need them without declaring a dependency.
-  order((first, second) => first.action === 'create' && !down.has(second), false);
+  order((first, second) => missing.has(first) && !down.has(second), false);
   order((first, second) => needs.get(first.name)!.has(second.name), false);
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
 }

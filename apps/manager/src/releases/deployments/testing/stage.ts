@@ -50,6 +50,7 @@ function serviceOf(text: string): ServiceRequestDto {
         'enxame.rollout.step-time': '1s',
       }),
       ...(has('volume') && { 'enxame.volumes': 'pinned' }),
+      ...(has('cron') && { 'enxame.cron': '* * * * *' }),
       ...(has('snapshot') && { 'enxame.snapshot': 'true' }),
       ...(has('site') && { 'enxame.http': 'shop.example.com', 'enxame.http.port': '80' }),
       ...(has('needs') && { 'enxame.depends-on': values('needs').join() }),
@@ -78,6 +79,7 @@ function serviceOf(text: string): ServiceRequestDto {
     ...(has('start-first') && { UpdateConfig: { Order: 'start-first' } }),
     ...(has('rollback') && { UpdateConfig: { FailureAction: 'rollback' } }),
   };
+  if (has('anonymous')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
   if (has('exclusive')) {
     spec.Labels!['enxame.volumes.exclusive'] = 'true';
     spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];

@@ -1,0 +1,53 @@
+/**
+ * Nodes delete anonymous volumes together with their service. An undo must not lose data, so it parks such a service
+ * instead of removing it: the service has no task, port, route, network or secret, and is left out of the stack's
+ * content. A deployment that includes it again finds the data. Pure.
+ */
+import {
+  stackLabel,
+  tokenStackLabel,
+  wantedReplicas,
+  type Change,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
+import { isHalted } from '#libs/orchestrator';
+import { requireInScope, rootAccess } from '../../api/routing/index.js';
+import { planRestore, type WriteContext } from '../../objects/services/service-changes.js';
+
+const parkedLabel = 'com.enxame.stopped-by-undo';
+
+export function isParked(service: Readonly<Service>): boolean {
+  const isStopped = wantedReplicas(service) === 0 || isHalted(service);
+  return service.spec.Labels?.[parkedLabel] !== undefined && isStopped;
+}
+
+/** Throws if admission rejects the change. */
+export function planParking(context: WriteContext, service: Readonly<Service>): Change[] {
+  const { Name, Labels = {}, Mode, TaskTemplate } = service.spec;
+  const owners = Object.entries(Labels).filter(([name]) => name === stackLabel || name === tokenStackLabel);
+  const spec: ServiceSpec = {
+    Name,
+    Labels: { ...Object.fromEntries(owners), [parkedLabel]: 'true' },
+    TaskTemplate: { ContainerSpec: { Image: TaskTemplate.ContainerSpec!.Image } },
+    Mode: Mode?.Global ? Mode : { Replicated: { Replicas: 0 } },
+  };
+  // Whoever may remove the service may park it, although a token's policy might not admit this spec.
+  requireInScope(context.access, 'service', service.spec);
+  const asRoot = { ...context, access: rootAccess() };
+  const { changes, refusals } = planRestore(asRoot, service, { spec, action: 'undone' });
+  if (refusals.length > 0) throw refusals[0];
+  return changes.map((change) => {
+    if (change.table !== 'services' || change.op !== 'patch') return change;
+    const fields = change.fields as Partial<Service>;
+    return {
+      ...change,
+      fields: {
+        ...fields,
+        // The next step may need a port at once, as it could after a removal.
+        ...(service.endpoint && { endpoint: { ...service.endpoint, ports: [] } }),
+        ...(Mode?.Global && { haltedRevisionId: fields.revisionId }),
+      },
+    } as Change;
+  });
+}

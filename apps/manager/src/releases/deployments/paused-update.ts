@@ -1,0 +1,71 @@
+/**
+ * A paused update keeps restarting the tasks that failed, and gives its version to every added replica. Once the cause
+ * is gone, a version that the deployment reported as failed would go live with nobody watching. Pure.
+ */
+import { isWanted, type ClusterView, type Service, type Task } from '#libs/model';
+import { isHalted, isWriter, latestRollout, stableVersion } from '#libs/orchestrator';
+import { planAutomaticRollback } from '../../objects/services/service-changes.js';
+import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { halt } from './step-writes.js';
+import type { Transaction } from './transaction.js';
+
+/** Rolls back the paused update of a failed step, or else stops the service. Returns undefined if there is nothing to do. */
+export function endPausedUpdate(
+  transaction: Transaction,
+  deployment: Readonly<Deployment>,
+  steps: readonly Step[],
+  step: Step,
+): Step | undefined {
+  const { view, context } = transaction;
+  const service = view.services.get(step.objectId ?? '');
+  if (deployment.kind !== 'deploy' || step.state !== 'failed' || !step.hasWritten) return undefined;
+  if (service === undefined || isHalted(service) || willBeUndone(view, deployment, steps)) return undefined;
+  const { id, stage, reason = step.text, failedTask } = latestRollout(view, service);
+  if (id !== step.rolloutId || stage !== 'paused') return undefined;
+  const { isNew: _isNew, ...rest } = step;
+  const tasks = view.tasksOfService(service.id);
+  const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
+  const oldServes = running.some(({ revisionId }) => revisionId === service.previousRevisionId);
+  const canGoBack =
+    service.previousSpec !== undefined &&
+    service.previousRevisionId !== service.revisionId &&
+    (oldServes || (stableVersion(view, service) !== undefined && !mayHaveUpgradedData(view, service, tasks)));
+  const rollback = canGoBack ? planAutomaticRollback(context, service, { reason, failedTask }) : undefined;
+  if (rollback?.refusals.length === 0) {
+    transaction.add(rollback.changes);
+    return { ...rest, state: 'running', text: `rolling back: ${step.text}` };
+  }
+  if (running.some(({ cause }) => cause !== 'restart') || oldServes) {
+    const text =
+      '; it cannot be rolled back safely and still serves, so its failed tasks keep being restarted';
+    return step.text.endsWith(text) ? undefined : { ...rest, text: step.text + text };
+  }
+  transaction.add([halt(service)]);
+  return { ...rest, text: `${step.text}; it is stopped until the next deployment or undo` };
+}
+
+function willBeUndone(view: ClusterView, deployment: Readonly<Deployment>, steps: readonly Step[]): boolean {
+  return (
+    deployment.onFailure === 'rollback' &&
+    deployment.cancel === undefined &&
+    !steps.some(({ isOverridden }) => isOverridden) &&
+    historyOf(view, deployment.stack).some(({ state }) => state === 'succeeded')
+  );
+}
+
+/** A new image, such as a database's, may have converted its files. Running the old one on them is the user's decision. */
+function mayHaveUpgradedData(
+  view: ClusterView,
+  { spec, previousSpec, revisionId }: Readonly<Service>,
+  tasks: readonly Readonly<Task>[],
+): boolean {
+  return (
+    spec.TaskTemplate.ContainerSpec?.Image !== previousSpec?.TaskTemplate.ContainerSpec?.Image &&
+    tasks.some(
+      (task) =>
+        task.revisionId === revisionId &&
+        task.status.state !== 'rejected' &&
+        (isWriter(view, task) || task.status.container?.hasAnonymousVolumes),
+    )
+  );
+}
