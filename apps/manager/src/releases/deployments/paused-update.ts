@@ -22,6 +22,9 @@ export function endPausedUpdate(
   if (service === undefined || isHalted(service) || willBeUndone(view, deployment, steps)) return undefined;
   const { id, stage, reason = step.text, failedTask } = latestRollout(view, service);
   if (id !== step.rolloutId || stage !== 'paused') return undefined;
+  const stable = stableVersion(view, service);
+  // After a rollback that paused, the version that failed here is the last one that worked.
+  if (stable?.revisionId === service.revisionId) return undefined;
   const { isNew: _isNew, ...rest } = step;
   const tasks = view.tasksOfService(service.id);
   const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
@@ -29,7 +32,7 @@ export function endPausedUpdate(
   const canGoBack =
     service.previousSpec !== undefined &&
     service.previousRevisionId !== service.revisionId &&
-    (oldServes || (stableVersion(view, service) !== undefined && !mayHaveUpgradedData(view, service, tasks)));
+    (oldServes || (stable !== undefined && !mayHaveUpgradedData(view, service, tasks)));
   const rollback = canGoBack ? planAutomaticRollback(context, service, { reason, failedTask }) : undefined;
   if (rollback?.refusals.length === 0) {
     transaction.add(rollback.changes);
