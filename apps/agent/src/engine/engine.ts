@@ -147,7 +147,9 @@ export function createEngine(options: EngineOptions): Engine {
     log: logWarning,
   });
   const logs = new LogForwarder(options);
+  const standbys = new StandbyStore({ volumes, runtime });
   const containers = createContainerEngine({
+    standbys,
     logSent: (id) => logs.sent(id),
     runtime,
     images,
@@ -268,7 +270,7 @@ export function createEngine(options: EngineOptions): Engine {
       ...replicaRoutes({ volumes, staging, runtime }),
       ...standbyRoutes({
         source: standbySource,
-        store: new StandbyStore({ volumes, runtime }),
+        store: standbys,
         cluster: options.cluster,
       }),
       ...singleBackupRoutes(),

@@ -21,6 +21,7 @@ export interface ContainerRouteDependencies extends EnginePlaces {
   networks?: ContainerNetworks;
   /** Tells prunes what the cluster's services still need. */
   cluster?: Pick<ClusterAccess, 'runs' | 'neededVolumes' | 'isAlone'>;
+  standbys?: { keepAll(): Promise<void> };
   notify: Notify;
   /** See `AutoRemover`. */
   logSent?(id: ContainerId): Promise<void>;

@@ -11,7 +11,7 @@ import { EnxameError, formatBytes, promotedAlready, type CopiedVolume } from '#l
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
 import { spawn } from 'node:child_process';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
-import { readFile, rename, rm } from 'node:fs/promises';
+import { readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -146,6 +146,19 @@ export class StandbyStore {
         .map(({ name }) => ({ name, labels: {} }));
       if (left.length > 0) await this.#makeVolumes(id, folder, state, left, suffix);
     });
+  }
+
+  /**
+   * For a prune on a node that has left its cluster. Any copy may be the only one, so each becomes volumes that the user
+   * can read, or remove by name. A standby that was never complete is deleted.
+   */
+  async keepAll(): Promise<void> {
+    const folder = this.#deps.volumes.scratchOf('standbys');
+    for (const id of existsSync(folder) ? await readdir(folder) : []) {
+      const { mtime } = await stat(join(folder, id));
+      await this.keep(id, `-standby-${mtime.toISOString().replace(/\D/g, '')}`);
+      await this.discard(id);
+    }
   }
 
   async #makeVolumes(

@@ -236,7 +236,7 @@ describe('a standby', function () {
     await round();
     const isLeftAfter = async (isAlone: boolean, filters: object): Promise<boolean> => {
       const cluster = { neededVolumes: async () => [], isAlone: () => isAlone };
-      const deps = { volumes: there, runtime, cluster, notify: () => undefined };
+      const deps = { volumes: there, runtime, cluster, standbys: store, notify: () => undefined };
       const request = { query: new URLSearchParams({ filters: JSON.stringify(filters) }), version: [1, 52] };
       await volumeRoutes({ ...deps, removeContainer: async () => undefined })
         .find(({ path }) => path === '/volumes/prune')!

@@ -17,7 +17,6 @@ import { randomBytes } from 'node:crypto';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import type { Notify } from '../events/notices.js';
 import { flagOf } from '../images/index.js';
-import { turnStandbysIntoVolumes } from './left-standbys.js';
 import { presentVolume, volumeLabels } from './volume-view.js';
 
 export class VolumeCreateDto {
@@ -32,6 +31,7 @@ export interface VolumeRouteDependencies {
   volumes: VolumeStore;
   runtime: Pick<ContainerRuntime, 'list'>;
   cluster?: Pick<ClusterAccess, 'neededVolumes' | 'isAlone'>;
+  standbys?: { keepAll(): Promise<void> };
   removeContainer(id: ContainerId): Promise<void>;
   notify: Notify;
 }
@@ -216,7 +216,7 @@ async function prune(
   }
   // The labels of standbys are not known here, so any filter by label spares them.
   if (all && deps.cluster?.isAlone() && !filters.has('label') && !filters.has('label!'))
-    await turnStandbysIntoVolumes(deps);
+    await deps.standbys?.keepAll();
   notify({ type: 'volume', action: 'prune', id: '', attributes: { reclaimed: String(reclaimed) } });
   return { VolumesDeleted: deleted, SpaceReclaimed: reclaimed };
 }
