@@ -144,13 +144,15 @@ describe('the gateway', function () {
   const singleTask = async () =>
     JSON.parse((await gateway.until(`https://${single}/json`)).body).task as string;
 
-  it('keeps connections to the only task through other nodes while it drains, and holds new requests', async () => {
+  it('keeps connections to the only task through other nodes while it drains, closes its WebSockets, and holds new requests', async () => {
     await cluster.docker(['network', 'create', '--driver', 'overlay', 'single']);
     const options = `--network single --constraint node.hostname==node-3 --publish 18090:8080 --label enxame.http=${single}
       --stop-grace-period 10m --stop-signal SIGKILL --restart-delay 10m --update-monitor 1ms --env DEMO_TASK={{.Task.ID}}`;
     await create('single', ...options.split(/\s+/));
     const task = await singleTask();
-    const sockets = [await gateway.upgrade(single, 2), await gateway.upgrade(single, 1, 18_090)];
+    const upload = await gateway.beginUpload(single, 2);
+    const [webSocket, direct] = [await gateway.upgrade(single, 2), await gateway.upgrade(single, 1, 18_090)];
+    const sockets = [webSocket.resume(), direct];
     try {
       await replaceSingle();
       await eventually('the port to refuse new clients', 30_000, () =>
@@ -164,8 +166,10 @@ describe('the gateway', function () {
         held = gateway.send(`https://${single}/json`, { node: 2, method: 'POST', body: 'x', waitMs: 60_000 });
         return Promise.race([held.then(() => false), sleep(1_000, true)]);
       });
-      expect(await Promise.all(sockets.map(echoes))).to.deep.equal([true, true]);
-      for (const socket of sockets) socket.destroy();
+      await eventually('the gateway to close the WebSocket', 30_000, async () => webSocket.destroyed);
+      expect(await echoes(direct)).to.equal(true);
+      direct.destroy();
+      expect(JSON.parse(await upload.finish()).task).to.equal(task);
       expect((await held).status).to.equal(200);
     } finally {
       for (const socket of sockets) socket.destroy();
