@@ -150,7 +150,7 @@ describe('the gateway', function () {
       --stop-grace-period 10m --stop-signal SIGKILL --restart-delay 10m --update-monitor 1ms --env DEMO_TASK={{.Task.ID}}`;
     await create('single', ...options.split(/\s+/));
     const task = await singleTask();
-    const upload = await gateway.beginUpload(single, 2);
+    const slow = gateway.send(`https://${single}/json?delay=18000`, { node: 2, waitMs: 60_000 });
     const [webSocket, direct] = [await gateway.upgrade(single, 2), await gateway.upgrade(single, 1, 18_090)];
     const sockets = [webSocket.resume(), direct];
     try {
@@ -169,7 +169,7 @@ describe('the gateway', function () {
       await eventually('the gateway to close the WebSocket', 30_000, async () => webSocket.destroyed);
       expect(await echoes(direct)).to.equal(true);
       direct.destroy();
-      expect(JSON.parse(await upload.finish()).task).to.equal(task);
+      expect(JSON.parse((await slow).body).task).to.equal(task);
       expect((await held).status).to.equal(200);
     } finally {
       for (const socket of sockets) socket.destroy();

@@ -77,26 +77,6 @@ export class GatewayClient {
     return socket.on('error', () => socket.destroy());
   }
 
-  /** Sends the first half of a POST to the demo's `/json`. `finish` sends the rest, and resolves with the response's body. */
-  async beginUpload(host: string, node: number): Promise<{ finish(): Promise<string> }> {
-    const call = httpsRequest({
-      host: this.#cluster.addressOf(node),
-      method: 'POST',
-      path: '/json',
-      headers: { host, 'content-length': 2 },
-      servername: host,
-      rejectUnauthorized: false,
-      agent: false,
-    }).on('error', () => undefined);
-    await new Promise((resolve) => call.write('x', resolve));
-    return {
-      async finish() {
-        const [response] = await once(call.end('x'), 'response', { signal: AbortSignal.timeout(30_000) });
-        return text(response);
-      },
-    };
-  }
-
   /** HAProxy's master process on a node, and its workers. */
   processes(node: number): { master: number; workers: number[] } {
     const master = Number(
