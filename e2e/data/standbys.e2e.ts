@@ -95,9 +95,11 @@ describe('a database with a standby', function () {
   it('loses nothing in a drain, and reverses the direction', async () => {
     const old = home;
     writeFileSync(fileOn(old, 'uploads', 'photo'), 'cat');
-    const inWeb = async (node: number, command: string): Promise<string> =>
-      docker(`exec ${(await docker('ps -q -f name=web', node)).trim()} ${command}`, node);
-    await eventually('web', waitMs, () => inWeb(old, 'mkdir -p /cache/kept').then(() => true));
+    const inAnonymousVolume = async (): Promise<string> => {
+      const [task] = await cluster.allRunning('web', 1, waitMs);
+      return `/proc/${task!.Status.ContainerStatus!.PID}/root/cache/file`;
+    };
+    writeFileSync(await inAnonymousVolume(), 'kept');
     await docker(`node update --availability drain node-${old}`);
     await eventually('the new home', waitMs, () => existsSync(fileOn(standby, 'uploads', 'photo')));
     await moreRows();
@@ -106,7 +108,7 @@ describe('a database with a standby', function () {
     await untilStandby('ready', Date.now());
     expect([home, standby]).to.deep.equal([5 - old, old]);
     expect(await docker('volume ls -q', old)).to.match(/^[0-9a-f]{64}\s*$/);
-    expect(await eventually('web', waitMs, () => inWeb(home, 'ls /cache'))).to.contain('kept');
+    expect(readFileSync(await inAnonymousVolume(), 'utf8')).to.equal('kept');
   });
 
   it('is promoted on request when its node is lost, with an unbroken prefix of the rows', async () => {
