@@ -247,6 +247,39 @@ secrets: {key: {file: key.txt}}
     expect((await enxame('events')).stdout).to.include('Deployment 3 of site failed');
   });
 
+  it('passes ports along, keeps an anonymous volume through an undo, and takes back an update that pauses', async () => {
+    const service = (name: string, more: string, command = 'sleep 1d'): string =>
+      `  ${name}: {image: ${busyboxImage}, command: ${command}, stop_signal: SIGKILL, ${more}, deploy: {update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}}\n`;
+    const compose = (...services: string[]) => ({
+      'compose.yaml': `name: pass\nservices:\n${services.join('')}`,
+    });
+    const [a, b] = [service('a', 'ports: ["18441:80"]'), service('b', 'ports: ["18442:80"]')];
+    const project = projectOf(
+      compose(service('a', 'ports: ["18440:80"]'), service('b', 'ports: ["18441:80"]')),
+    );
+    await project.deploy('--yes');
+    const db = service('db', 'volumes: [/data], ports: ["18440:80"]');
+    project.write(compose(db, a, b));
+    await project.deploy('--yes');
+    await inside('pass_db', 'echo precious > /data/file');
+
+    const undone = await enxame('stack', 'undo', 'pass', '--yes');
+    expect(undone.stdout, undone.stderr).to.match(/pass_db is stopped instead of removed[^]*is back at/);
+    await eventually(
+      'the container of db is removed',
+      60_000,
+      async () => (await cluster.tasks('pass_db')).length === 0,
+    );
+    await project.deploy('--yes');
+    expect(await inside('pass_db', 'cat /data/file')).to.equal('precious');
+
+    project.write(compose(db, a, service('b', 'ports: ["18442:80"]', `[sh, -c, 'echo no licence; exit 3']`)));
+    const { code, stdout } = await project.tryDeploy('--yes');
+    expect(code).to.equal(1);
+    expect(stdout, stdout).to.include('| no licence').and.include('Rolled back to the previous version: b\n');
+    expect(await inside('pass_b', 'echo up')).to.equal('up');
+  });
+
   it('keeps shared directories together, and stops a renamed service before its successor writes', async () => {
     const project = projectOf({
       'compose.yaml': `
