@@ -143,7 +143,7 @@ function expectListed(found: readonly string[], list: object): void {
   }).to.deep.equal({ 'needs a bound in e2e/growth.spec.ts': [], 'is no longer in the code': [] });
 }
 
-describe('everything that grows', () => {
+describe('all stored data that can grow', () => {
   it("has a bound on a node's disk", () => expectListed(namesInDataDirectory(), files));
 
   it("has a bound in the cluster's state", () => {

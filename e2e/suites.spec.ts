@@ -51,7 +51,7 @@ describe('the test runner', () => {
     expect(filesCovering('', covered)).to.deep.equal([]);
   });
 
-  it('covers only paths that exist, with release-only files', () => {
+  it('maps only existing paths to test files, and only to release-only ones', () => {
     const exists = (prefix: string): boolean =>
       readdirSync(join(root, dirname(prefix))).some((name) => name.startsWith(basename(prefix)));
     expect(

@@ -165,7 +165,7 @@ describe('bad input', function () {
     expect((await cluster.api('GET', '/containers/none/json')).status).to.equal(404);
   });
 
-  it('still works after all that', async () => {
+  it('still scales a service after all the bad requests', async () => {
     expect(await cluster.docker(['service', 'scale', 'good=2'])).to.include('converged');
   });
 });

@@ -51,7 +51,7 @@ const requests: Record<string, Large> = {
 const cpuSecondsMax = 20;
 const ticksPerSecond = 100;
 
-describe('requests for thousands of things', function () {
+describe('requests with thousands of items', function () {
   this.timeout(180_000);
   const cluster = new TestCluster('e2e-large', 1);
   // The first node shares this machine's network, where any process may hold a port.
@@ -79,7 +79,7 @@ describe('requests for thousands of things', function () {
   }
 
   for (const [what, { body, starts }] of Object.entries(requests)) {
-    it(`take seconds of a processor: ${what}`, async () => {
+    it(`take only seconds of CPU time: ${what}`, async () => {
       const before = cpuSeconds(worker);
       const program = { Image: busyboxImage, Cmd: ['sleep', '999'] };
       await expectStatus(201, 'POST', '/containers/create?name=large', { ...program, ...body });
@@ -94,7 +94,7 @@ describe('requests for thousands of things', function () {
     });
   }
 
-  it('take seconds of CPU time: a service with labels and ports', async () => {
+  it('take only seconds of CPU time: a service with labels and ports', async () => {
     const service = {
       Name: 'large',
       Labels: many(20_000, (i) => [`label-${i}`, 'x']),

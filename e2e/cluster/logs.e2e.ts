@@ -129,7 +129,7 @@ describe('log history', function () {
       expect((await enxame(['logs', name], env)).stderr).to.include('is limited to stack shop');
   });
 
-  it('prints the rest, names a silent node and exits 1', async () => {
+  it("prints the other nodes' logs, names the silent node and exits 1", async () => {
     const agent = cluster.agentPid(2);
     process.kill(agent, 'SIGSTOP');
     const { code, stdout, stderr } = await enxame(['logs', 'shop']).finally(() =>

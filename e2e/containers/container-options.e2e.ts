@@ -252,7 +252,7 @@ describe('the options of docker run, and the same of a service', function () {
   after(() => cluster.end());
 
   for (const [index, [what, { shows }]] of Object.entries(options).entries()) {
-    it(`gives both ${what}`, () => {
+    it(`behave the same for ${what}`, () => {
       if (typeof shows === 'string') expect(ofRun[index]).to.equal(shows);
       else expect(ofRun[index]).to.match(shows);
       expect(ofService[index]).to.equal(ofRun[index]);

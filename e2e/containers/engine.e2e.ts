@@ -223,7 +223,7 @@ function casesOf(runtime: string): void {
     expect(piped).to.contain('etc/passwd').and.contain('localhost');
   });
 
-  it('takes files into its working directory before it has run', async () => {
+  it('accepts files copied into its working directory before its first start', async () => {
     await docker('create', '--name', 'early', '-w', '/made/for/it', image, 'cat', 'note');
     writeFileSync(join(folder, 'note'), 'there');
     await docker('cp', join(folder, 'note'), 'early:/made/for/it/');

@@ -32,7 +32,7 @@ const endsInReject = `*filter
 COMMIT
 `;
 
-describe('a machine with settings of its own', function () {
+describe('a machine with non-default network settings', function () {
   this.timeout(300_000);
   const cluster = MachineCluster.ofThisRun('hs');
   let machine: Machine;
@@ -115,7 +115,7 @@ describe('a machine with settings of its own', function () {
     );
   });
 
-  it('routes for others once a sysctl file says so', async () => {
+  it("forwards other hosts' packets once a sysctl file enables that", async () => {
     const guard = 'nft list table ip enxame_node-routing';
     await machine.sh(guard);
     await machine.sh('echo net.ipv4.ip_forward=1 > /etc/sysctl.d/99-vpn.conf');

@@ -104,7 +104,7 @@ describe('leaving nothing behind', function () {
   });
   after(() => cluster.end());
 
-  it('after dev down; before that it refuses to start twice, which harms nothing', async () => {
+  it('after dev down, even if a second dev up was refused before', async () => {
     await work();
     const second = await enxame('dev', 'up', '--name', 'e2e-left', '--workers', '2', '--detach');
     expect(second.code).to.equal(1);

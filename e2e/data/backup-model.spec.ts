@@ -269,7 +269,7 @@ describe('two clusters on one backup target', function () {
     );
   });
 
-  it('run into every kind of fault under the rules of version 0.6.0', () => {
+  it('show every kind of fault when simulated with the rules of version 0.6.0', () => {
     const found = new Set(fc.sample(story, options).flatMap((each) => faultsIn(version06, each)));
     expect([...found]).to.have.members(Object.values(faults));
   });

@@ -93,7 +93,7 @@ describe('a restored state', () => {
     for (const name of ['db', 'loose', 'global']) expect(stateOf(name)).to.equal('running on n1');
   });
 
-  it('leaves a surviving worker its task and volume, and names what cannot start', () => {
+  it("keeps a surviving worker's task and volume, and names the services that cannot start", () => {
     deploy('files', '/srv/files', pinned);
     deploy('db', 'db', pinned, ['node.hostname==n2']);
     deploy('tied', undefined, {}, ['node.hostname==n3']);

@@ -136,7 +136,7 @@ describe('backups of a volume', function () {
       await db.enxame(`backup target set ${db.target}`);
     });
 
-    it('is backed up at once, and keeps that backup although only one is to be kept', async () => {
+    it('is backed up at once, and keeps its last good backup although the limit is one', async () => {
       await cluster.docker(['volume', 'create', 'notes'], { node: 3 });
       writeFileSync(await file('orders'), orders);
       writeFileSync(await file('format'), '1');

@@ -108,7 +108,7 @@ describe('volume transfers', function () {
     expect(read(home, 'shop_uploads', 'photo')).to.equal('cat');
   });
 
-  it('move two volumes between workers with one restart, and close the old copies', async () => {
+  it('move two volumes between workers with one restart, and block use of the old copies', async () => {
     const old = home;
     await cluster.docker(['create', '--name', 'reader', '-v', 'shop_data:/d:ro', busyboxImage, 'true'], {
       node: old,
@@ -194,7 +194,7 @@ describe('volume transfers', function () {
     expect(read(3, 'blog_data', 'photo')).to.equal('cat');
   });
 
-  it('close the old copy of a volume that is not pinned, until the user chooses it', async () => {
+  it('block use of the old copy of an unpinned volume, until the user chooses it', async () => {
     const look = () =>
       cluster.tryDocker(['run', '--rm', '-v', 'blog_data:/d', busyboxImage, 'stat', '-c%u', '/d/photo'], {
         node: 2,

@@ -24,7 +24,7 @@ function withImagesById(seen: Record<string, unknown>): object {
   return { ...seen, images };
 }
 
-describe('the state of', function () {
+describe('stored state in', function () {
   this.timeout(120_000);
   const cluster = new TestCluster(storedCluster, 0, storedManagers);
   afterEach(() => cluster.purge());
@@ -39,7 +39,7 @@ describe('the state of', function () {
     [5, '5159433f'],
     [6, '8061365f'],
   ] as const) {
-    it(`format ${format} (${commit}) opens whole: three managers whose certificates have expired`, async () => {
+    it(`format ${format} (${commit}) loads completely: three managers with expired certificates`, async () => {
       await cluster.purge();
       rmSync(cluster.stateDir, { recursive: true, force: true });
       mkdirSync(cluster.stateDir, { recursive: true });

@@ -53,7 +53,7 @@ describe('routes', function () {
     await gateway.until('http://legacy.localhost/');
   });
 
-  it('report a taken name and a bad rule where the user looks, and leave the other routes alone', async () => {
+  it("report a taken name and a bad rule in the CLI's output, and leave the other routes alone", async () => {
     await create('first', 'enxame.http=a.localhost');
     const taken = 'a.localhost is already used by service first';
     expect((await create('second', 'enxame.http=a.localhost')).stderr).to.include(taken);

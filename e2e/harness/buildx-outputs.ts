@@ -31,7 +31,7 @@ export function testOutputs({ cluster, folder, context, sh, build, built }: Buil
     `${uuid} /second`,
   ].join('\n');
 
-  it('keeps caches in folders and registries, and takes steps from there', async () => {
+  it('exports caches to directories and registries, and reuses their steps', async () => {
     const path = context({ Dockerfile: twoStages });
     const caches = [
       {
@@ -60,7 +60,7 @@ export function testOutputs({ cluster, folder, context, sh, build, built }: Buil
     expect(without).to.include('the cache type s3 is not available in this version');
   });
 
-  it('comes to the same image again when it is told the time', async () => {
+  it('builds the same image again when SOURCE_DATE_EPOCH is set', async () => {
     const path = context({ Dockerfile: 'FROM scratch\nCOPY a /new/\nWORKDIR /new/er\nLABEL a=b\n', a: 'a' });
     const ids: string[] = [];
     for (const name of ['first', 'second']) {
@@ -73,7 +73,7 @@ export function testOutputs({ cluster, folder, context, sh, build, built }: Buil
     expect(created).to.match(/^2001-09-09T01:46:40/);
   });
 
-  it('builds for several platforms, and says where each came from', async () => {
+  it('builds for several platforms, with an attestation for each', async () => {
     const path = context({
       Dockerfile: [
         `FROM --platform=$BUILDPLATFORM ${busyboxImage} AS made`,

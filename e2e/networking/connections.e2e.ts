@@ -146,7 +146,7 @@ describe('connections', function () {
     );
   });
 
-  it("fails no request of a proxy that sends to the tasks' own addresses and looks them up now and then", async () => {
+  it('fails no request of a proxy that connects to task addresses and resolves them periodically', async () => {
     await cluster.docker(['network', 'create', '-d', 'overlay', '--attachable', 'behind']);
     const options = [
       '--network',

@@ -264,7 +264,7 @@ describe('rollouts', function () {
     await stopped;
   });
 
-  it("keep each version's port, wait on errors without a verdict, and outlast a restart of the cluster", async () => {
+  it("keep each version's port, wait on inconclusive errors, and survive a restart of the cluster", async () => {
     const gateway = new GatewayClient(cluster);
     const url = 'http://wiki.localhost/json';
     const toNew = { headers: { 'Enxame-Version': 'new' } };

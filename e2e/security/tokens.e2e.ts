@@ -152,7 +152,7 @@ describe('API tokens', function () {
     expect(await ci.docker('stack', 'ps', 'shop')).to.include(`node-${other}`);
   });
 
-  it('refuse, with the reason, what would give the job root on a node', async () => {
+  it('refuse, with the reason, settings that would give the job root on a node', async () => {
     const host = { networks: { outside: { external: true, name: 'host' } } };
     const bound = { volumes: { data: { driver_opts: { type: 'none', o: 'bind', device: directory } } } };
     for (const [reason, file] of [

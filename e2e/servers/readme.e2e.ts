@@ -177,7 +177,7 @@ describe('the commands of the README', function () {
     expect(nodes.match(/Ready/g)).to.have.length(3);
   });
 
-  it('take the tutorial to HTTPS on those servers', async () => {
+  it('follow the tutorial on those servers until HTTPS works', async () => {
     await followTutorialOnServers(servers, laptop!, clone, [
       ...all('package'),
       ...all('client'),

@@ -124,7 +124,7 @@ describe('certificates of a running cluster', function () {
     await eventually('the trust of all', () => allAsWanted([first, second, late, again]));
   });
 
-  it('are known to a new leader, which registers nodes while they get theirs', async () => {
+  it('are tracked by a new leader, even if nodes renew them while they register', async () => {
     const release = live.holdSessions();
     live.waiting = 0;
     await live.lead();
@@ -285,7 +285,7 @@ describe('certificates of a running cluster', function () {
     });
   });
 
-  it('of a removed node are refused in a way that kills the tasks whose standby was promoted, and no others', async () => {
+  it('of a removed node are refused, and the node kills only its tasks whose standby was promoted', async () => {
     const from = { id: second.id, hostname: 'old' };
     await live.store.propose([{ op: 'delete', table: 'nodes', id: from.id }]);
     const killedAfter = async (words: string): Promise<string[]> => {

@@ -53,7 +53,7 @@ describe('diffPrograms', () => {
     expect(diffPrograms(standalone, base)).to.contain(guard);
   });
 
-  it('has a zone for each of 65,534 nodes, or of 4,094 where the marks begin in between', () => {
+  it('has a zone for each of 65,534 nodes, or of 4,094 with a smaller range of marks', () => {
     const zoneOf = (markBase: number, index: number): string => {
       const peer = { address: '192.0.2.3', macAddress: '02:65:6e:78:ff:fe', mark: markBase | index };
       const added = diffPrograms({ ...base, markBase, peers: [] }, { ...base, markBase, peers: [peer] });

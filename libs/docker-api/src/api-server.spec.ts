@@ -417,7 +417,7 @@ describe('ApiServer', () => {
     });
 
     for (const path of ['/waits', '/passes-on', '/reads']) {
-      it(`answers ${path} with 500, and others as ever`, async () => {
+      it(`answers ${path} with 500, and other requests normally`, async () => {
         const other = call(port, 'GET', '/images/json');
         expect(await call(port, 'POST', path, '{}')).to.deep.include({
           status: 500,

@@ -106,7 +106,7 @@ describe('an error thrown by a callback', () => {
     },
   };
   for (const [name, work] of Object.entries(nobodys)) {
-    it(`${name} is the whole process's`, async () => {
+    it(`${name} is fatal to the whole process`, async () => {
       // An earlier error's fault domain must not be applied to the next error.
       last.faults.contain({ kind: 'part', name: 'before' }, async () => fail()).catch(() => undefined);
       work(last);

@@ -302,7 +302,7 @@ describe('traffic through a real HAProxy', () => {
     const tasks = { web: ['old', 'old', 'new', 'new'] };
     const sideOf = async (headers: Sent['headers']) => (await send({ headers })).seen?.revision;
 
-    it('keeps each client on its side, whatever the number of tasks', async () => {
+    it('keeps each client on its revision, whatever the number of tasks', async () => {
       await gateway.serve({ services: canary, tasks, percent: 10 });
       expect(await sideOf({ cookie: 'enxame_bucket=999' })).to.equal('new');
       expect(await sideOf({ cookie: 'enxame_bucket=1000' })).to.equal('old');
@@ -334,7 +334,7 @@ describe('traffic through a real HAProxy', () => {
       ]);
     });
 
-    it('uses the other side while one has no task', async () => {
+    it('uses the other revision while one has no task', async () => {
       await gateway.serve({ services: canary, tasks: { web: ['new'] }, percent: 0 });
       expect(await sideOf({})).to.equal('new');
     });
@@ -354,7 +354,7 @@ describe('traffic through a real HAProxy', () => {
     });
   });
 
-  it('renders the same with a previous state as without', () => {
+  it('renders the same state incrementally as from scratch', () => {
     const input = gateway.inputOf({
       services: { web, wild: { 'enxame.http': '*.test/x' }, api: { 'enxame.http': 'a.test/y' } },
     });

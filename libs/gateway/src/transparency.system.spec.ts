@@ -241,7 +241,7 @@ describe('awkward requests and responses, in a real HAProxy', () => {
     expect((await overHttp1({ method: 'OPTIONS', target: '*' })).response?.start).to.equal('200');
   });
 
-  it('refuses unencoded bytes in a path beside a guarded one', async () => {
+  it('refuses unencoded bytes in a path that resembles a protected one', async () => {
     const statusOf = async (target: string) =>
       (await overHttp1({ host: 'staff.test', target })).response?.start;
     for (const target of ['/admin\xa0', '/admin\x85']) expect(await statusOf(target)).to.equal('400');

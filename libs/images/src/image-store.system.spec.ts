@@ -352,7 +352,7 @@ describe('image store', () => {
     });
   });
 
-  it('tells a committed container from the steps of builds', async () => {
+  it("distinguishes a committed container's image from build steps", async () => {
     await load(dockerArchive(small, ['base:1']));
     const work = store.work();
     const layer = await work.addLayer(Readable.from([tar([{ name: 'data', content: 'x' }])]), 'a layer');
@@ -366,7 +366,7 @@ describe('image store', () => {
     expect(ids.map((id) => store.find(id)?.isCommitted)).to.deep.equal([true, undefined, undefined]);
   });
 
-  it('removes steps of builds with the last image they lead to, and no image that others need', async () => {
+  it('removes intermediate images with their last child, and keeps images that others need', async () => {
     await load(dockerArchive(small, ['base:1']));
     const work = store.work();
     const step = { createdAtMs: 1, createdBy: 'step' };

@@ -56,7 +56,7 @@ describe('links of a container', () => {
     expect(pair).to.include({ hostName: 'veth7', bridge: 'br7' }).and.not.have.property('hostAddresses');
   });
 
-  it('have the subnet on the link and use its gateway on a switched network', () => {
+  it("have the subnet's prefix and use its gateway on a switched network", () => {
     const port = { ...link, bridge: 'br7', isSwitched: true, nodeAddress: '10.7.0.1' } as const;
     expect(
       kernelLinksOf({ ...port, defaultRoute: true, ipv6: { ...ipv6, nodeAddress: 'fd07::1' } }),

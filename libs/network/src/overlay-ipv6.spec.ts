@@ -15,7 +15,7 @@ describe('IPv6 on networks of the cluster', () => {
     expect(of({ EnableIPv6: true }, 'n2')).to.not.equal(own);
   });
 
-  it('gives each address and block its twin', () => {
+  it('maps each IPv4 address and block to its IPv6 counterpart', () => {
     const network = { subnet: '10.0.4.0/22', ipv6Subnet: 'fd00:1::/64' };
     expect(twinAddress(network, '10.0.5.7')).to.equal('fd00:1::107');
     expect(twinBlock(network, '10.0.5.0/24')).to.equal('fd00:1::100/120');

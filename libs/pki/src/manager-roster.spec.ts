@@ -14,7 +14,7 @@ describe('the roster of managers', () => {
     ['a node named like a property of every object', 'constructor', noon, 'unknown'],
   ];
   for (const [what, nodeId, issuedAtMs, verdict] of table) {
-    it(`calls the certificate of ${what} ${verdict}`, () => {
+    it(`classifies the certificate of ${what} as ${verdict}`, () => {
       const validFrom = new Date(issuedAtMs - backdateMs).toUTCString();
       expect(judgeManager(roster, { nodeId, validFrom })).to.equal(verdict);
     });

@@ -13,7 +13,7 @@ describe('a repository with a lost backup', function () {
   before(() => void (address = mkdtempSync(join(tmpdir(), 'enxame-damage-'))));
   after(() => rmSync(address, { recursive: true }));
 
-  it('tells a newly missing file from the known loss', async () => {
+  it('distinguishes a newly missing file from the known loss', async () => {
     const repository = new Repository({ target: { address, variables: {} }, name: 'r', password: 'key' });
     const store = (bytes: number) =>
       repository.backup({ stdin: Readable.from([randomBytes(bytes)]), filename: 'dump' });

@@ -98,7 +98,7 @@ describe('the retention of volumes that are backed up together', () => {
     );
   }
 
-  it('removes the same instants of both', () => {
+  it('removes the backups of the same times from both volumes', () => {
     expect(expiredWith({})).to.deep.equal([
       [2, 1],
       [2, 1],
@@ -110,11 +110,11 @@ describe('the retention of volumes that are backed up together', () => {
     expect(expiredWith({ keep: [] })).to.deep.equal([[], []]);
   });
 
-  it('keeps both halves of a backup that is kept for good', () => {
+  it("keeps both volumes' parts of a permanent backup", () => {
     expect(expiredWith({}, { isKept: true })).to.deep.equal([[2], [2]]);
   });
 
-  it('keeps both halves of such a backup from version 0.6.0, which recorded no sets', () => {
+  it('keeps both parts of a permanent backup from version 0.6.0, which recorded no sets', () => {
     const members = [{ isKept: true as const }, {}].map((more) => {
       const backups = [backupAt(1, more), backupAt(2), backupAt(3)];
       return { backups, made: backups[2]!, keep: [{ last: 1 }] };

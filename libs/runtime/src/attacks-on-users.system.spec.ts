@@ -66,7 +66,7 @@ describe('attacks through IDs, user namespaces and external runtimes', function 
   });
 
   for (const runtime of ['crun', 'runc'])
-    it(`${runtime} hands no descriptor of the node on, and its secrets are seen by nobody else`, async function () {
+    it(`${runtime} leaks no file descriptor of the node, and exposes no secret outside the container`, async function () {
       const program = externalRuntimes().get(runtime);
       if (program === undefined || spawnSync(program, ['--version']).status !== 0) this.skip();
       const word = `silent-${process.pid}`;

@@ -53,7 +53,7 @@ describe('container runtime on the real kernel', function () {
     expect(fixture.runtime.plugins()).to.deep.equal([]);
   });
 
-  it('gives the default sandbox', async () => {
+  it('applies the default sandbox', async () => {
     const { output } = await fixture.result(
       fixture.shell(`
         hostname; cat /etc/hostname; id; echo $HOME $PATH; pwd

@@ -22,7 +22,7 @@ function loadOf(total: number, ofService: number, keepsFailing: boolean): NodeLo
 }
 
 describe('the emptiest nodes', () => {
-  it('are those that a ranking of all nodes gives', () => {
+  it('match the result of ranking all nodes', () => {
     const node = fc.record({
       total: fc.nat(3),
       ofService: fc.constantFrom(0, 0, 0, 1, 2),

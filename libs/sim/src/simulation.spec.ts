@@ -43,7 +43,7 @@ describe('sim: raft in a seeded world', function () {
     expect(total.membershipChanges).to.be.greaterThan(10);
   });
 
-  it(`keeps its promises in fresh worlds for ${freshSeconds} s`, async () => {
+  it(`keeps its guarantees with random seeds for ${freshSeconds} s`, async () => {
     const firstSeed = Number(process.env['ENXAME_SIM_SEED'] ?? Math.floor(Math.random() * 2 ** 31));
     const endMs = performance.now() + freshSeconds * 1000;
     const total = emptyReport();
@@ -61,7 +61,7 @@ describe('sim: raft in a seeded world', function () {
   });
 });
 
-describe('sim: plots', function () {
+describe('sim: scripted fault scenarios', function () {
   this.timeout(worldsMs);
 
   for (const plot of plotNames) {

@@ -83,7 +83,7 @@ describe('sim: raft storage on a disk that loses unsynced data', () => {
     expect([...seen].sort()).to.deep.equal([wholeLog, snapshotAlone].sort());
   });
 
-  it('keeps through a power cut whatever it recovered after its process was killed', async () => {
+  it('loses nothing in a power cut that it had recovered after its process was killed', async () => {
     const seen = new Set<string>();
     for (let operation = 0; operation < 6; operation++) {
       for (let seed = 1; seed <= 8; seed++) {

@@ -73,7 +73,7 @@ function refused(run: () => unknown): { code: string; message: string } {
 describe('store: applying a transaction', () => {
   const at = { index: 7, atMs: 1000 };
 
-  it('stamps a new object with the entry that made it', () => {
+  it("sets a new object's version and times from the entry that created it", () => {
     const view = withChanges(viewOf({}), [service('s1', 'web')], at);
     expect(view.index).to.equal(7);
     expect(view.serviceByName('web')).to.deep.equal({

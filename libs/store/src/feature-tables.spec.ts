@@ -56,7 +56,7 @@ describe("store: a feature's table", () => {
     expect(() => apply(two, pets.patch(pets.find(two, 'name', 'tom')!, { name: 'rex' }))).to.throw(message);
   });
 
-  it('picks its own changes out of an entry', () => {
+  it('selects its own changes from a log entry', () => {
     const other = { op: 'put', table: 'zoo/cage', object: { id: 'a' } } as const;
     const { applied } = applyChanges(two, [other, pets.delete('a')], { index: 9, atMs: 0 });
     expect(pets.changesIn({ changes: applied }).map(({ before }) => before?.name)).to.deep.equal(['tom']);

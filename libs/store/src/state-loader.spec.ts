@@ -87,7 +87,7 @@ describe('store: canonical JSON', () => {
     });
   }
 
-  it('reads back as what JSON.stringify writes', () => {
+  it('parses to the same value as the output of JSON.stringify', () => {
     fc.assert(
       fc.property(fc.array(fc.jsonValue({ stringUnit: 'binary' }), { size: 'medium' }), (value) => {
         expect(JSON.parse(canonicalJson(value))).to.deep.equal(JSON.parse(JSON.stringify(value)));

@@ -127,7 +127,7 @@ describe('updating HAProxy', function () {
     expect((await haproxy.workers()).current).to.equal(current);
   });
 
-  it('keeps its routes and follows their tasks while a route is refused, and goes on without that route', async () => {
+  it('keeps its old routes updated while HAProxy refuses a new one, then reloads without that route', async () => {
     const broken = routeOf(
       'broken',
       ['broken.test'],

@@ -42,7 +42,7 @@ describe('busy tasks', () => {
     });
   }
 
-  it('do not hold up the gateway while HAProxy is slow, and are not freed by a list from before their removal', async () => {
+  it('do not block the gateway while HAProxy is slow, and are not freed by a request list older than their removal', async () => {
     const answers: ((requests: RequestInFlight[]) => void)[] = [];
     const busy = new BusyTasks({
       read: () => new Promise((resolve) => answers.push(resolve)),

@@ -23,7 +23,7 @@ const line = messageOf({
 const encoded = (driver: string, options: Record<string, string>): Buffer =>
   Buffer.concat(encoderOf(logDestinationOf(driver, options)!, source)(line));
 
-describe('what log drivers send', () => {
+describe('the message that a log driver sends', () => {
   const zone = process.env['TZ'];
   beforeEach(() => void (process.env['TZ'] = 'UTC'));
   after(() => {

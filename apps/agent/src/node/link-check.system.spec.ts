@@ -77,7 +77,7 @@ describe('LinkCheck', () => {
     expect(answers).to.deep.equal([[], ['n1'], ['n1']]);
   });
 
-  it("names only the link's port if an encrypted link carries the others", async () => {
+  it("reports only the encrypted link's port if the other ports are tunnelled through it", async () => {
     const check = new LinkCheck({
       ...options,
       links: () => [{ ...link(2), isLinked: true, overlayPort: 2378 }],

@@ -17,5 +17,5 @@ describe('the jobs of systemd', () => {
     ['a kexec', `370 kexec.target start waiting\n${stop}${shutdown}`, 'reboot'],
   ] as const;
   for (const [name, jobs, expected] of cases)
-    it(`show ${name}`, () => expect(machineStopOf(jobs)).to.equal(expected));
+    it(`indicate ${name}`, () => expect(machineStopOf(jobs)).to.equal(expected));
 });

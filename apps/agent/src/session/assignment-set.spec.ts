@@ -83,7 +83,7 @@ describe('the network as a consumer', () => {
     sync.close();
   });
 
-  it('does not acknowledge what the kernel refused, and puts it into the next program', async () => {
+  it('does not acknowledge a generation that the kernel refused, and applies it with the next one', async () => {
     let refuse = true;
     const applied: number[] = [];
     const programs: number[] = [];

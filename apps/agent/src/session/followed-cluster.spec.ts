@@ -21,7 +21,7 @@ describe('the cluster that a node follows', () => {
     ['a restored one that takes over', 0, told(5, true), true, true],
     ['one of a version that tells nothing', 5, undefined, true, true],
   ] as const) {
-    it(`believes ${name}: ${living} while its own lives, ${silent} after that`, () => {
+    it(`accepts ${name}: ${living} while its own cluster responds, ${silent} once that is silent`, () => {
       const cluster = following(own);
       nowMs = 60_000;
       cluster.heard();

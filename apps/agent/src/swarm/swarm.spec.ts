@@ -188,7 +188,7 @@ describe('docker swarm join without an advertise address', () => {
     ['2001:db8::2', machine.ipv6],
     ['manager.example', machine.ipv4],
   ] as const) {
-    it(`makes a machine of both families known as ${address} to a cluster at ${manager}`, async () => {
+    it(`advertises a dual-stack machine as ${address} to a cluster at ${manager}`, async () => {
       const stateDir = mkdtempSync(join(tmpdir(), 'enxame-swarm-'));
       try {
         const { certificatePem } = await createRootCa({ nowMs: Date.now() });

@@ -42,7 +42,7 @@ const cases: Record<string, [looks: ServerSocket[][], areAll: boolean]> = {
 
 describe('connections in use', () => {
   for (const [name, [looks, expected]] of Object.entries(cases)) {
-    it(`are ${expected ? 'all' : 'not all'} dialogues: ${name}`, () => {
+    it(`are ${expected ? 'all' : 'not all'} ongoing two-way exchanges: ${name}`, () => {
       const dialogues = new Dialogues();
       const answers = looks.map((sockets, index) => dialogues.areAll(sockets, 50_000 + index * 400));
       expect(answers.at(-1)).to.equal(expected);

@@ -197,7 +197,7 @@ describe('tasks of a node', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('starts a writer only after a forgotten task on the same data has exited', async () => {
+  it('starts a writer only after an unassigned task on the same data has exited', async () => {
     writes = true;
     assign(taskOf('running'));
     await running();
@@ -471,7 +471,7 @@ describe('tasks of a node', () => {
     await eventually('shut down', () => last()?.state === 'shutdown');
   });
 
-  it('stops and removes what a complete assignment does not name', async () => {
+  it('stops and removes tasks that are missing from a complete assignment', async () => {
     assign(taskOf('running'));
     await running();
     assign();

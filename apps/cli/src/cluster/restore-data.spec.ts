@@ -18,7 +18,7 @@ describe('the wait for the services of a restored cluster', () => {
     }
   }
 
-  it('ends well once a task has run for five seconds', () => {
+  it('succeeds once a task has run for five seconds', () => {
     expect(outcome(Infinity)).to.deep.equal({ down: [], afterMs: 5_000 });
   });
 

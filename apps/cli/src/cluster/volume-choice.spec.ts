@@ -56,7 +56,7 @@ for (const version of ['0.6', '0.7'])
       ).to.equal(4);
     });
 
-    it('is a loss if the volume had been emptied before, until the data is back or the user has accepted that', () => {
+    it('warns of data loss if the volume had been emptied, until the data is back or the user accepts the loss', () => {
       const backups = [...at([2, 4], { sizeBytes: 20e6 }), ...at([6, 8], { sizeBytes: 0 })];
       const lossAfter = (more: Partial<VolumeBackup>) => choose([...backups, ...at([9], more)], [])?.loss;
       expect(choose(backups, [])?.loss).to.match(/may lack data.*volume restore data --id 4"$/);
@@ -65,7 +65,7 @@ for (const version of ['0.6', '0.7'])
       expect(lossAfter({ sizeBytes: 0, isAccepted: true })).to.equal(undefined);
     });
 
-    it('is no loss if the volume has shrunk slowly', () => {
+    it('warns of no data loss if the volume has shrunk slowly', () => {
       const backups = [20e6, 10e6, 4e6, 2e6].flatMap((sizeBytes, time) => at([time], { sizeBytes }));
       expect(choose(backups, [])?.loss).to.equal(undefined);
     });

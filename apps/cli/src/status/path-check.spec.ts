@@ -43,7 +43,7 @@ const cases: [string, (LinkReport | undefined)[], string[]][] = [
 
 describe('the paths of enxame check', () => {
   for (const [what, reports, lines] of cases)
-    it(`counts ${what}`, () => {
+    it(`summarizes ${what}`, () => {
       const nodes = reports.map((links, index) => ({ name: `m${index + 1}`, health: links && { links } }));
       const shown = checkLines(checkResult({ nodes, blocked: [] } as unknown as ClusterFacts));
       expect(shown.map((line) => line.replace(/ The test .*/, '').trim()).filter(Boolean)).to.deep.equal(

@@ -223,6 +223,6 @@ describe('status findings for services', () => {
   });
 
   for (const [what, service, health, lines] of cases) {
-    it(`judges ${what}`, () => expect(shown(service, health)).to.deep.equal(lines));
+    it(`gives the findings for ${what}`, () => expect(shown(service, health)).to.deep.equal(lines));
   }
 });

@@ -411,7 +411,7 @@ describe('paths between nodes', () => {
     ],
   ];
   for (const [what, nodes, found] of ways) {
-    it(`judges ${what}`, () => {
+    it(`lists the blocked ports for ${what}`, () => {
       expect(blockedPorts({ blocked: blockedPaths(nodes) }).map((each) => each.what)).to.deep.equal(found);
     });
   }
@@ -419,7 +419,7 @@ describe('paths between nodes', () => {
 
 describe('enxame status', () => {
   for (const [what, facts, found] of cases) {
-    it(`judges ${what}`, () => {
+    it(`gives the findings for ${what}`, () => {
       expect(
         findingsOf(facts).map((each) => [
           `${each.kind === 'wrong' ? '!' : '+'} ${each.what}`,

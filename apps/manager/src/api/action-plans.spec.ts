@@ -130,7 +130,7 @@ describe("the plans that the dashboard's dialogs show", function () {
     expect((await api.call(await api.token('operator', { stacks: ['blog'] }), line)).status).to.equal(403);
   });
 
-  it('warn of no downtime when an abort returns to the task that still runs', async () => {
+  it('give no downtime warning when an abort returns to the task that still runs', async () => {
     const spec = await running(1);
     const line = `GET services/${spec.Name}/rollout/abort/plan`;
     const path = `/services/${spec.Name}/update?version=${view().serviceByName(spec.Name)!.version}`;
@@ -171,7 +171,7 @@ describe("the plans that the dashboard's dialogs show", function () {
     ]);
   });
 
-  it('say what a run does to the one in progress', async () => {
+  it('say how a new cron run affects the run in progress', async () => {
     const outcomes: unknown[] = [];
     for (const overlap of ['skip', 'replace', 'allow']) {
       const { Name } = await running(0, {
@@ -192,7 +192,7 @@ describe("the plans that the dashboard's dialogs show", function () {
     ]);
   });
 
-  it('say where alerts go, and when a mute leaves nobody to tell', async () => {
+  it('say where alerts go, and warn when a mute silences every destination', async () => {
     const ops = { name: 'ops', kind: 'webhook', url: 'http://127.0.0.1:9/hunter2' };
     const added = await plan('POST alerts/destinations/plan', { ...ops, stacks: ['nope'] });
     expect(added.effects[0]).to.match(/^Problems of stack nope are sent to 127.0.0.1:9, once/);

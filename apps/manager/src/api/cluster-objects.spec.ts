@@ -144,7 +144,7 @@ describe('cluster objects of the API', () => {
     });
   }
 
-  it('treats a task as up to date while nothing that it runs has changed', async () => {
+  it('treats a task as up to date after an update that changes nothing in its container', async () => {
     const service = (): unknown => api.store.view().services.get(serviceId);
     const spec = {
       Name: 'web',
@@ -436,7 +436,7 @@ describe('cluster objects of the API', () => {
     ['secret', '/secrets'],
     ['config', '/configs'],
   ] as const) {
-    it(`keeps a ${noun}, shows it, changes its labels and nothing else`, async () => {
+    it(`stores and shows a ${noun}, and allows updates only to its labels`, async () => {
       const data = Buffer.from('hush').toString('base64');
       const made = await api.call('POST', `${path}/create`, { Name: 'pass', Labels: { a: '1' }, Data: data });
       expect(made.status).to.equal(201);
@@ -479,7 +479,7 @@ describe('cluster objects of the API', () => {
       });
     });
 
-    it(`refuses a ${noun} that is none`, async () => {
+    it(`refuses an invalid ${noun}`, async () => {
       const bytesMax = noun === 'secret' ? 500 * 1024 : 1000 * 1024;
       const size = `${noun} data must be larger than 0 and less than ${bytesMax} bytes`;
       const bad: [body: object, status: number, message: string][] = [

@@ -59,7 +59,7 @@ describe('an external build cache', () => {
   });
 
   for (const form of forms)
-    it(`gives its steps back: ${JSON.stringify(form)}`, () => {
+    it(`round-trips its steps: ${JSON.stringify(form)}`, () => {
       const config = cacheConfigOf(steps);
       const layers = [layerOf('a'), layerOf('b')];
       const { bytes } = cacheDocumentOf({ digest: digest('c'), size: config.length }, layers, form);

@@ -20,7 +20,7 @@ describe('--chmod', () => {
     ['=', 0o2755, true, 0o2000],
   ];
   for (const [text, before, isFolder, after] of table) {
-    it(`${text} makes ${after.toString(8)} of ${isFolder ? 'a folder with ' : ''}${before.toString(8)}`, () => {
+    it(`${text} turns ${isFolder ? 'a folder with ' : ''}${before.toString(8)} into ${after.toString(8)}`, () => {
       expect(readFileMode(text)(before, isFolder).toString(8)).to.equal(after.toString(8));
     });
   }

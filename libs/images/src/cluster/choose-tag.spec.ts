@@ -57,7 +57,7 @@ describe('tag resolution', () => {
     });
   }
 
-  it('does not give a claim more authority when it is copied', () => {
+  it("does not treat a worker's tag as a manager's once it is copied", () => {
     const claims = ['M user', 'M manager', 'M pull', 'M worker', 'W user', 'W manager', 'W registry'];
     expect(claims.map((text) => sourceOfCopy(claimOf(text))).join(' ')).to.equal(
       'manager manager registry worker worker worker worker',

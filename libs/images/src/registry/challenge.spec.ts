@@ -49,7 +49,7 @@ describe('WWW-Authenticate', () => {
     ['Windows alone', ['Negotiate', 'NTLM'], undefined],
   ];
   for (const [who, header, expected] of cases) {
-    it(`is understood of ${who}`, () => {
+    it(`is parsed for ${who}`, () => {
       const chosen = chooseChallenge(parseChallenges(header));
       expect(chosen && { ...chosen, parameters: { ...chosen.parameters } }).to.deep.equal(expected);
     });

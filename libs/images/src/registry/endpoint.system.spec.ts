@@ -38,7 +38,7 @@ describe('registry hosts', () => {
     ['[fd01::5]:5000', false],
   ];
   for (const [host, insecure] of cases) {
-    it(`${insecure ? 'takes any certificate' : 'wants a good certificate'} of ${host}`, async () => {
+    it(`${insecure ? 'accepts any certificate' : 'requires a valid certificate'} from ${host}`, async () => {
       const addresses: Record<string, string[]> = {
         'here.test': ['127.0.1.1'],
         'both.test': ['10.1.1.1', '10.98.5.7'],

@@ -48,7 +48,7 @@ describe('docker login', () => {
   }
 
   for (const way of ['basic', 'token'] as const) {
-    it(`tells a right password from a wrong one: ${way}`, async () => {
+    it(`accepts the right password and rejects a wrong one: ${way}`, async () => {
       kind = way;
       expect(await login('secret')).to.equal('in');
       expect(await login('guess')).to.equal('unauthorized');

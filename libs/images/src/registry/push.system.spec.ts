@@ -153,7 +153,7 @@ describe('docker push', () => {
     ['Bearer', 200, '{"key":"x"}', 'authorization server did not include a token in the response'],
   ];
   for (const [challenge, status, body, words] of refusedCredentials) {
-    it(`tells why nothing was sent: ${words}`, async () => {
+    it(`reports why authentication failed: ${words}`, async () => {
       await start((request, response) => {
         if (request.url?.startsWith('/token')) response.writeHead(status).end(body);
         else {
@@ -174,7 +174,7 @@ describe('docker push', () => {
     ['429', 429, '', /toomanyrequests/],
   ];
   for (const [what, status, body, message] of refusals) {
-    it(`tells a refusal with ${what} in the registry's words and names nothing`, async () => {
+    it(`reports a ${what} refusal with the registry's message, and pushes no manifest`, async () => {
       await start((request, response) => {
         if (request.method !== 'POST') return false;
         response.writeHead(status).end(body);

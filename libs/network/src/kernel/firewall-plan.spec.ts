@@ -35,7 +35,7 @@ const ownChain = (path: string): string[] => [
   `flush chain ${path} enxame_node_forward`,
 ];
 
-describe("the passage for containers through the machine's firewall", () => {
+describe("rules that let container traffic through the machine's firewall", () => {
   it("comes first in ufw's FORWARD chain", () => {
     expect(planPassage(...load('ufw', 'forward'), passage)).to.deep.equal([
       ...ownChain('ip filter'),

@@ -84,7 +84,7 @@ describe('watchesPackets', () => {
     ['rules that no chain leads to', false, [chain({}), rule]],
   ];
   for (const [name, expected, objects] of cases)
-    it(`${expected ? 'sees' : 'passes over'} ${name}`, () => {
+    it(`${expected ? 'detects' : 'ignores'} ${name}`, () => {
       expect(watchesPackets(objects)).to.equal(expected);
     });
 });

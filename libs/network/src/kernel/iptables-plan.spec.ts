@@ -18,7 +18,7 @@ function table(rules: readonly string[], family: IptablesTable['family'] = 'ip')
   return { family, backend: 'nft', name: 'filter', listing: rules.join('\n') };
 }
 
-describe('the passage for containers through iptables', () => {
+describe('rules that let container traffic through iptables', () => {
   it('jumps to DOCKER-USER first, needs no change once installed, and is removed completely', () => {
     const rules = ['-P INPUT ACCEPT', '-P FORWARD DROP', '-N DOCKER-USER', '-A DOCKER-USER -j RETURN'];
     const wanted = [`-A ${forward} -j DOCKER-USER`, ...accepted];

@@ -56,7 +56,7 @@ describe('connections that a container serves', () => {
     ],
   ];
   for (const [name, state, counts, expected] of waits) {
-    it(`${expected ? 'await' : 'await no'} answer after ${name}`, () => {
+    it(`${expected ? 'await an' : 'await no'} answer after ${name}`, () => {
       const listing = `LISTEN 0 5 *:80 *:*\n${state} 0 0 10.0.2.7:80 10.0.9.9:5000 cubic ${counts}`;
       expect(parseServerSockets(listing).map(({ awaitsAnswer }) => awaitsAnswer)).to.deep.equal([expected]);
     });

@@ -78,7 +78,7 @@ describe('an overlay with addresses that are also behind the router', function (
     expect(await mustRun('ip', ['-n', node.namespace, 'route', 'get', '10.7.0.5'])).to.include('dev xused-');
   });
 
-  it('gives way to a registry before the node connects to it', async () => {
+  it("stops capturing a registry's address before the node connects to it", async () => {
     expect(await mustRun('ip', ['-n', node.namespace, 'route', 'get', far.registry])).to.include(
       'dev xused-',
     );

@@ -229,7 +229,7 @@ describe('raft: logs that differ', () => {
     });
   }
 
-  it('by a thousand entries of one term agree as fast as by five', () => {
+  it('by a thousand entries of one term converge as fast as those that differ by five', () => {
     const long = Array.from({ length: 1000 }, () => 2);
     expect(requestsToAgree([1, ...long], [1, ...long.map(() => 1)])).to.equal(2);
   });

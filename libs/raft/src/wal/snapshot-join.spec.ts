@@ -40,12 +40,12 @@ describe('raft: a log and the newest snapshot', () => {
     'with its note': log(6, '', { snapshot }),
     'with its note and entries': log(6, '33', { snapshot }),
   })) {
-    it(`need nothing when the log goes ${name}`, () => {
+    it(`need no repair when the log goes ${name}`, () => {
       expect(join(content, snapshot)).to.equal(undefined);
     });
   }
 
-  it('need nothing when there is no snapshot', () => {
+  it('need no repair when there is no snapshot', () => {
     expect(join(log(1, '123'), undefined)).to.equal(undefined);
   });
 
@@ -55,7 +55,7 @@ describe('raft: a log and the newest snapshot', () => {
     'went another way': log(1, '1122222'),
     'begins after an older one': log(3, '22', { snapshot: { ...snapshot, index: 2 } }),
   })) {
-    it(`are joined by the snapshot alone when the log ${name}`, () => {
+    it(`are reduced to the snapshot when the log ${name}`, () => {
       expect(join(content, snapshot)).to.deep.equal({
         snapshot,
         entries: [],

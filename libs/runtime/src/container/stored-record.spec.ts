@@ -41,7 +41,7 @@ function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-describe('a kept record', () => {
+describe('a stored container record', () => {
   let disk: SlowDisk;
   let kept: StoredRecord;
 

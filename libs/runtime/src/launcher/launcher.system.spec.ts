@@ -506,7 +506,7 @@ describe('launcher', () => {
     client.close();
   });
 
-  it('exits when an agent sends no build, so that the earliest agents start their own launcher', async () => {
+  it('exits when an agent sends no build ID, so that the oldest agents start their own launcher', async () => {
     const { pid } = await fixture.client.connect();
     let isClosed = false;
     const connection = await FrameConnection.open(fixture.socketPath, {

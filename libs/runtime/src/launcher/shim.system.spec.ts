@@ -68,7 +68,7 @@ describe('shim', () => {
     await shim.wait();
   });
 
-  it('gives the container a terminal: what is typed arrives, its console is the same', async () => {
+  it('gives the container a terminal that receives input and is also its /dev/console', async () => {
     const { id, shim } = await fixture.launch({
       argv: [
         'sh',

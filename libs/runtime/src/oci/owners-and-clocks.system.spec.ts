@@ -39,7 +39,7 @@ for (const runtime of runtimes) {
       return bench.print('stat -c %u:%g /data/file', { mounts, linux });
     }
 
-    it('shows files with other owners than on disk', async () => {
+    it('maps the owners of files in an idmapped mount', async () => {
       const options = ['bind', 'idmap'];
       const own = { uidMappings: map(1_000, 5, 1), gidMappings: map(1_000, 6, 1) };
       expect(await ownerOf({ options, ...own }, {})).to.equal('5:6');

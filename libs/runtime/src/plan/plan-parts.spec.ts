@@ -54,7 +54,7 @@ describe('the environment', () => {
   });
 });
 
-describe('name files', () => {
+describe('the hosts, hostname and resolv.conf files', () => {
   const network = {
     mode: 'routed' as const,
     interfaces: [
@@ -131,7 +131,7 @@ describe('signals', () => {
     it(text, () => expect(signalNumber(text)).to.equal(number));
   }
   for (const text of ['', '0', '65', 'SIGNOPE', 'RTMIN+40', '1e1']) {
-    it(`none is "${text}"`, () => expect(() => signalNumber(text)).to.throw('invalid signal'));
+    it(`rejects "${text}"`, () => expect(() => signalNumber(text)).to.throw('invalid signal'));
   }
 });
 

@@ -64,7 +64,7 @@ describe('network plugins', () => {
     asked = [];
   });
 
-  it('give a device, an address and routes for a run, and take them back', async () => {
+  it('provide a device, an address and routes for a run, and release them afterwards', async () => {
     const [joined] = await plugins.join(config);
     expect(joined).to.deep.include({
       address: '10.6.0.77',

@@ -73,7 +73,7 @@ function call(
 describe('seccomp filters', () => {
   const filter = compileSeccomp(defaultSeccompProfile, amd64);
 
-  it('judges every call of every architecture by the default profile', () => {
+  it('allows or denies every call of every architecture as the default profile says', () => {
     const conditional = new Set(['socket', 'personality', 'clone', 'clone3']);
     const allowedBySomeRule = (name: string): boolean =>
       defaultSeccompProfile.rules.some(
@@ -117,7 +117,7 @@ describe('seccomp filters', () => {
     ['bpf', 'bpf', [], errno(1)],
   ];
   for (const [what, name, args, expected] of table) {
-    it(`answers ${what}`, () => expect(call(filter, name, args)).to.equal(expected));
+    it(`returns the expected action for ${what}`, () => expect(call(filter, name, args)).to.equal(expected));
   }
 
   it('returns ENOSYS for calls newer than its table', () => {

@@ -46,7 +46,7 @@ describe('limits of the build cache', () => {
     });
   };
 
-  it('keep every step while no leader answers, and say so', async () => {
+  it('remove no step while no leader answers, and report that', async () => {
     const outcome = await keeperOf([{ filters: {}, usedBytesMax: 20 }], false)
       .keep()
       .catch(String);

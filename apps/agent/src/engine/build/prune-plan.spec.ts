@@ -70,7 +70,7 @@ describe('docker builder prune', () => {
     ['everything without a label', { 'label!': 'a=b' }, all],
   ];
   for (const [what, filters, expected] of table) {
-    it(`means ${what}`, () => {
+    it(`selects ${what}`, () => {
       const lists = Object.fromEntries(
         Object.entries(filters).map(([name, value]) => [name, [value].flat()]),
       );
@@ -91,7 +91,7 @@ describe('docker builder prune', () => {
     ['keep-storage=1000', []],
   ];
   for (const [query, expected] of spaces) {
-    it(`goes as far as ${query} says`, () =>
+    it(`prunes only as much as ${query} requires`, () =>
       expect(planned(choiceOfQuery(new URLSearchParams(query), nowMs))).to.deep.equal(expected));
   }
 

@@ -83,7 +83,7 @@ describe("a BuildKit client's options", () => {
     ['ulimit', 'nofile', /invalid ulimit: nofile/],
   ];
   for (const [name, value, message] of refused) {
-    it(`names what is not possible: ${name}=${value}`, () => {
+    it(`rejects an unsupported or invalid option by name: ${name}=${value}`, () => {
       expect(() => buildRequestFrom({ [name]: value })).to.throw(message);
     });
   }

@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import { graphOf, imagesIn } from './image-graph.js';
 
 describe('images as a build graph', () => {
-  it('are decoded from their own graph, and from no other', () => {
+  it('are decoded from the graph made for them, but not from other graphs', () => {
     const ids = ['a', 'b'].map((digit) => `sha256:${digit.repeat(64)}` as ImageId);
     const images = ids.map((image) => ({ image, platform: { os: 'linux', architecture: 'amd64' } }));
     expect(imagesIn(graphOf({ images }))).to.deep.equal(ids);

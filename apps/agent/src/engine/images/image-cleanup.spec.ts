@@ -53,7 +53,7 @@ describe('cleaning up images', () => {
     expect(await left(['new', 'newer', 'old', 'oldest'], 30)).to.deep.equal(['new', 'newer']);
   });
 
-  it("keeps users' images, their bases, those of containers and those the leader wants", async () => {
+  it("keeps users' images and their bases, and images that containers or the leader need", async () => {
     expect(await left(['built', 'base', 'stopped', 'kept', 'old'], 0)).to.deep.equal([
       'built',
       'base',

@@ -147,7 +147,7 @@ describe("containers on their node's local networks", () => {
     expect(placesOf('6')).to.deep.equal(['shared', front.name]);
   });
 
-  it('get any port on an address that the node lacks, and then fail to start', async () => {
+  it('are assigned a port on an address that the node lacks, and then fail to start', async () => {
     const bindings = { '80/tcp': [{ HostIp: '192.0.2.1', HostPort: '' }] };
     const request = { bindings, publishAll: false, exposed: [] };
     const [port] = await world.networks.ports.choose(idOf('5'), request, []);

@@ -24,7 +24,7 @@ const refusal = (body: Partial<LocalNetworkCreateDto>): Promise<string> =>
   make(body).then((record) => `no refusal: ${JSON.stringify(record)}`, describeError);
 
 describe('a new network of one node', () => {
-  it('is switched, unless its containers are isolated or the site uses its subnet', async () => {
+  it('uses a switched bridge, unless its containers are isolated or the site uses its subnet', async () => {
     const closed = { 'com.docker.network.bridge.enable_icc': 'false' };
     const named = { 'com.docker.network.bridge.name': 'br-shop' };
     const cases: [Partial<LocalNetworkCreateDto>, LocalNetworkRecord['bridge']][] = [

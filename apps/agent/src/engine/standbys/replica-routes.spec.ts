@@ -12,7 +12,7 @@ describe("an anonymous volume that arrives with a replica's handover", () => {
   before(() => (stateDir = mkdtempSync(join(tmpdir(), 'enxame-replicas-'))));
   after(() => rmSync(stateDir, { recursive: true, force: true }));
 
-  it("replaces the volume from the replica's earlier stay, also after a restart", async () => {
+  it('replaces the volume that the replica left on this node earlier, also after a restart', async () => {
     const volumes = createVolumeStore({ stateDir, nowMs: Date.now, usedBy: () => [] });
     const staging = new VolumeStaging(volumes);
     const [list, adopt] = replicaRoutes({ volumes, staging, runtime: { list: () => [] } });

@@ -140,7 +140,7 @@ describe('a standby', function () {
     rmSync(root, { recursive: true, force: true });
   });
 
-  it('is no volume until it is promoted, and then has all volumes as they were at the pause', async () => {
+  it('is not listed as a volume until promoted, and then has all volumes as of the pause', async () => {
     sh('ln b link; ln -s /etc absolute; mkfifo pipe; truncate -s 64M sparse; chown 999 . a; chmod 4750 a');
     beforePause = 'echo last >> b; echo last > ../../files/_data/new';
     await round();

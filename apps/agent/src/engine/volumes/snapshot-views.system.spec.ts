@@ -124,7 +124,7 @@ describe('backups from views', function () {
   });
 
   for (const type of ['ext4', 'xfs'] as const)
-    it(`restore the instant of the pause on ${type}, though restic skips files and a writer races it`, async () => {
+    it(`restore the state at the pause on ${type}, though restic skips files and a writer races it`, async () => {
       await begin(type, 300);
       sh(
         'for n in 0 1 2 3; do mkdir $n; for m in $(seq 0 49); do head -c 4096 /dev/urandom > $n/$m; done; done',
@@ -165,7 +165,7 @@ describe('backups from views', function () {
     expect(await snapshots.withView(request, readAfterChange)).to.equal(truth);
   });
 
-  it('give way to plain copies if every view is outdated, as with a clock that is set all the time', async () => {
+  it('fall back to plain copies if every view is outdated, as when the clock is set repeatedly', async () => {
     await begin('ext4', 48);
     sh('echo 1 > file');
     const original = Object.getOwnPropertyDescriptor(TreeView.prototype, 'isOutdated')!;

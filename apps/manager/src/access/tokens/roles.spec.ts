@@ -52,7 +52,7 @@ describe('roles', function () {
     return response.statusCode;
   }
 
-  it('are declared as promised', () => {
+  it('required by the routes match the expected list', () => {
     const declared = new Map(
       routes.map(({ method, path, permission }) => [`${method} ${path}`, permission.role]),
     );

@@ -67,7 +67,7 @@ describe('all features together in a seeded simulation', function () {
   const seen = new Set<string>();
 
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
-    it(`keep a version that serves, and end as declared or say why not: SEED=${seed}`, () => {
+    it(`always keep a version serving, and converge or report why not: SEED=${seed}`, () => {
       for (const feature of simulate(seed)) seen.add(feature);
     });
   }
@@ -79,7 +79,7 @@ describe('all features together in a seeded simulation', function () {
     expect([...seen]).to.have.members(features);
   });
 
-  it('are drawn from every declared label', () => {
+  it('are generated from every declared label', () => {
     const random = new SeededRandom(1);
     const drawn = new Set(Array.from({ length: 500 }, () => Object.keys(drawLabels(random, []))).flat());
     expect([...drawn]).to.have.members(declaredLabels.map(({ name }) => name));

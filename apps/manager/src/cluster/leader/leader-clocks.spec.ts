@@ -64,7 +64,7 @@ function secondsUntil(world: World, isOver: () => boolean, skewsMs: Record<numbe
 
 describe('a new leader with another clock', () => {
   for (const [name, begin] of Object.entries(waits)) {
-    it(`leaves ${name} as it is if the leader stays`, () => {
+    it(`keeps the length of ${name} if the leader does not change`, () => {
       expect(secondsUntil(...begin(100), {})).to.equal(100);
     });
 
@@ -74,7 +74,7 @@ describe('a new leader with another clock', () => {
         expect(secondsUntil(...begin(100), { 70: skewMs })).to.equal(110);
       });
 
-    it(`ends ${name} that is longer than any leader's term`, () => {
+    it(`finishes ${name} even if it is longer than any leader's term`, () => {
       const terms = Array.from({ length: 20 }, (_, at) => [100 * (at + 1), at % 2 ? dayMs : -dayMs]);
       expect(secondsUntil(...begin(600), Object.fromEntries(terms))).to.equal(660);
     });

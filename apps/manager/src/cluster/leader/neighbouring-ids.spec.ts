@@ -20,7 +20,7 @@ describe('the ids of one pass', () => {
     expect(ids.slice(0, 32)).to.deep.equal(plain.slice(0, 32));
   });
 
-  it('share a prefix in runs beyond that, and stay random after the prefix', () => {
+  it('share a prefix in groups once there are many, and stay random after the prefix', () => {
     expect(new Set(ids.slice(32).map((id) => id.slice(0, 3))).size).to.equal(4);
     expect(ids.map((id) => id.slice(3))).to.deep.equal(plain.map((id) => id.slice(3)));
     expect(new Set(ids.map(({ length }) => length))).to.deep.equal(new Set([idLength]));

@@ -232,7 +232,7 @@ describe('rollouts and deployments in a seeded simulation with different clocks'
   const seen = new Set<string | undefined>();
 
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
-    it(`each end with one outcome, which is true: SEED=${seed}`, () => {
+    it(`each end with one outcome, which matches the facts: SEED=${seed}`, () => {
       for (const outcome of simulate(seed)) seen.add(outcome);
     });
 

@@ -310,7 +310,7 @@ describe('the control plane in a seeded simulation', () => {
     });
   }
 
-  it('keeps a site closed that was closed during an update that then fails', () => {
+  it('keeps access restrictions that were added during an update that then fails', () => {
     const world = worldFor(new SeededRandom(firstSeed), 3);
     const id = world.createService({
       Name: 'web',

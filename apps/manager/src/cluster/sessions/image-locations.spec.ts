@@ -17,7 +17,7 @@ describe('image locations', () => {
     [digest, digest],
   ];
   for (const [reference, comparable] of table) {
-    it(`takes ${reference.slice(0, 30)} for ${comparable.slice(0, 30)}`, () => {
+    it(`normalizes ${reference.slice(0, 30)} to ${comparable.slice(0, 30)}`, () => {
       expect(comparableReference(reference)).to.equal(comparable);
     });
   }

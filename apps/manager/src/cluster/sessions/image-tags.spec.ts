@@ -21,7 +21,7 @@ describe('tags of all nodes', () => {
     tags = new ImageTags();
   });
 
-  it("count as a manager's only where the store says so, and leave out the asker's", () => {
+  it("count as a manager's only if the store confirms the role, and exclude the requesting node's", () => {
     tags.set(manager, [tag('one')]);
     tags.set(worker, [tag('two', 2, { isManager: true })]);
     tags.set(asker, [tag('three', 3)]);

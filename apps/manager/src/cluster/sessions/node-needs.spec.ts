@@ -23,7 +23,7 @@ function follow(needs: NodeNeeds, view: ClusterView, applied: readonly AppliedCh
   }
 }
 
-describe('what nodes need', () => {
+describe('the set of items that each node needs', () => {
   it('is the same whether computed incrementally or at once, by topic, by node and by item', () => {
     const number = fc.nat({ max: 11 });
     const steps = fc.array(fc.tuple(fc.nat({ max: 5 }), number, number, number), {

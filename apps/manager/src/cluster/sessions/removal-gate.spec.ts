@@ -94,7 +94,7 @@ describe('removal gate', () => {
     expect(opened.knows(task)).to.equal(false);
   });
 
-  it('keeps the first generation that left a task out', () => {
+  it('waits only for the first generation that excluded a task', () => {
     const made = gate();
     made.exclude(task, { generation: 12, nowMs: 1500 });
     expect(made.check(task, nodesOf(node('a', 'ready', 7)), 1600)).to.deep.equal({ open: true });

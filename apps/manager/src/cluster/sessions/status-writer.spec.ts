@@ -45,7 +45,7 @@ describe('task statuses', () => {
     });
   }
 
-  it('never replaces the way in which a task ended', () => {
+  it("never overwrites a task's final state", () => {
     const ended = viewOf(exampleObjects([plainTask('t1', 'a', 'complete', 'complete')]));
     const reports = (['shutdown', 'failed', 'rejected'] as const).map((state) => report('t1', 'a', state));
     expect(acceptReports(ended, reports)).to.deep.equal({ changes: [], unknown: [] });

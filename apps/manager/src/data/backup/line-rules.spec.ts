@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import { orphanedImages, removalWarnings, valueWarnings } from './line-rules.js';
 
 describe('the removal of backups', () => {
-  it('warns only about a line that another cluster has written recently', () => {
+  it('warns only about a backup line that another cluster has written to recently', () => {
     const entries = ['own', 'other'].map((writerId) => ({
       id: writerId,
       writerId,

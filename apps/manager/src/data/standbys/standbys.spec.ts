@@ -62,7 +62,7 @@ describe('the standby of a database on n1', () => {
     expect(cluster.findings.join()).to.match(/^advice: .* is on n1, which takes no tasks/);
   });
 
-  it('does not hold up a drain that it cannot serve, and takes over when it can', async () => {
+  it('does not block a drain while its copy fails, and takes over once the copy succeeds', async () => {
     failAt('before fetch');
     cluster.setAvailability('n1', 'drain');
     await cluster.runFor(30_000);
@@ -203,7 +203,7 @@ describe('the standby of a database on n1', () => {
     expect([mayGoOn(job, job), mayGoOn(earlier, job)]).to.deep.equal([true, false]);
   });
 
-  it("takes no round while an undo replaces the stack's volumes, also between two leaders", async () => {
+  it("is not updated while an undo replaces the stack's volumes, also between two leaders", async () => {
     const copiedAtMs = () => volumeDataOf(view(), 'rows').standby!.atMs;
     const before = copiedAtMs();
     cluster.commit([heldServices.put({ id: 'web', stack: 'shop', allowsCurrent: false })]);
@@ -269,7 +269,7 @@ describe('the standby of a database on n1', () => {
     expect(cluster.findings.join()).to.contain('because volume rows was removed and created again on n1');
   });
 
-  it('stays as ordinary volumes if the user goes on with the new volume, which gets a standby of its own', async () => {
+  it('is kept as ordinary volumes if the user chooses the new volume, which gets its own standby', async () => {
     cluster.removeRows();
     createRows();
     await cluster.runFor(100_000);

@@ -41,7 +41,7 @@ const restored =
   (record) =>
     afterRestore(record, each);
 
-describe('doubts about the backups of a volume', () => {
+describe('detecting suspicious backups of a volume', () => {
   const [good, dump] = [backup(10, 100), backup(10, 100, 'command')];
   const stories: [title: string, doubt: string | undefined, ...Step[]][] = [
     ['a volume that shrinks slowly', undefined, made(good), made(backup(20, 40)), made(backup(30, 15))],
@@ -158,7 +158,7 @@ describe('the first list of backups after the target was set again', () => {
     return doubt && [doubt.kind, doubt.good.id];
   }
 
-  it('finds a collapse again, unless the user had accepted it', () => {
+  it('detects a sharp drop in size again, unless the user had accepted it', () => {
     expect(doubtAfter({ sizeBytes: 0 })).to.deep.equal(['collapsed', '0']);
     expect(doubtAfter({ sizeBytes: 0, isAccepted: true })).to.equal(undefined);
     expect(doubtAfter({ sizeBytes: 15e6 })).to.equal(undefined);

@@ -22,7 +22,7 @@ async function storeWithTarget(): Promise<MemoryStore> {
 }
 
 describe('damage that a check finds during a backup', () => {
-  it('is reported until the next backup, which knows of it', async () => {
+  it('stays recorded until a backup that started after the finding', async () => {
     const store = await storeWithTarget();
     const nodes = {
       facts: async ({ id }: { id: string }) => (id === workerId ? { volume: {} } : {}),

@@ -156,7 +156,7 @@ describe('a restore of two volumes', () => {
     expect(await restore()).to.deep.include({ swapped: ['one'], lost: ['one', 'two'] });
   });
 
-  it('holds the tasks if the node cannot say what it has', async () => {
+  it('holds the tasks if the node becomes unreachable during a swap', async () => {
     node.beforeSwap = () => {
       node.isReachable = false;
       refuse();
@@ -175,7 +175,7 @@ describe('a restore of two volumes', () => {
   const undoTo = (volumes: string[], names: string[]): RestorePlan =>
     planUndoTo(store.view(), volumes, { names, node: store.view().nodes.get(workerId)! }).plan;
 
-  it('names all earlier data that an undo does not use, or the recorded one if the node is silent', async () => {
+  it('lists the earlier copies that an undo does not use, or the recorded copy if the node is silent', async () => {
     await restore();
     const plan = undoTo(['one'], [`one-replaced-${newer}`]);
     const names = ['one', `one-replaced-${newer}`, `one-replaced-${older}`, `two-replaced-${older}`];
@@ -186,7 +186,7 @@ describe('a restore of two volumes', () => {
     expect(earlierDataWarnings(store.view(), plan, ['one'])).to.deep.equal([]);
   });
 
-  it('goes back to named data only if it belongs to the volume', () => {
+  it('undoes to a named copy only if it belongs to the volume', () => {
     expect(undoTo(['one'], [`one-replaced-${older}`]).backups[0]?.at).to.equal('2026-03-01T12:00:00.250Z');
     for (const names of [
       [],
@@ -197,7 +197,7 @@ describe('a restore of two volumes', () => {
       expect(() => undoTo(['one'], names)).to.throw('one name for each volume');
   });
 
-  it('finishes an undo with the data that it named, and not with that of the last restore', async () => {
+  it('finishes an undo with the copy that the user named, not the copy from the last restore', async () => {
     await restore();
     node.beforeSwap = (name) => name === 'two' && refuse();
     const plan = undoTo(['one', 'two'], [`two-replaced-${older}`, `one-replaced-${older}`]);
@@ -207,7 +207,7 @@ describe('a restore of two volumes', () => {
     expect(() => planUndo(store.view(), ['two'])).to.throw(`add --to two-replaced-${older}`);
   });
 
-  it('calls for a backup in a new line after a swap without an answer, but not after a refused one', async () => {
+  it('starts a new backup line after an unanswered swap, but not after a refused one', async () => {
     await restore(['one']);
     node.beforeSwap = refuse;
     await restore(['one']);
@@ -246,7 +246,7 @@ describe('a restore of two volumes', () => {
     ['one volume was restored again later', () => undefined, ['one']],
   ];
   for (const [title, disturb, again] of repeats)
-    it(`does not mix ages in an undo if ${title}`, async () => {
+    it(`refuses an undo to copies from different times if ${title}`, async () => {
       disturb();
       await restore();
       node.beforeSwap = node.afterSwap = () => undefined;

@@ -224,7 +224,7 @@ describe('volume backups on the leader', () => {
     expect(findings()).to.deep.equal(['advice drill-failed/volume/data']);
   });
 
-  it('never backs up the empty volume of a displaced task', () => {
+  it("never backs up the empty volume of a task that was moved off its data's node", () => {
     deploy(hourly);
     const { id } = sourceNodeOf(world.view, ['data']);
     loseNode(id);
@@ -401,7 +401,7 @@ describe('volume backups on the leader', () => {
     expect(findings()).to.deep.equal(['wrong backup-future/volume/data']);
   });
 
-  it('calls a target that cannot be read a problem, and removes nothing meanwhile', () => {
+  it('reports an unreadable target as a problem, and removes nothing meanwhile', () => {
     deploy(hourly);
     finish();
     const fields = afterListing(recordOf(world.view, 'data'), { error: 'access denied' }, world.nowMs);
@@ -562,7 +562,7 @@ describe('volume backups on the leader', () => {
     expect(objections(specOf({}))).to.match(/^warning.*no longer backs up/);
   });
 
-  it('reads --at up to the end of its last unit', () => {
+  it('rounds --at up to the end of the given day, minute or second', () => {
     const limit = (text: string): string => new Date(parseLimitMs(text, Date.UTC(2026, 2, 30))).toISOString();
     expect(
       ['2026-03-29', '2026-03-29 14:00+01:00', '2026-03-29 14:00:05 UTC', '2h ago'].map(limit),

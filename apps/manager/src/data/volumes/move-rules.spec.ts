@@ -112,7 +112,7 @@ describe('the volumes of a service on n1', () => {
     );
   });
 
-  it("become the stand-in's when the original is removed", () => {
+  it('are recorded on the stand-in node when the original copy is removed', () => {
     world.patchNode(node('n1').id, { spec: { Role: 'worker', Availability: 'drain' } });
     world.runFor(5_000);
     expect(places('a')).to.deep.equal(['n1 n2']);

@@ -134,7 +134,7 @@ describe('the home of data', () => {
     });
   });
 
-  it('suits the services that will follow, and the volumes that they mount together', () => {
+  it('is chosen to suit other services that use the data, and volumes that are mounted together', () => {
     apply('backup', ['a', 'b'], { replicas: 0, on: 'n3' });
     apply('one', ['a']);
     apply('two', ['b']);
@@ -179,7 +179,7 @@ describe('the home of data', () => {
     expect(places('db', 'next', 'web')).to.equal('n2 n2 n3');
   });
 
-  it('outlives its service and a label that a stack loses, but not the removal of the label otherwise', () => {
+  it('survives the removal of its service, and the removal of the label only in a stack', () => {
     deploy('db', ['data'], { labels: { ...stack, ...pinned } });
     deploy('db', ['data'], { labels: stack });
     world.removeService('db' as ServiceId);
@@ -262,7 +262,7 @@ describe('the home of data', () => {
     expect(places('web', 'worker')).to.equal('n3 n1');
   });
 
-  it('on a host path outlives a label that a stack loses', () => {
+  it("on a host path survives the removal of the label from a stack's service", () => {
     deploy('db', ['/srv/db'], { labels: { ...stack, ...pinned } });
     deploy('db', ['/srv/db'], { labels: stack });
     setNodes('drain', 'n1');

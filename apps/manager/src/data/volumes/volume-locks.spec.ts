@@ -91,7 +91,7 @@ describe('the lock of a volume', () => {
     expect(locationsOfVolume(store.view(), 'data')).to.deep.equal([]);
   });
 
-  it('stops the tasks on a stand-in too, so that they start again on the new data', async () => {
+  it('stops the tasks on a stand-in node too, so that they restart on the new data', async () => {
     const location = { volume: 'data', slot: 1, service: 'db', node: first, standIn: second };
     await store.propose([volumeLocations.put({ id: 'data/1/db', ...location })]);
     const outcome = await hold(async (lock) => {
@@ -101,7 +101,7 @@ describe('the lock of a volume', () => {
     expect(outcome).to.equal([first.id, second.id].join());
   });
 
-  it('records a swap on another node as a move, so that the former node closes its copy', async () => {
+  it('records a swap on another node as a move, so that the former node blocks its copy', async () => {
     const swapOn = (node: NodeReference) =>
       hold((lock) => lock.swapIn({ volume: 'data', node, digest: 'receipt' }));
     for (const node of [first, second, first]) await swapOn(node);

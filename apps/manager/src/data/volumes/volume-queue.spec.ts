@@ -110,7 +110,7 @@ describe('the queue of operations on volumes', () => {
     await until('the last backup', () => startableIds().join() === 'late');
   });
 
-  it('keeps a free volume for an earlier operation that also needs a busy one', async () => {
+  it('reserves a free volume for an earlier operation that also needs a busy one', async () => {
     const running = await request('export', ['other']);
     const both = await request('restore', ['data', 'other']);
     const later = await request('import');
@@ -123,7 +123,7 @@ describe('the queue of operations on volumes', () => {
     expect(started).to.deep.equal(['export', 'restore', 'import']);
   });
 
-  it('drops the turn of a closed request and of a dead manager, but not of a move', async () => {
+  it('drops the queue entry of a closed request and of a dead manager, but not of a move', async () => {
     await store.propose([
       volumeTurns.put({ id: 'dead', volumes: ['data'], operation: 'import', place: 1, renewals: 0 }),
     ]);
@@ -184,7 +184,7 @@ describe('the queue of operations on volumes', () => {
     checkNotLeft(store.view(), 'data', first, second);
   });
 
-  it('refuses instead of storing a turn while a manager is too old', async () => {
+  it('refuses an operation instead of queueing it while a manager is too old', async () => {
     await open(supportedFeatures.filter((name) => name !== protectionFeature));
     const running = await request('import');
     const waiting = {

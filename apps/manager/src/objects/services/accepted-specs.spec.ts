@@ -87,7 +87,7 @@ describe('service specs that Docker accepts', () => {
     ],
   ];
   for (const [what, body, made = body] of taken) {
-    it(`takes ${what}`, async () => {
+    it(`accepts ${what}`, async () => {
       expect(await storedOf(body)).to.deep.equal(made);
     });
   }

@@ -271,7 +271,7 @@ describe('alerts', function () {
         for (const alarm of alarms.values()) expect(alarm.report().isReporting).to.equal(false);
       });
 
-    it('answer another manager without a quorum, and claim their turn before the first check', async () => {
+    it('tell another manager, before the first check, that this one reports the lost quorum', async () => {
       hasQuorum = false;
       const alone = await openTestApi(await smallCluster(), undefined, { leadership: deps.leadership });
       const { body } = await alone.call('GET', quorumAlertsPath).finally(() => alone.close());

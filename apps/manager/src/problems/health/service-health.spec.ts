@@ -112,7 +112,7 @@ describe('health of a service', () => {
     ],
   ];
   for (const [what, tasks, spec, expected] of cases) {
-    it(`judges ${what}`, () => {
+    it(`classifies ${what}`, () => {
       const health = judge(tasks, spec);
       const words = [
         health.completed && 'completed',

@@ -80,7 +80,7 @@ describe('certificates in the manager', function () {
     expect(certificateStatus(view(), 'shop.test')?.error).to.equal(undefined);
   });
 
-  it('lets only the stack that had a host first choose its certificate', async () => {
+  it('lets only the stack that first claimed a host name choose its certificate', async () => {
     for (const name of ['shop_tls', 'blog_tls']) await createSecret(name, 'shop.test', 'blog.test');
     await create('services', service('shop_web', 'shop.test'));
     await create('services', service('blog_web', 'shop.test/blog,blog.test', 'blog_tls'));

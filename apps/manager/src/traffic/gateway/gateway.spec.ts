@@ -160,7 +160,7 @@ describe('the gateway on a manager', function () {
     const source = () => traefikConfig(view()).service?.name;
     afterEach(() => propose(traefikTable.delete(settingsId)));
 
-    it('changes nothing while a file is unread', async () => {
+    it("changes nothing until Traefik's configuration file has been read", async () => {
       const Mounts = [{ Type: 'bind', Source: '/srv/t.yml', Target: '/traefik.yml' }];
       await deploy('edge', {}, tokens.admin, running({ Mounts }));
       expect((await read()).text).to.match(/Do not remove Traefik yet.*srv.t.yml/);
@@ -209,7 +209,7 @@ describe('the gateway on a manager', function () {
       }
     });
 
-    it('reports a guard that is lost on an entry point that Traefik does not publish', async () => {
+    it('reports an access restriction that is lost on an entry point that Traefik does not publish', async () => {
       const guard = {
         'traefik.enable': 'true',
         'traefik.http.routers.admin.rule': `${ownHost} && PathPrefix(\`/admin\`)`,
@@ -383,7 +383,7 @@ describe('the gateway on a manager', function () {
       expect(await errors()).to.equal('');
     });
 
-    it('allows its own names, and whatever an admin gave the service', async () => {
+    it("allows a stack's own host names, and any labels that an admin gave the service", async () => {
       const labels = { 'enxame.http': 'www.shop.test', ...auth('http://shop_auth:9091/') };
       expect((await deploy('shop_web', labels, tokens.shop)).status).to.equal(201);
       const granted = { 'enxame.http': 'bank.test/shop,*.shop.test', ...auth('https://sso.test/') };

@@ -23,7 +23,7 @@ describe('the stages that a build needs', () => {
   for (const [title, text, expected] of cases) {
     it(title, () => expect(needed(text)).to.deep.equal(expected));
   }
-  it('not one that the client replaces', () => {
+  it('exclude a stage that the client replaces', () => {
     const { stages } = parseDockerfile(
       'FROM a AS x\nFROM b AS y\nFROM y\nCOPY --from=x / /\nCOPY --from=0 / /',
     );

@@ -49,7 +49,7 @@ describe('substitution in a Dockerfile', () => {
     ['$11', ''],
   ];
   for (const [word, result] of table) {
-    it(`makes ${JSON.stringify(result)} of ${word}`, () => {
+    it(`expands ${word} to ${JSON.stringify(result)}`, () => {
       expect(substitute(word, variables, '\\')).to.equal(result);
     });
   }

@@ -44,7 +44,7 @@ describe('raft: changes of membership', () => {
     ['a b ; c d', '-c ~e', 'a b ; d e'],
     ['a b ; c', '+c ~d', 'a b c ; d'],
   ] as const) {
-    it(`takes ${change} in one step: ${now} becomes ${next}`, () => {
+    it(`applies ${change} in one step: ${now} becomes ${next}`, () => {
       expect(told(changeOneVoter(parse(now), changes(change)))).to.deep.equal(parse(next));
       const auto: MembershipEntry = { kind: 'change', changes: changes(change), transition: 'auto' };
       expect(told(nextMembership(parse(now), auto))).to.deep.equal(parse(next));
@@ -71,7 +71,7 @@ describe('raft: changes of membership', () => {
     ['a b c', '-c -b -a +d', 'd / a b c !', 'd'],
     ['a b c', '~a +a +d +e', 'a b c d e / a b c !', 'a b c d e'],
   ] as const) {
-    it(`takes ${change} through ${joint}: ${now} becomes ${after}`, () => {
+    it(`applies ${change} through the joint phase ${joint}: ${now} becomes ${after}`, () => {
       const auto: MembershipEntry = { kind: 'change', changes: changes(change), transition: 'auto' };
       const between = nextMembership(parse(now), auto);
       expect(told(between)).to.deep.equal(parse(joint));

@@ -36,7 +36,7 @@ describe('raft: quorum', () => {
     [[4, 4, 4, 9], 4],
     [[1, 2, 3, 4, 5], 3],
   ] as const) {
-    it(`finds ${expected} committed where acknowledgements are ${acks.join(' ') || 'none'}`, () => {
+    it(`commits index ${expected} when the acknowledgements are ${acks.join(' ') || 'none'}`, () => {
       const ids = acks.map((_, at) => members[at] as MemberId);
       expect(majorityIndex(ids, (id) => acks[ids.indexOf(id)] ?? 0)).to.equal(expected);
     });
@@ -56,7 +56,7 @@ describe('raft: quorum', () => {
     ['++-?', 'pending'],
     ['+++--', 'won'],
   ] as const) {
-    it(`finds votes of "${given}" ${expected}`, () => {
+    it(`counts the votes "${given}" as ${expected}`, () => {
       const ids = members.slice(0, given.length);
       const votes = new Map(ids.flatMap((id, at) => (given[at] === '?' ? [] : [[id, given[at] === '+']])));
       expect(majorityVote(ids, votes)).to.equal(expected);
@@ -72,7 +72,7 @@ describe('raft: quorum', () => {
     // A voter in both halves counts in both.
     { voters: 'ab', outgoing: 'bc', acks: { a: 3, b: 8, c: 5 }, expected: 3 },
   ]) {
-    it(`finds ${expected} committed by ${voters} and ${outgoing || 'nobody'} with ${JSON.stringify(acks)}`, () => {
+    it(`commits index ${expected} for voters ${voters}, outgoing ${outgoing || 'nobody'} and ${JSON.stringify(acks)}`, () => {
       const sets = { voters: voters.split(''), outgoing: outgoing.split('').filter(Boolean) };
       expect(quorumIndex(sets, (id) => (acks as Record<string, number>)[id] ?? 0)).to.equal(expected);
     });

@@ -22,6 +22,6 @@ describe("mapping of Docker's paths to this node's", () => {
     ['/srv', { source: '/srv' }],
   ];
   for (const [path, expected] of table) {
-    it(`knows ${path}`, () => expect(placeOf(path, { stateDir, api })).to.deep.equal(expected));
+    it(`maps ${path}`, () => expect(placeOf(path, { stateDir, api })).to.deep.equal(expected));
   }
 });

@@ -230,7 +230,7 @@ describe('what a token may write', function () {
 
   const onPort80 = spec({}, {}, { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 80 }] } });
 
-  it("keeps the ports of a disabled gateway from a stack's token", async () => {
+  it("does not let a stack's token publish the ports of a disabled gateway", async () => {
     expect((await api.local.call('PATCH', '/enxame/v1/gateway', { enabled: false })).status).to.equal(200);
     expectRefusal(await create(ofShop, onPort80), 'may not publish port 80');
   });
@@ -326,7 +326,7 @@ describe('what a token may write', function () {
     }
   });
 
-  it("keeps the gateway's ports from a stack's token, unless an admin gave them to the service", async () => {
+  it("does not let a stack's token publish the gateway's ports, unless an admin gave them to the service", async () => {
     const publishing = (port: object, container = {}) =>
       spec(container, {}, { EndpointSpec: { Ports: [{ TargetPort: 8080, PublishedPort: 443, ...port }] } });
     for (const port of [
@@ -498,7 +498,7 @@ describe('what a token may write', function () {
     );
   });
 
-  it('keeps a deployer away from what a privileged service runs on', async () => {
+  it('denies a deployer the volumes, images and containers of a privileged service', async () => {
     const Mounts = [...bindMounts.Mounts, { Type: 'volume', Source: 'scripts', Target: '/scripts' }];
     await asRoot('/services/create', spec({ Image: 'proxy:3', Mounts }, {}, { Name: 'proxy' }));
     await addTask('proxy');
@@ -515,7 +515,7 @@ describe('what a token may write', function () {
       );
   });
 
-  it('protects what older specs in the history use, because an undo can bring them back', async () => {
+  it('protects the images of older specs in the history, because an undo can bring them back', async () => {
     const { id, description } = api.local.store.view().managers()[0]!;
     const fields = { description: { ...description, features: [...supportedFeatures] } };
     await api.local.store.propose([{ op: 'patch', table: 'nodes', id, fields }]);

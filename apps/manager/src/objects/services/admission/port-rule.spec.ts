@@ -116,7 +116,7 @@ describe('private ports', () => {
       expect(labelErrors(specOf({ [allow]: text, [bind]: text })), text).to.have.length(2);
   });
 
-  it('read any address, and the bindings that they print', () => {
+  it('parse any address, and round-trip bindings through their printed form', () => {
     const addresses = fc.oneof(fc.ipV4(), fc.ipV6()).filter((address) => /[1-9a-f]/.test(address));
     const read = (text: string) => settingsOf(specOf({ [bind]: text })).ports.bindings;
     fc.assert(

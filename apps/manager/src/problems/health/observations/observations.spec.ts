@@ -35,7 +35,7 @@ describe('failing requests', () => {
     ['an outage after which nobody comes', (at) => (at < 60 ? [1, 1] : [0, 0]), [20, 956]],
   ];
   for (const [what, traffic, expected] of cases) {
-    it(`judges ${what}`, () => {
+    it(`gives the times of failure and recovery for ${what}`, () => {
       const window = new RequestWindow();
       const found = changes((second) => {
         const [requests, errors] = traffic(second);
@@ -57,7 +57,7 @@ describe('failing requests', () => {
   });
 
   for (const change of ['a new leader', 'two updates'])
-    it(`remembers them after ${change} until a request succeeds, but starts no alert`, async () => {
+    it(`are still shown after ${change} until a request succeeds, but start no alert`, async () => {
       const [view, id] = [viewWith({ 'enxame.http': 'web.test' }), 's' as never];
       async function shown(second: number, counts?: object, withUnconfirmed = true) {
         const watch = new FailingRequests({ call: () => Promise.reject(new Error('away')) }, 30_000);
@@ -101,7 +101,7 @@ describe('crashes', () => {
     ['a single lack of memory', (at) => at === 5 && failed('out-of-memory'), [5, 3_605]],
   ];
   for (const [what, crashAt, expected] of cases) {
-    it(`judges ${what}`, () => {
+    it(`gives the start and end of the problem, if any, for ${what}`, () => {
       const crashes = new Crashes(view);
       const found = changes((second) => {
         const task = crashAt(second);
@@ -133,7 +133,7 @@ describe('an autoscaler at its limit', () => {
     ['a service that only sleeps', '0..1', () => true, []],
   ];
   for (const [what, range, isHigh, expected] of cases) {
-    it(`judges ${what}`, () => {
+    it(`gives the start and end of the problem, if any, for ${what}`, () => {
       const view = viewWith({ 'enxame.scale': range });
       let replicas = 0;
       const troubles = new ScalingTroubles(() => ({ replicas: 2, readings: [{ replicas }] }) as Verdict);
