@@ -1,6 +1,7 @@
 import { expect } from 'chai';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { previousRelease } from './harness/earlier-version.js';
 import { filesCovering } from './runner/changes.js';
 import { root } from './runner/commands.js';
 import { parts } from './runner/parts.js';
@@ -60,6 +61,11 @@ describe('the test runner', () => {
         .filter((prefix) => !exists(prefix)),
     ).to.deep.equal([]);
     expect(releaseFiles).to.include.members(Object.keys(coveredPaths));
+  });
+
+  it('upgrades from the previous release', () => {
+    const sections = readFileSync(join(root, 'CHANGELOG.md'), 'utf8').match(/(?<=^## ).+/gm) ?? [];
+    expect(sections.slice(0, 2), 'update previousRelease').to.include(previousRelease.version);
   });
 
   it('names only files that exist', () => {

@@ -1,11 +1,14 @@
-/** Upgrades a cluster in place from the first released version, one node at a time, and downgrades it again. */
+/**
+ * Upgrades a cluster in place, one node at a time, from the previous release and from the first one. The cluster of the
+ * first release is then downgraded again.
+ */
 import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { eventually, readProcessFile, run, TestCluster, type ApiNode } from '../harness/cluster.js';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
-import { earlierVersion, install, ownTree } from '../harness/earlier-version.js';
+import { earlierVersion, install, ownTree, previousRelease } from '../harness/earlier-version.js';
 import { LoadClient } from '../harness/load.js';
 
 const port = 18_490;
@@ -14,17 +17,23 @@ const buildMsMax = 600_000;
 /** Long enough for a machine that is busy with other tests. */
 const restartMsMax = 90_000;
 
-describe(`an upgrade in place from ${firstVersion}`, function () {
-  this.timeout(400_000);
+for (const commit of [previousRelease.commit, firstVersion])
+  describe(`an upgrade in place from ${commit}`, function () {
+    this.timeout(400_000);
+    testUpgradeFrom(commit);
+  });
+
+function testUpgradeFrom(commit: string): void {
   const cluster = new TestCluster('e2e-upgrade', 0, 3);
   const managers = [1, 2, 3] as const;
   const programs = mkdtempSync(join(tmpdir(), 'enxame-programs-'));
   let earlier: string;
+  let earlierEngine: string | undefined;
   let running: string[];
 
   before(async function () {
     this.timeout(buildMsMax);
-    earlier = earlierVersion(firstVersion);
+    earlier = earlierVersion(commit);
     install(earlier, programs);
     cluster.program = join(programs, 'dist/programs/enxame.js');
     // A busy machine needs more than a few seconds to start an agent, and a node that is down loses its tasks.
@@ -38,6 +47,7 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
       { node: 2 },
     );
     running = await containers();
+    earlierEngine = (await engineVersions()).get('node-1');
   });
   after(async () => {
     await cluster.end();
@@ -65,12 +75,13 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
    * Does what `systemctl restart enxame` does: the agent and its manager exit, while the launcher and shims keep
    * running.
    */
-  async function restart(node: number, expected: RegExp): Promise<void> {
+  async function restart(node: number, expected: 'earlier' | 'own'): Promise<void> {
     const pid = cluster.agentPid(node);
     process.kill(pid, 'SIGTERM');
-    await eventually(`node ${node} with ${String(expected)}`, restartMsMax, async () => {
+    await eventually(`node ${node} with the ${expected} version`, restartMsMax, async () => {
       if (cluster.agentPid(node) === pid) return false;
-      return expected.test((await engineVersions()).get(`node-${node}`) ?? '');
+      const engine = (await engineVersions()).get(`node-${node}`);
+      return engine !== undefined && (engine === earlierEngine) === (expected === 'earlier');
     });
     await cluster.allReachable(managers, 3, restartMsMax);
   }
@@ -124,7 +135,7 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     const failures = await underTraffic(async () => {
       install(ownTree, programs);
       for (const node of [2, 3, 1]) {
-        await restart(node, /\+enxame\./);
+        await restart(node, 'own');
         await startsContainers(node);
       }
     });
@@ -137,6 +148,8 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     await cluster.scale('web', 6);
     running = await containers();
   });
+
+  if (commit !== firstVersion) return;
 
   it('keeps old and new containers on a bridge network connected', async () => {
     const docker = (...args: string[]): Promise<string> => cluster.docker(args, { node: 2 });
@@ -193,7 +206,7 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
     await underTraffic(async () => {
       install(earlier, programs);
       for (const node of [2, 3, 1]) {
-        await restart(node, /^0\.1\.0$/);
+        await restart(node, 'earlier');
         await copyRoutes(node);
         await startsContainers(node);
       }
@@ -206,7 +219,7 @@ describe(`an upgrade in place from ${firstVersion}`, function () {
       });
     }
   });
-});
+}
 
 interface StatusOfNode {
   Status: { State: string; Message?: string };
