@@ -51,6 +51,18 @@ describe('the self-test of nodes', function () {
     await unblock(1);
   });
 
+  it('names the package with the module when the kernel cannot create a VXLAN device', async () => {
+    const machine = cluster.machine(1);
+    // The machines share the host's kernel, so the wrapper asks it for a device type that no kernel has.
+    const wrapper = '[ "$3 $5" != "test vxlan" ] || set -- link add test type absent\nexec /bin/ip "$@"';
+    machine.write('/usr/local/sbin/ip', `#!/bin/sh\n${wrapper}\n`, 0o755);
+    const { code, stdout } = await machine.trySh('enxame check');
+    await machine.sh('rm /usr/local/sbin/ip');
+    expect(code, stdout).to.equal(1);
+    expect(stdout).to.match(/machine-1 cannot create overlay networks: [^]*linux-modules-extra/);
+    await expectNoTraces(1);
+  });
+
   it('names rp_filter when something keeps turning it on', async () => {
     const { code, stdout } = await cluster.machine(1).trySh(`
       while sleep 0.02; do for file in /proc/sys/net/ipv4/conf/e????-*/rp_filter; do echo 2 > $file; done; done 2> /dev/null &
