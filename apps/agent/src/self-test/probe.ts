@@ -85,7 +85,11 @@ export class Neighbour {
   /** Fails if the kernel lacks the module that overlay networks need. The device stays down, so it opens no port. */
   async createVxlanDevice(): Promise<void> {
     const device = ['test', 'type', 'vxlan', 'id', '1', 'dstport', '4789'];
-    await run('nsenter', ...this.#inside('ip', 'link', 'add', ...device));
+    await run('nsenter', ...this.#inside('ip', 'link', 'add', ...device)).catch(
+      (error: Error & { stderr?: string }) => {
+        throw new Error(error.stderr?.trim().replace(/^Error: |\.$/g, '') || error.message);
+      },
+    );
   }
 
   async stop(): Promise<void> {
