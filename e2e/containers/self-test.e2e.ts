@@ -59,7 +59,9 @@ describe('the self-test of nodes', function () {
     const { code, stdout } = await machine.trySh('enxame check');
     await machine.sh('rm /usr/local/sbin/ip');
     expect(code, stdout).to.equal(1);
-    expect(stdout).to.match(/machine-1 cannot create overlay networks: Unknown device type\n.*linux-modules-extra/);
+    expect(stdout).to.match(
+      /machine-1 cannot create overlay networks: Unknown device type\n.*linux-modules-extra/,
+    );
     await expectNoTraces(1);
   });
 
