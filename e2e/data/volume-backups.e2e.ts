@@ -77,7 +77,9 @@ describe('backups of a volume', function () {
       ),
     );
     await eventually('the end of the job', 120_000, async () =>
-      (await cluster.docker(['service', 'ps', 'report'])).includes('Complete'),
+      (await cluster.docker(['service', 'ps', '--format', '{{.CurrentState}}', 'report'])).includes(
+        'Complete',
+      ),
     );
     await db.enxame('volume backup reports');
     expect(await db.enxame('volume drill reports')).to.contain('the service is a job');

@@ -113,8 +113,12 @@ export function restoreCandidates(
   backups: readonly VolumeBackup[],
   { writer, limitMs = Infinity, line }: BackupChoice,
 ): VolumeBackup[] {
-  const inTime = (list: readonly VolumeBackup[] = []): VolumeBackup[] =>
-    list.filter(({ atMs }) => atMs <= limitMs);
+  const inTime = (list: readonly VolumeBackup[] = []): VolumeBackup[] => {
+    const earlier = list.filter(({ atMs }) => atMs <= limitMs);
+    // A backup's own time selects it, even if a clock that was set back has given later backups earlier times.
+    const named = earlier.findLastIndex(({ atMs }) => limitMs - atMs < 1_000);
+    return named < 0 ? earlier : earlier.slice(0, named + 1);
+  };
   const groups = byWriter(backups, writer);
   if (line !== undefined)
     return inTime(groups.get(line) ?? backups.filter((backup) => lineOf(backup) === line)).slice(-1);

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { findDamage, isNewDamage, prepareReupload } from './damage.js';
+import { explainFailedRead, findDamage, isNewDamage, prepareReupload } from './damage.js';
 import { Repository } from './repository.js';
 
 describe('a repository with a lost backup', function () {
@@ -41,5 +41,48 @@ describe('a repository with a lost backup', function () {
     expect(await prepareReupload(repository, (await findDamage(repository))!)).to.contain(
       `the file of backup ${id.slice(0, 8)}`,
     );
+  });
+});
+
+describe('a repository with a corrupt file, on a node that has cached the good one', function () {
+  this.timeout(300_000);
+  let address: string;
+  let repository: Repository;
+  let id: string;
+
+  function spoilLargestIn(directory: string): void {
+    const [largest] = readdirSync(join(address, 'r', directory), { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => join(parentPath, name))
+      .sort((a, b) => statSync(b).size - statSync(a).size);
+    writeFileSync(largest!, 'XXXX', { flag: 'r+' });
+  }
+
+  beforeEach(async () => {
+    address = mkdtempSync(join(tmpdir(), 'enxame-damage-'));
+    const access = { target: { address, variables: {} }, name: 'r', password: 'key' };
+    repository = new Repository(access, { cacheDirectory: join(address, 'cache') });
+    await repository.run(['init']);
+    ({ id } = await repository.backup({ stdin: Readable.from([randomBytes(200_000)]), filename: 'small' }));
+  });
+  afterEach(() => rmSync(address, { recursive: true }));
+
+  it('blames the damage if a restore cannot even create a file', async () => {
+    spoilLargestIn('data');
+    const error = await repository
+      .restore(id, join(address, 'restored'))
+      .catch((cause: unknown) => explainFailedRead(repository, cause));
+    expect(error).to.have.property('kind', 'damaged');
+  });
+
+  it('names a corrupt snapshot, so that backups can go on', async () => {
+    spoilLargestIn('snapshots');
+    expect(await findDamage(repository, Infinity)).to.have.property('hasCorruptSnapshot', true);
+  });
+
+  it('repairs a corrupt index', async () => {
+    spoilLargestIn('index');
+    expect(await prepareReupload(repository, (await findDamage(repository, Infinity))!)).to.equal(undefined);
+    expect(await findDamage(repository, Infinity)).to.equal(undefined);
   });
 });

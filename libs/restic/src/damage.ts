@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Writable } from 'node:stream';
 import { waitForLock, type Repository } from './repository.js';
-import { ResticError } from './restic-error.js';
+import { ResticError, wrongContents } from './restic-error.js';
+import type { ResticOptions } from './run-restic.js';
 import { incompleteTag } from './volume-snapshots.js';
 
 export interface Damage {
@@ -16,6 +17,9 @@ export interface Damage {
   /** A snapshot's own file is corrupt. restic then neither lists nor removes it. */
   hasCorruptSnapshot?: true;
 }
+
+/** The cache may have a good copy of a file that is corrupt at the target. */
+const uncached = { cacheDirectory: undefined };
 
 interface CheckSummary {
   message_type?: string;
@@ -32,7 +36,7 @@ export async function findDamage(repository: Repository, readBytesMax = 0): Prom
   const damage = await check(repository, readBytesMax);
   if (damage === undefined || damage.brokenPacks.length > 0) return damage;
   // A prune by another cluster removes files during the check. Real damage is still there a moment later.
-  const lasting = await check(repository, 0);
+  const lasting = await check(repository, 0, readBytesMax === 0 ? {} : uncached);
   if (lasting !== undefined || readBytesMax === 0) return lasting;
   // All files are listed, so a download has failed. Read everything, because another sample could miss that file.
   const unread = await check(repository, Infinity);
@@ -44,7 +48,11 @@ export async function findDamage(repository: Repository, readBytesMax = 0): Prom
   );
 }
 
-async function check(repository: Repository, readBytesMax: number): Promise<Damage | undefined> {
+async function check(
+  repository: Repository,
+  readBytesMax: number,
+  options: ResticOptions = {},
+): Promise<Damage | undefined> {
   let summary: CheckSummary = {};
   const onLine = (line: string): void => {
     const message = line.startsWith('{') && line.endsWith('}') ? (JSON.parse(line) as CheckSummary) : {};
@@ -62,6 +70,7 @@ async function check(repository: Repository, readBytesMax: number): Promise<Dama
     : '--read-data';
   try {
     await repository.run(['check', '--json', '--no-lock', readBytesMax === 0 ? '--with-cache' : reading], {
+      ...options,
       onLine,
       onStderr,
     });
@@ -116,7 +125,7 @@ export async function requireWhole(
 }
 
 async function repair(repository: Repository, { brokenPacks }: Damage): Promise<void> {
-  await repository.run(['repair', 'index', '--quiet', waitForLock]);
+  await repository.run(['repair', 'index', '--quiet', waitForLock], uncached);
   if (brokenPacks.length === 0) return;
   // restic saves a copy of each broken file in its working directory.
   const cwd = await mkdtemp(join(tmpdir(), 'enxame-repair-'));
@@ -157,8 +166,7 @@ export async function readAll(repository: Repository, snapshot: string, path = '
 export async function explainFailedRead(repository: Repository, error: unknown): Promise<unknown> {
   if (!(error instanceof ResticError && error.kind === 'failed')) return error;
   const isDamaged =
-    /ciphertext verification failed|invalid data returned/.test(error.message) ||
-    (await findDamage(repository).catch(() => undefined)) !== undefined;
+    wrongContents.test(error.message) || (await findDamage(repository).catch(() => undefined)) !== undefined;
   // The reader may be outside the cluster, which then does not know of the damage.
   const volume = /\/volumes\/([^/]+)$/.exec(repository.location)?.[1];
   const advice = `An older backup may be whole. To upload the damaged data again, run "enxame backup check --all${volume ? ` ${volume}` : ''}" in the cluster that makes the backups, and then back up`;

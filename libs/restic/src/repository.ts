@@ -1,7 +1,7 @@
 /** The operations on one restic repository. Failures are `ResticError`s. */
 import type { Readable, Writable } from 'node:stream';
 import { finished } from 'node:stream/promises';
-import { ResticError } from './restic-error.js';
+import { ResticError, wrongContents } from './restic-error.js';
 import { runRestic, type RepositoryAccess, type ResticOptions, type RunOptions } from './run-restic.js';
 import { abandonedIn } from './volume-snapshots.js';
 
@@ -114,16 +114,18 @@ export class Repository {
 
   /** Reading takes no lock, so that it works on a full target and after a node died with the lock. `snapshot` is `ID` or `ID:/PATH`. */
   async restore(snapshot: string, directory: string): Promise<void> {
-    await this.run([
-      'restore',
-      '--no-lock',
-      '--quiet',
-      '--verify',
-      '--sparse',
-      '--target',
-      directory,
-      snapshot,
-    ]);
+    // restic goes on after a damaged file, so its last lines name only the consequences.
+    let tail = '';
+    let symptom: string | undefined;
+    const onStderr = (chunk: string): void => {
+      tail = tail.slice(-200) + chunk;
+      symptom ??= wrongContents.exec(tail)?.[0];
+    };
+    const args = ['restore', '--no-lock', '--quiet', '--verify', '--sparse', '--target', directory, snapshot];
+    await this.run(args, { onStderr }).catch((error: unknown) => {
+      const isUnexplained = error instanceof ResticError && error.kind === 'failed';
+      throw isUnexplained && symptom ? new ResticError('failed', this.location, symptom) : error;
+    });
   }
 
   /** Ends `destination` only after the whole file was written. On failure, destroys it. */

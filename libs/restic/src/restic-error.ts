@@ -49,6 +49,9 @@ const symptoms: readonly [ResticFailure, RegExp][] = [
 ];
 const detailLengthMax = 400;
 
+/** What restic prints when a file at the target has the wrong contents. */
+export const wrongContents = /ciphertext verification failed|invalid data returned/;
+
 /** `otherwise` applies if neither the exit code nor the output names a cause. */
 export function failureOf(
   location: string,

@@ -29,7 +29,7 @@ export interface ResticOptions {
   /** Kills restic. The call then throws the signal's reason. */
   signal?: AbortSignal | undefined;
   /** Where restic keeps a copy of the repository's index. The default is no cache. */
-  cacheDirectory?: string;
+  cacheDirectory?: string | undefined;
   /** Overrides the time for which the target may stay silent. */
   silenceMs?: number;
   /** Called for each process that transfers data. */
