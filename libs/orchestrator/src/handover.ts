@@ -66,11 +66,36 @@ function mayStop(
   // Keep the old task until the successor's restart delay is over, or the slot would be empty during the delay.
   if (waits && incoming.status.state === 'ready' && isPastRestartDelay(board, incoming)) return true;
   const leaves = board.mustLeave(outgoing);
-  if (isUnplaceable(incoming) && (leaves || fitsInPlaceOf(view, { incoming, outgoing }))) return true;
+  if (isUnplaceable(incoming)) {
+    if (fitsInPlaceOf(view, { incoming, outgoing })) return true;
+    if (leaves && !maySoonBePlaced(board, incoming, outgoing)) return true;
+    if (leaves) board.waitsForOtherService = true;
+  }
   if (!leaves) return false;
   const patienceEndMs = moveBeganAtMs(board, slot, incoming) + movePatienceMs;
   if (patienceEndMs > nowMs) board.wakeAt(patienceEndMs);
   return patienceEndMs <= nowMs;
+}
+
+/**
+ * True if a node whose agent is reconnecting might take the successor, or one has just returned and the scheduler has
+ * not looked at it yet. A machine that shuts down does not wait for that.
+ */
+function maySoonBePlaced(
+  { input }: ServiceBoard,
+  incoming: Readonly<Task>,
+  outgoing: Readonly<Task>,
+): boolean {
+  const { view, fitsInPlaceOf } = input;
+  if (view.nodes.get(outgoing.nodeId ?? '')?.status.stopping !== undefined) return false;
+  return [...view.nodes.all()].some(({ id, spec, status, version }) => {
+    if (id === outgoing.nodeId || spec.Availability !== 'active' || status.stopping !== undefined)
+      return false;
+    if (status.state === 'disconnected' || status.state === 'unknown') return true;
+    return (
+      version > incoming.version && fitsInPlaceOf(view, { incoming, outgoing: { ...outgoing, nodeId: id } })
+    );
+  });
 }
 
 // Measured from the first successor, not the newest, so that recreating a failed successor does not restart the clock.

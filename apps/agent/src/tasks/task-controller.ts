@@ -45,6 +45,8 @@ const steps: ReadonlySet<TaskState> = new Set(['accepted', 'preparing', 'startin
 /** A connection that carried data within this time is in use. */
 const connectionIdleMs = 1000;
 const openPortMsMax = 30_000;
+/** How long a removed task waits for this node's balancer to drop it. */
+const oldRulesMsMax = 10_000;
 /** Far below the longest delay that `setTimeout` accepts. */
 const uptimeWaitMsMax = 3_600_000;
 const retryMs = { first: 1000, max: 1000 };
@@ -405,6 +407,9 @@ export class TaskController {
   async #stop(): Promise<StepOutcome> {
     const container = this.#deps.runtime.get(this.#containerId);
     if (container?.phase === 'running') {
+      // After a restart of the agent, the kernel still has the old rules, which may send connections to this task.
+      if (this.#removed && this.#networkReady)
+        await Promise.race([this.#networkReady, sleep(oldRulesMsMax, undefined, { ref: false })]);
       if (!this.#removed && this.#tellClient === undefined) await this.#drain();
       if (this.#closed) return 'wait';
       await this.#stopContainer();

@@ -530,6 +530,20 @@ describe('tasks of a node', () => {
     expect(runtime.calls).to.deep.equal([]);
   });
 
+  it('stops a task that was unassigned while the agent was down only once the kernel has the new rules', async () => {
+    assign(taskOf('running'));
+    await running();
+    worker.close();
+    let settle = (): void => undefined;
+    settled = new Promise((resolve) => (settle = resolve));
+    worker = startWorker();
+    assign(taskOf('ready', 't2'));
+    await eventually('the next task is prepared', () => last()?.state === 'ready');
+    expect(runtime.calls).not.to.include('stop');
+    settle();
+    await eventually('removed', () => runtime.get(container) === undefined);
+  });
+
   it('removes the containers of tasks that were unassigned while the agent was down, and no others', async () => {
     assign(taskOf('running'), taskOf('running', 't2'));
     await eventually('both', () => runtime.list().filter(({ phase }) => phase === 'running').length === 2);

@@ -108,13 +108,21 @@ function inactiveTasks(
     );
 }
 
-/** Undefined for a service that needs neither load balancing nor DNS names. */
-export function balanceItem(view: ClusterView, service: Readonly<Service>): BalanceItem | undefined {
+/**
+ * Undefined for a service that needs neither load balancing nor DNS names. The tasks in `kept` are endpoints whatever
+ * their state. See `LastEndpoints`.
+ */
+export function balanceItem(
+  view: ClusterView,
+  service: Readonly<Service>,
+  kept?: ReadonlySet<string>,
+): BalanceItem | undefined {
   if (!service.endpoint) return undefined;
   const endpoints: EndpointItem[] = [];
   const tasks = view.tasksOfService(service.id);
   for (const task of tasks) {
-    if (task.nodeId === undefined || !isEndpoint(task, view.nodes.get(task.nodeId))) continue;
+    if (task.nodeId === undefined) continue;
+    if (!isEndpoint(task, view.nodes.get(task.nodeId)) && !kept?.has(task.id)) continue;
     const { id, nodeId, slot, networks } = task;
     const endpoint: EndpointItem = { taskId: id, nodeId, slot, hostnames: hostnamesOf(view, task), networks };
     if (task.revisionId === service.traffic?.revisionId) endpoint.isNew = true;
@@ -125,7 +133,9 @@ export function balanceItem(view: ClusterView, service: Readonly<Service>): Bala
   const scaling = scaleSettingsOf(service.spec);
   const sleeps = scaling?.range.min === 0 && scaling.isCallable;
   const aliases = aliasesOf(view, service, sleeps);
-  const inactive = inactiveTasks(view, tasks, endpoints.length > 0);
+  const inactive = inactiveTasks(view, tasks, endpoints.length > 0).filter(
+    ({ taskId }) => !kept?.has(taskId),
+  );
   if (
     endpoints.length + inactive.length + virtualIps.length + ports.length + Object.keys(aliases).length ===
     0

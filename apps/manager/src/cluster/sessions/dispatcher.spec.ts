@@ -15,6 +15,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { keyOf, splitKey, type ItemKey } from './assignment-items.js';
 import { Dispatcher, type Feed } from './dispatcher.js';
 import type { ItemKind } from './item-kinds.js';
+import { keptMsMax } from './last-endpoints.js';
 import { sharedItem, ownItems, plainTask } from './testing/example-cluster.js';
 import { MemoryStore } from './testing/memory-store.js';
 import { firstChanges, neededBy, nodes, reach, step } from './testing/changing-cluster.js';
@@ -294,6 +295,76 @@ describe('the dispatcher', () => {
       leader.stop();
     }
   });
+
+  for (const end of ['its successor runs', 'the time is up', 'its agent is given up'] as const)
+    it(`keeps a service's last task on a node that is down with its agent away, until ${end}`, async () => {
+      const { store, lead, awayAgents, time } = await newCluster(1_000);
+      let leader = await lead();
+      const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
+      const [host, other] = [followers[0]!, followers[1]!];
+      const told = () => host.items.find((item) => item.kind === 'task')?.desiredState;
+      const endpoints = () =>
+        other.items.flatMap((item) =>
+          item.kind === 'balance' ? item.endpoints.map(({ taskId }) => taskId) : [],
+        );
+      const put = (index: number, state: 'starting' | 'running'): Change => {
+        const task = plainTask(`t${index}`, `n${index}`, state, 'running');
+        const networks = [{ networkId: 'front' as never, address: `10.0.0.${index + 1}` }];
+        return { op: 'put', table: 'tasks', object: { ...task, serviceId: 'web' as never, networks } };
+      };
+      const declare = async (state: 'down' | 'ready'): Promise<void> => {
+        const status = {
+          ...store.view().nodes.get(host.nodeId)!.status,
+          state,
+          message: 'heartbeat failure',
+        };
+        await store.propose([{ op: 'patch', table: 'nodes', id: host.nodeId, fields: { status } }]);
+        const isDown = () =>
+          other.items.some((item) => item.kind === 'peer' && item.id === host.nodeId && item.isDown);
+        await eventually(() => isDown() === (state === 'down'));
+      };
+      try {
+        for (const follower of followers) follower.connect();
+        await store.propose(step(store.view(), [1, 0, 0, 0]));
+        await store.propose([put(0, 'running'), put(1, 'starting')]);
+        await settled(store, followers);
+        host.disconnect();
+        awayAgents.add(host.nodeId);
+        await declare('down');
+        await store.propose(stopped(store, 't0'));
+        await delay(20 * roundMs);
+        expect(endpoints()).to.deep.equal(['t0']);
+        awayAgents.clear();
+        if (end === 'its agent is given up') {
+          leader.checkGates();
+          await eventually(() => endpoints().length === 0);
+          return;
+        }
+        if (end === 'the time is up') {
+          leader.stop();
+          leader = await lead();
+          for (const follower of followers) follower.follow(leader);
+          for (const follower of followers.slice(1)) follower.connect();
+          expect(endpoints(), 'under a new leader').to.deep.equal(['t0']);
+        }
+        host.connect();
+        await declare('ready');
+        leader.checkGates();
+        await delay(20 * roundMs);
+        expect([endpoints(), told()]).to.deep.equal([['t0'], 'running']);
+        if (end === 'the time is up') {
+          time.nowMs += keptMsMax;
+          leader.checkGates();
+        } else {
+          const { status } = plainTask('t1', 'n1', 'running', 'running');
+          await store.propose([{ op: 'patch', table: 'tasks', id: 't1' as TaskId, fields: { status } }]);
+        }
+        await eventually(() => told() === 'shutdown');
+        expect(endpoints()).to.deep.equal(end === 'the time is up' ? [] : ['t1']);
+      } finally {
+        leader.stop();
+      }
+    });
 
   it('gives every node a path to a routed service, and keeps the route and the task while a gateway uses them', async () => {
     const routes: ItemKind = { ...notes, audience: () => true, reaches: () => ['web' as never] };

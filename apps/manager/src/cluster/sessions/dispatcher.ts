@@ -22,6 +22,7 @@ import {
 import type { Clock } from '../../timing/clock.js';
 import { deriveInParts, type Derivation } from '../../timing/derive-in-parts.js';
 import {
+  balanceItem,
   isTold,
   itemsOfTask,
   mayBalanceTo,
@@ -29,6 +30,7 @@ import {
   type ShownDesiredState,
 } from './assignment-items.js';
 import { swarmItemKinds, type ItemKind } from './item-kinds.js';
+import { LastEndpoints } from './last-endpoints.js';
 import { Neighbours } from './neighbours.js';
 import { NodeFeed, type FeedOptions, type Sources } from './node-feed.js';
 import { NodeNeeds, type NeedsListener, type Topic } from './node-needs.js';
@@ -129,6 +131,7 @@ export class Dispatcher {
   /** By node: the removed tasks to which its gateway still has requests in flight. No entry is empty. */
   readonly #busyTasks = new Map<NodeId, ReadonlySet<string>>();
   #routed = new RoutedServices();
+  #lastEndpoints = this.#newLastEndpoints();
   #sources: Sources;
   #generation = 0;
   #flushScheduled = false;
@@ -157,6 +160,7 @@ export class Dispatcher {
   async start(term: number, lost: AbortSignal): Promise<void> {
     this.#generation = firstGeneration(term);
     this.#routed = new RoutedServices();
+    this.#lastEndpoints = this.#newLastEndpoints();
     this.#sources = this.#newSources();
     this.#kinds = [...swarmItemKinds, ...this.#featureKinds].map((of) => ({
       of,
@@ -181,7 +185,10 @@ export class Dispatcher {
 
   *#begin(view: ClusterView): Generator<void, void> {
     const { needs } = this.#sources;
-    for (const node of view.nodes.all()) yield needs.node(undefined, node);
+    for (const node of view.nodes.all()) {
+      this.#lastEndpoints.inherit(view, node);
+      yield needs.node(undefined, node);
+    }
     for (const network of view.networks.all()) yield needs.network(undefined, network);
     for (const task of view.tasks.all()) {
       needs.task(undefined, task, view);
@@ -197,7 +204,9 @@ export class Dispatcher {
   #build(view: ClusterView, of: ItemKind, id: string): boolean {
     const { needs, items } = this.#sources;
     const { kind } = of;
-    const item = of.build(view, id);
+    const kept = kind === 'balance' ? this.#keepLastEndpoints(view, id as ServiceId) : undefined;
+    const service = kept && view.services.get(id);
+    const item = service ? balanceItem(view, service, kept) : of.build(view, id);
     const follow = (serviceId: ServiceId, balance: AssignmentItem | undefined): void =>
       needs.service(
         serviceId,
@@ -210,6 +219,27 @@ export class Dispatcher {
         follow(serviceId, items.get(`balance:${serviceId}`)?.source);
     if (of.audience !== undefined) needs.featureItem(kind, id, item !== undefined);
     return items.set(`${kind}:${id}`, item);
+  }
+
+  /** A kept task is back in the load balancers, so its removal starts again when it is no longer kept. */
+  #keepLastEndpoints(view: ClusterView, serviceId: ServiceId): ReadonlySet<TaskId> | undefined {
+    const before = this.#lastEndpoints.keptOf(serviceId);
+    this.#lastEndpoints.update(view, serviceId);
+    const kept = this.#lastEndpoints.keptOf(serviceId);
+    for (const taskId of kept ?? []) this.#gate.forget(taskId);
+    for (const taskId of before ?? []) {
+      const task = view.tasks.get(taskId);
+      if (task && !kept?.has(taskId) && mustLeaveFirst(task)) this.#leaving.add(taskId);
+    }
+    return kept;
+  }
+
+  #newLastEndpoints(): LastEndpoints {
+    return new LastEndpoints({
+      nowMs: () => this.#clock.nowMs(),
+      isMachineUp: (nodeId) => this.#feeds.has(nodeId) || this.#isAgentAway(nodeId),
+      mayBeStopping: (taskId) => this.#gate.isOpen(taskId),
+    });
   }
 
   stop(): void {
@@ -275,6 +305,11 @@ export class Dispatcher {
 
   /** Called when node states have changed or time has passed. */
   checkGates(): void {
+    const balance = this.#kinds.find(({ of }) => of.kind === 'balance');
+    for (const serviceId of this.#lastEndpoints.services()) {
+      balance?.rebuild(serviceId);
+      this.#schedule();
+    }
     this.#check(this.#gate.waiting());
   }
 
@@ -362,6 +397,13 @@ export class Dispatcher {
   #noteChange(change: AppliedChange, view: ClusterView): void {
     const { needs } = this.#sources;
     for (const { of, rebuild } of this.#kinds) of.onChange?.(change, view, rebuild);
+    if (
+      change.table === 'nodes' &&
+      change.after &&
+      mayBalanceTo(change.before) &&
+      !mayBalanceTo(change.after)
+    )
+      this.#lastEndpoints.nodeWentDown(view, change.after.id);
     if (change.table === 'tasks') this.#noteTask(change.before, change.after, view);
     else if (change.table === 'nodes') needs.node(change.before, change.after);
     else if (change.table === 'networks') needs.network(change.before, change.after);
@@ -450,8 +492,9 @@ export class Dispatcher {
   #exclude(): void {
     const services = new Set<ServiceId>();
     for (const taskId of this.#leaving) {
-      this.#gate.exclude(taskId, { generation: this.#generation, nowMs: this.#clock.nowMs() });
       const task = this.#store.view().tasks.get(taskId);
+      if (task && this.#lastEndpoints.keptOf(task.serviceId)?.has(taskId)) continue;
+      this.#gate.exclude(taskId, { generation: this.#generation, nowMs: this.#clock.nowMs() });
       if (task) services.add(task.serviceId);
     }
     this.#leaving.clear();

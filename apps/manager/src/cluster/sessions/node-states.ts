@@ -57,6 +57,8 @@ export interface NodeTimes {
 /** Long enough for all nodes to receive one key before the next one changes. */
 export const linkKeyPauseMs = 20_000;
 
+/** The message of a node that is down because it fell silent. */
+export const heartbeatFailure = 'heartbeat failure';
 /** A node is down after this many periods without a message. */
 export const missedPeriodsMax = 3;
 /** The longer limit for nodes that have not connected to a new leader yet. */
@@ -180,10 +182,10 @@ function observedStatus(
             ? "the node's daemon is restarting"
             : "the node's connection to the leader was closed",
         )
-      : status('down', 'heartbeat failure');
+      : status('down', heartbeatFailure);
   }
   const graceMs = Math.max(graceMissedPeriodsMax * times.heartbeatPeriodMs, restartGraceMs);
-  if (silentMs >= graceMs) return status('down', 'heartbeat failure');
+  if (silentMs >= graceMs) return status('down', heartbeatFailure);
   return node.status.state === 'unknown'
     ? node.status
     : status('unknown', 'the node has not connected to the new leader yet');

@@ -1,0 +1,124 @@
+/**
+ * Keeps a service reachable when its only running tasks are on nodes that count as down because their agents are slow
+ * to restart. Those containers still serve, so they stay endpoints until another task runs, and are not stopped before
+ * that, also if their agent returns first. Tasks that write data are left out, because their successors may already
+ * work on another copy.
+ */
+import {
+  isTerminal,
+  isWanted,
+  type ClusterView,
+  type Node,
+  type NodeId,
+  type ServiceId,
+  type Task,
+  type TaskId,
+} from '#libs/model';
+import { isWriter } from '#libs/orchestrator';
+import { isEndpoint, mayBalanceTo } from './assignment-items.js';
+import { heartbeatFailure } from './node-states.js';
+
+/** The longest time that a task is kept, counted from when this leader first saw its node down. */
+export const keptMsMax = 60_000;
+/** The scheduler's time to place a waiting successor on a node that has returned. */
+const placingMs = 5_000;
+
+export interface LastEndpointsOptions {
+  nowMs(): number;
+  /** True if the node's agent is connected or expected back. */
+  isMachineUp(nodeId: NodeId): boolean;
+  /** True if the task's node may have been told to stop it. */
+  mayBeStopping(taskId: TaskId): boolean;
+}
+
+interface Candidate {
+  sinceMs: number;
+  /** When the task's node was last seen to be down. */
+  downAtMs: number;
+  /** Set if an earlier leader declared the node down. */
+  isInherited: boolean;
+}
+
+export class LastEndpoints {
+  readonly #options: LastEndpointsOptions;
+  /** No entry is empty. */
+  readonly #candidates = new Map<ServiceId, Map<TaskId, Candidate>>();
+  readonly #kept = new Map<ServiceId, ReadonlySet<TaskId>>();
+
+  constructor(options: LastEndpointsOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Call for every node at the start of a term. A new leader cannot know whether the machine of a node that has just
+   * gone down is up. It assumes so, because the service has no other task to offer.
+   */
+  inherit(view: ClusterView, { id, status, updatedAtMs }: Readonly<Node>): void {
+    if (status.state !== 'down' || status.message !== heartbeatFailure) return;
+    if (Math.abs(this.#options.nowMs() - updatedAtMs) < keptMsMax) this.#addTasksOf(view, id, true);
+  }
+
+  /** Call when a node has been declared down. */
+  nodeWentDown(view: ClusterView, nodeId: NodeId): void {
+    if (this.#options.isMachineUp(nodeId)) this.#addTasksOf(view, nodeId, false);
+  }
+
+  #addTasksOf(view: ClusterView, nodeId: NodeId, isInherited: boolean): void {
+    const { nowMs, mayBeStopping } = this.#options;
+    for (const task of view.tasksOfNode(nodeId)) {
+      if (task.status.state !== 'running' || task.networks.length === 0 || mayBeStopping(task.id)) continue;
+      if (isWriter(view, task) || task.status.container?.hasAnonymousVolumes) continue;
+      const candidates = this.#candidates.get(task.serviceId) ?? new Map<TaskId, Candidate>();
+      candidates.set(task.id, { sinceMs: nowMs(), downAtMs: nowMs(), isInherited });
+      this.#candidates.set(task.serviceId, candidates);
+    }
+  }
+
+  /** The services to update as time passes. */
+  services(): Iterable<ServiceId> {
+    return this.#candidates.keys();
+  }
+
+  keptOf(serviceId: ServiceId): ReadonlySet<TaskId> | undefined {
+    return this.#kept.get(serviceId);
+  }
+
+  /** Decides again which of the service's tasks are kept. */
+  update(view: ClusterView, serviceId: ServiceId): void {
+    const candidates = this.#candidates.get(serviceId);
+    if (candidates === undefined) return;
+    const nowMs = this.#options.nowMs();
+    const tasks = view.services.get(serviceId) === undefined ? [] : view.tasksOfService(serviceId);
+    const isServed = tasks.some((task) => isEndpoint(task, view.nodes.get(task.nodeId ?? '')));
+    // A task that waits for another one to stop might be waiting for a kept task.
+    const coming = tasks.filter(
+      (task) => isWanted(task) && !isTerminal(task.status.state) && task.startGate?.afterTask === undefined,
+    );
+    // A successor without a node may need the port or the memory of a kept task.
+    const isPlaced = coming.some(({ status }) => status.state !== 'pending');
+    const kept = new Set<TaskId>();
+    for (const [id, candidate] of candidates) {
+      const task = view.tasks.get(id);
+      const isDown = !mayBalanceTo(view.nodes.get(task?.nodeId ?? ''));
+      if (isDown) candidate.downAtMs = nowMs;
+      if (
+        task === undefined ||
+        nowMs - candidate.sinceMs >= keptMsMax ||
+        !this.#serves(task, candidate, isDown)
+      )
+        candidates.delete(id);
+      else if (!isServed && coming.length > 0 && (isPlaced || nowMs - candidate.downAtMs < placingMs))
+        kept.add(id);
+    }
+    if (candidates.size === 0) this.#candidates.delete(serviceId);
+    if (kept.size === 0) this.#kept.delete(serviceId);
+    else this.#kept.set(serviceId, kept);
+  }
+
+  /** Whether the task still serves although it is no endpoint. */
+  #serves(task: Readonly<Task>, { isInherited }: Candidate, isDown: boolean): boolean {
+    if (task.status.state !== 'running' || task.nodeId === undefined) return false;
+    if (!isInherited && !this.#options.isMachineUp(task.nodeId)) return false;
+    return isDown || (!isWanted(task) && !this.#options.mayBeStopping(task.id));
+  }
+}
