@@ -192,6 +192,8 @@ export interface EndpointsItem {
   traffic?: { revisionId: RevisionId; percent: number };
   /** There is no endpoint because an update or a move has stopped the last task, and the next one is on its way. */
   isBeingReplaced?: true;
+  /** Set while there is no endpoint and the next task waits for the old one to exit: the old task's stop grace period. */
+  oldTaskGraceMs?: number;
   /** Set by the label `enxame.balance=local`. */
   prefersLocal?: true;
 }

@@ -497,3 +497,6 @@ export function hasVolumeNews(before: Readonly<TaskStatus>, after: Readonly<Task
     (after.container?.hasAnonymousVolumes === true && before.container?.hasAnonymousVolumes !== true)
   );
 }
+
+/** The status message of a node that is down without having said that it stops. */
+export const heartbeatFailure = 'heartbeat failure';

@@ -4,7 +4,7 @@
  * successor is prepared (image pulled and container created), so that a version that cannot even be prepared causes no
  * downtime. The old task is also stopped if the successor cannot be placed but would fit in the old task's place.
  */
-import type { Task } from '#libs/model';
+import { heartbeatFailure, type Node, type Task } from '#libs/model';
 import { DependencyGate } from './dependencies/dependency-gate.js';
 import { rebalancingIn } from './moves.js';
 import type { ServiceBoard, Slot } from './service-board.js';
@@ -15,6 +15,8 @@ import { ownTime } from './term.js';
 
 /** After this time a task leaves a drained node even if its successor has not started. SwarmKit waits equally long. */
 export const movePatienceMs = 60_000;
+/** A node whose agent was killed is down after 10 s or more, and the agent gets a minute in all to come back. */
+const downGatewayPatienceMs = 50_000;
 
 export function planHandovers(board: ServiceBoard): void {
   const dependencies = new DependencyGate(board);
@@ -39,7 +41,7 @@ export function planHandovers(board: ServiceBoard): void {
 
 /**
  * True if the task is the only one behind a route, and a gateway cannot be told to hold its requests at the moment. That
- * gateway would keep sending them to the stopped task. Its node is back or down within a minute.
+ * gateway would keep sending them to the stopped task.
  */
 function isGatewayAway(board: ServiceBoard, task: Readonly<Task>): boolean {
   const labels = Object.keys(board.service.spec.Labels ?? {});
@@ -47,9 +49,20 @@ function isGatewayAway(board: ServiceBoard, task: Readonly<Task>): boolean {
   if (board.tasks().some((other) => other.id !== task.id && isLive(other) && board.isRunning(other)))
     return false;
   return [...board.input.view.nodes.all()].some(
-    ({ status, description }) =>
-      description.gateway !== undefined && ['disconnected', 'unknown'].includes(status.state),
+    (node) => node.description.gateway !== undefined && isExpectedBack(board, node),
   );
+}
+
+function isExpectedBack(board: ServiceBoard, { status, updatedAtMs }: Readonly<Node>): boolean {
+  if (status.state !== 'down') return status.state === 'disconnected' || status.state === 'unknown';
+  // With any other message, the node has said that it stops, so its gateway has ended too.
+  if (status.message !== heartbeatFailure) return false;
+  const { nowMs } = board.input;
+  const endMs = updatedAtMs + downGatewayPatienceMs;
+  // A time in the future comes from an earlier leader's clock.
+  if (updatedAtMs > nowMs || endMs <= nowMs) return false;
+  board.wakeAt(endMs);
+  return true;
 }
 
 function mayStop(

@@ -17,7 +17,7 @@ import { HaproxyUpdater } from './haproxy-updater.js';
 import { ListenPorts } from './listen-ports.js';
 import { Quarantine } from './quarantine.js';
 import { BusyTasks, readRequests } from './requests-in-flight.js';
-import { StreamCloser } from './stream-closer.js';
+import { StreamCloser, type StreamCloserOptions } from './stream-closer.js';
 
 export type GatewayStatus = NodeDescription['gateway'];
 
@@ -36,7 +36,7 @@ export interface GatewayReconcilerOptions {
   avoided(assignment: GatewayAssignment): ReadonlySet<string>;
   /** Services whose requests are to be held. */
   paused(): ReadonlySet<ServiceId>;
-  heldMs(serviceId: ServiceId): number;
+  drainOf: StreamCloserOptions['drainOf'];
   statusChanged(): void;
   busyTasksChanged(): void;
   log: Log;
@@ -69,7 +69,7 @@ export class GatewayReconciler {
     this.#log = throttled(log);
     this.#updater = new HaproxyUpdater(haproxy, folder, log);
     this.#ports = new ListenPorts({ addresses: config.gatewayAddresses, network });
-    const streams = new StreamCloser({ haproxy, heldMs: options.heldMs });
+    const streams = new StreamCloser({ haproxy, drainOf: options.drainOf });
     this.#busy = new BusyTasks({
       read: () => readRequests(haproxy),
       changed: options.busyTasksChanged,

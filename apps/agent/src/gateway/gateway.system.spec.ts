@@ -157,7 +157,10 @@ describe("a node's gateway", function () {
 
   describe('while the only task is replaced', () => {
     const announce = () =>
-      gateway.apply({ ...assignment, endpoints: [{ ...endpointsOf([]), isBeingReplaced: true }] });
+      gateway.apply({
+        ...assignment,
+        endpoints: [{ ...endpointsOf([]), isBeingReplaced: true, oldTaskGraceMs: 1_000 }],
+      });
     const post = async (): Promise<string> => {
       const response = await fetch(`http://${address}/`, { method: 'POST', body: 'x'.repeat(100_000) });
       return `${response.status} ${await response.text()}`;

@@ -87,6 +87,7 @@ export class Gateway {
     this.#forwardAuth = new ForwardAuthClient({ source: config.network.linkLocalGateway, endpointsOf });
     this.#held = new HeldRequests({
       verdict: (serviceId) => this.#verdictOnHeld(serviceId),
+      isBeingReplaced: (serviceId) => this.#replacements.has(serviceId),
       // Count held requests only for services that can sleep. Requests held for a replacement must not add replicas.
       counted: (serviceId, held) => traffic.setHeld(serviceId, this.#canSleep(serviceId) ? held : 0),
     });
@@ -127,7 +128,7 @@ export class Gateway {
       turnOff: () => this.#turnOff(),
       avoided: ({ endpoints }) => new Set([...this.#withdrawn, ...this.#monitor.ejected(endpoints)]),
       paused: () => this.#replacements.serviceIds,
-      heldMs: (serviceId) => this.#replacements.heldMs(serviceId),
+      drainOf: (serviceId) => this.#replacements.drainOf(serviceId),
       statusChanged: () => this.#listener?.statusChanged(),
       busyTasksChanged: () => this.#listener?.busyTasksChanged(),
       log,

@@ -4,13 +4,14 @@ import { HeldRequests, unavailable } from './held-requests.js';
 
 describe('held requests', () => {
   const [web, other] = ['web', 'other'] as [ServiceId, ServiceId];
-  const setUp = (waitMsMax: number) => {
+  const setUp = (waitMsMax: number, replacementWaitMsMax = 240_000) => {
     const ready = new Set<ServiceId>();
     const counts: string[] = [];
     const held = new HeldRequests({
       verdict: async (serviceId) => (ready.has(serviceId) ? { isAllowed: true } : undefined),
       counted: (serviceId, count) => counts.push(`${serviceId} ${count}`),
-      limits: { perServiceMax: 2, totalMax: 3, waitMsMax },
+      isBeingReplaced: (serviceId) => serviceId === other,
+      limits: { perServiceMax: 2, totalMax: 3, waitMsMax, replacementWaitMsMax },
     });
     return { held, ready, counts };
   };
@@ -25,6 +26,15 @@ describe('held requests', () => {
     held.stop();
     expect(await fourth).to.equal(unavailable);
     expect(counts.slice(3)).to.deep.equal(['web 1', 'web 0', 'other 0']);
+  });
+
+  it('wait longer while the only task is replaced, but not forever', async () => {
+    const { held, ready } = setUp(5);
+    const patient = held.hold(other);
+    expect(await held.hold(web)).to.equal(unavailable);
+    ready.add(other);
+    expect(await patient).to.deep.equal({ isAllowed: true });
+    expect(await setUp(5, 10).held.hold(other)).to.equal(unavailable);
   });
 
   it('get 503 with Retry-After when they time out', async () => {

@@ -2,7 +2,13 @@
 import type { Verdict } from '#libs/gateway';
 import type { ServiceId } from '#libs/model';
 
-const limitsDefault = { perServiceMax: 1_000, totalMax: 4_000, waitMsMax: 60_000 };
+const limitsDefault = {
+  perServiceMax: 1_000,
+  totalMax: 4_000,
+  waitMsMax: 60_000,
+  /** Must stay below the time that HAProxy waits for a verdict. */
+  replacementWaitMsMax: 240_000,
+};
 const pollMs = 25;
 
 export const unavailable: Verdict = {
@@ -20,6 +26,8 @@ export interface HeldRequestsOptions {
   verdict(serviceId: ServiceId): Promise<Verdict | undefined>;
   /** Reports the number of held requests, which wakes a sleeping service. */
   counted(serviceId: ServiceId, held: number): void;
+  /** True while the service's only task is replaced. Its requests then also wait for the old task to finish. */
+  isBeingReplaced(serviceId: ServiceId): boolean;
   limits?: typeof limitsDefault;
 }
 
@@ -35,7 +43,7 @@ export class HeldRequests {
 
   /** `gone` aborts when nobody waits for the verdict any more. */
   hold(serviceId: ServiceId, gone?: AbortSignal): Promise<Verdict> {
-    const { counted, limits = limitsDefault } = this.#options;
+    const { counted, isBeingReplaced, limits = limitsDefault } = this.#options;
     const known = this.#services.get(serviceId);
     const waiting = known ?? new Set();
     if (waiting.size >= limits.perServiceMax || this.#total >= limits.totalMax)
@@ -48,7 +56,10 @@ export class HeldRequests {
         counted(serviceId, waiting.size);
         resolve(verdict);
       };
-      const timer = setTimeout(release, limits.waitMsMax, unavailable);
+      let timer = setTimeout(() => {
+        if (!isBeingReplaced(serviceId)) return release(unavailable);
+        timer = setTimeout(release, limits.replacementWaitMsMax - limits.waitMsMax, unavailable);
+      }, limits.waitMsMax);
       gone?.addEventListener('abort', () => release(unavailable));
       waiting.add(release);
       this.#total++;

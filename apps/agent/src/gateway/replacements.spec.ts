@@ -17,7 +17,7 @@ describe('the hold during a replacement', () => {
       replacements.follow(new Map([[webId, item]]));
       return replacements.has(webId);
     };
-    return { task, isHeldAfter, untilEnded: () => eventually(() => !replacements.has(webId)) };
+    return { task, replacements, isHeldAfter, untilEnded: () => eventually(() => !replacements.has(webId)) };
   };
 
   it('lasts until the next task listens', async () => {
@@ -50,6 +50,23 @@ describe('the hold during a replacement', () => {
   it('ends at once when the next task fails', () => {
     const { isHeldAfter } = setUp();
     expect([announced, endpointsOf([])].map(isHeldAfter)).to.deep.equal([true, false]);
+  });
+
+  it('begins its time limit when the old task has exited', async () => {
+    const [draining, other] = [setUp(5), setUp(5)];
+    draining.isHeldAfter({ ...announced, oldTaskGraceMs: 600_000 });
+    other.isHeldAfter(announced);
+    await other.untilEnded();
+    expect(draining.replacements.drainOf(webId)).to.include({ graceMs: 600_000 });
+    expect(draining.isHeldAfter(announced)).to.equal(true);
+    expect(draining.replacements.drainOf(webId)).to.equal(undefined);
+    await draining.untilEnded();
+  });
+
+  it("ends even if the leader never reports the old task's exit", async () => {
+    const { isHeldAfter, untilEnded } = setUp(5);
+    expect(isHeldAfter({ ...announced, oldTaskGraceMs: 5 })).to.equal(true);
+    await untilEnded();
   });
 
   it('ends when it times out, and begins again only with another replacement', async () => {

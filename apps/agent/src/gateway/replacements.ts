@@ -1,7 +1,7 @@
 /**
  * Tracks the services whose requests this gateway holds because their only task is being replaced. A hold begins when
  * the leader announces the replacement. It ends when the next task accepts connections, when the leader no longer
- * expects one, or when it times out.
+ * expects one, or a minute after the old task has exited.
  */
 import type { EndpointsItem } from '#libs/gateway';
 import type { ServiceId } from '#libs/model';
@@ -9,6 +9,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const holdMsMaxDefault = 60_000;
 const pollMs = 25;
+/** A longer timer would fire at once. */
+const timerMsMax = 2 ** 31 - 1;
+
+/** The time between an old task's removal from the gateway and its exit. */
+export interface OldTaskDrain {
+  elapsedMs: number;
+  graceMs: number;
+}
 
 export interface ReplacementsOptions {
   /** Whether HAProxy has a task of the service, and that task accepts connections. */
@@ -19,7 +27,8 @@ export interface ReplacementsOptions {
 
 export class Replacements {
   readonly #options: ReplacementsOptions;
-  readonly #held = new Map<ServiceId, { timer: NodeJS.Timeout; sinceMs: number }>();
+  readonly #held = new Map<ServiceId, { timer?: NodeJS.Timeout }>();
+  readonly #drains = new Map<ServiceId, { sinceMs: number; graceMs: number }>();
   /**
    * The replacements that the leader last announced. A hold that has timed out does not restart while its service stays
    * in this set.
@@ -38,10 +47,10 @@ export class Replacements {
     return this.#held.has(serviceId);
   }
 
-  /** Zero if the service's requests are not held. */
-  heldMs(serviceId: ServiceId): number {
-    const hold = this.#held.get(serviceId);
-    return hold === undefined ? 0 : performance.now() - hold.sinceMs;
+  /** Undefined unless the service's next task waits for the old one. Its requests need not be held, as in a restore. */
+  drainOf(serviceId: ServiceId): OldTaskDrain | undefined {
+    const drain = this.#drains.get(serviceId);
+    return drain && { elapsedMs: performance.now() - drain.sinceMs, graceMs: drain.graceMs };
   }
 
   /**
@@ -57,6 +66,7 @@ export class Replacements {
   }
 
   follow(items: ReadonlyMap<ServiceId, EndpointsItem>): void {
+    this.#followDrains(items);
     const before = this.#announced;
     this.#announced = new Set(
       [...items.values()].filter(({ isBeingReplaced }) => isBeingReplaced).map(({ id }) => id),
@@ -69,14 +79,42 @@ export class Replacements {
   stop(): void {
     for (const { timer } of this.#held.values()) clearTimeout(timer);
     this.#held.clear();
+    this.#drains.clear();
     this.#announced = new Set();
   }
 
+  #followDrains(items: ReadonlyMap<ServiceId, EndpointsItem>): void {
+    for (const id of this.#drains.keys()) {
+      if (items.get(id)?.oldTaskGraceMs !== undefined) continue;
+      this.#drains.delete(id);
+      this.#limit(id);
+    }
+    for (const { id, oldTaskGraceMs: graceMs } of items.values()) {
+      if (graceMs === undefined || this.#drains.has(id)) continue;
+      this.#drains.set(id, { sinceMs: performance.now(), graceMs });
+      this.#limit(id);
+    }
+  }
+
+  /** Restarts the time limit of the service's hold, if it has one. */
+  #limit(id: ServiceId): void {
+    const hold = this.#held.get(id);
+    if (hold === undefined) return;
+    const { holdMsMax = holdMsMaxDefault } = this.#options;
+    const drain = this.#drains.get(id);
+    // The leader may never report the old task's exit. That task can take a minute to leave all gateways, one grace
+    // period to drain, and another to stop.
+    const limitMs = drain === undefined ? holdMsMax : 2 * (holdMsMax + drain.graceMs);
+    clearTimeout(hold.timer);
+    hold.timer = setTimeout(() => this.#end(id), Math.min(limitMs, timerMsMax)).unref();
+  }
+
   async #hold(id: ServiceId): Promise<void> {
-    const { accepts, holdMsMax = holdMsMaxDefault } = this.#options;
-    const timer = setTimeout(() => this.#end(id), holdMsMax).unref();
-    this.#held.set(id, { timer, sinceMs: performance.now() });
-    const isCurrent = (): boolean => this.#held.get(id)?.timer === timer;
+    const { accepts } = this.#options;
+    const hold = {};
+    this.#held.set(id, hold);
+    this.#limit(id);
+    const isCurrent = (): boolean => this.#held.get(id) === hold;
     // The announcement is checked twice, in case another replacement began during the probe.
     while (isCurrent() && (this.#announced.has(id) || !(await accepts(id)) || this.#announced.has(id)))
       await sleep(pollMs, undefined, { ref: false });

@@ -1,26 +1,28 @@
 /**
- * Closes the streams that keep a service's only task from being replaced. A stream never ends by itself, and most
- * servers do not exit while one is open, so the held requests would wait for the whole grace period.
+ * Closes the streams that keep a service's only task from being replaced. A stream rarely ends by itself, and most
+ * servers do not exit while one is open, so the held requests would wait for the whole grace period. Any other response
+ * may be a download, and is never closed.
  */
 import { eventStreamNice, taskOfServer } from '#libs/gateway';
 import type { ServiceId } from '#libs/model';
 import type { Haproxy } from './haproxy.js';
+import type { OldTaskDrain } from './replacements.js';
 import type { RequestInFlight } from './requests-in-flight.js';
 
-/** Counted from the start of the hold. */
+/** Counted from the task's removal. */
 const waitMs = {
   /** WebSockets and event streams, whose clients reconnect. */
   stream: 2_000,
-  /** Any other response may be a download, so it gets as much of the hold's minute as the next task can spare. */
-  response: 45_000,
+  /** An event stream that is younger than the grace period may be one that ends, such as a report of progress. */
+  youngEventStream: 25_000,
 };
+const unitsMs: Record<string, number> = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 };
 /** HAProxy's `HTTP_METH_GET`. An event stream that answers a POST ends by itself, and its client cannot resume it. */
 const methodGet = 1;
 
 export interface StreamCloserOptions {
   haproxy: Pick<Haproxy, 'askWorker'>;
-  /** How long the service's requests have been held. Zero if they are not held. */
-  heldMs(serviceId: ServiceId): number;
+  drainOf(serviceId: ServiceId): OldTaskDrain | undefined;
 }
 
 export class StreamCloser {
@@ -41,19 +43,29 @@ export class StreamCloser {
 
   async #closeIfDue({ id, worker, serviceId, taskId, isWaiting }: RequestInFlight): Promise<void> {
     const { haproxy } = this.#options;
-    const heldMs = serviceId === undefined ? 0 : this.#options.heldMs(serviceId);
-    if (isWaiting || heldMs < waitMs.stream) return;
+    const drain = serviceId === undefined ? undefined : this.#options.drainOf(serviceId);
+    if (isWaiting || drain === undefined || drain.elapsedMs < waitMs.stream) return;
     const details = (await haproxy.askWorker(worker, `show sess ${id}`)) ?? '';
     // HAProxy reuses the ID of a request that has ended.
     if (taskOfServer(/^ +server=(\S+)/m.exec(details)?.[1] ?? '')?.taskId !== taskId) return;
-    if (heldMs >= waitMs.response || isStream(details))
-      await haproxy.askWorker(worker, `shutdown session ${id}`);
+    if (isDue(details, drain)) await haproxy.askWorker(worker, `shutdown session ${id}`);
   }
 }
 
 /** `details` is the output of `show sess ID`. */
-function isStream(details: string): boolean {
+function isDue(details: string, { elapsedMs, graceMs }: OldTaskDrain): boolean {
   const [, method, status] = /^ +txn=.* meth=(\d+) status=(\d+)/m.exec(details) ?? [];
   const [, nice] = /^ +task=.* nice=(\d+)/m.exec(details) ?? [];
-  return status === '101' || (Number(method) === methodGet && Number(nice) === eventStreamNice);
+  if (status === '101') return true;
+  if (Number(method) !== methodGet || Number(nice) !== eventStreamNice) return false;
+  return elapsedMs >= waitMs.youngEventStream || ageMsOf(details) >= graceMs;
+}
+
+/** HAProxy prints an age such as `3m12s`. */
+function ageMsOf(details: string): number {
+  const [, age = ''] = /^ +task=.* age=(\w+)/m.exec(details) ?? [];
+  return Array.from(age.matchAll(/(\d+)([dhms])/g)).reduce(
+    (sum, [, count, unit = '']) => sum + Number(count) * (unitsMs[unit] ?? 0),
+    0,
+  );
 }

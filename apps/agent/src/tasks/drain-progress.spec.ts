@@ -22,8 +22,8 @@ const proxy =
   (atMs) => ({ direct: [`10.0.0.9 ${Math.floor(Math.min(atMs, untilMs) / 1000)}`] });
 
 /** The whole second in which the stop signal is sent, with a grace period of 30 s. */
-function stopSecond(clients: Client[], { isLast = false, proxyMs = 0 } = {}): number {
-  const progress = new DrainProgress({ graceMs: 30_000, proxyMs });
+function stopSecond(clients: Client[], { isLast = false, proxyMs = 0, graceMs = 30_000 } = {}): number {
+  const progress = new DrainProgress({ graceMs, requestAgeMsMax: 30_000, proxyMs });
   for (let atMs = 0; ; atMs += 100) {
     const states = clients.map((client) => client(atMs));
     const defaults = { received: 1, sent: 1, idleMs: 0, awaitsAnswer: false, hasUnsent: false };
@@ -64,6 +64,10 @@ describe('the stop signal of a draining task', () => {
     });
   }
 
+  it('waits for a slow request also after the gateways have used most of the grace period', () => {
+    expect(stopSecond([request(5_000, 21_000)], { isLast: true, graceMs: 10_000 })).to.equal(6);
+  });
+
   it('waits for a proxy that the labels name even without traffic, unless no other task could take over', () => {
     expect(stopSecond([], { proxyMs: 18_000 })).to.equal(18);
     expect(stopSecond([], { proxyMs: 18_000, isLast: true })).to.equal(0);
@@ -92,8 +96,8 @@ describe("the time for Traefik to drop a task's address", () => {
   it('is zero behind the gateway alone, whose own wait counts against the grace period', () => {
     const revision = { serviceLabels: enabled as object, taskTemplate: {} } as RevisionItem;
     const limits = (isOnlyProxy: boolean) => drainLimitsOf(revision, { drainedMs: 4_000, isOnlyProxy });
-    expect(limits(true)).to.deep.equal({ graceMs: 6_000, proxyMs: 0 });
-    expect(limits(false)).to.deep.equal({ graceMs: 6_000, proxyMs: 18_000 });
+    expect(limits(true)).to.deep.equal({ graceMs: 6_000, requestAgeMsMax: 10_000, proxyMs: 0 });
+    expect(limits(false)).to.deep.equal({ graceMs: 6_000, requestAgeMsMax: 10_000, proxyMs: 18_000 });
   });
 });
 

@@ -7,6 +7,8 @@ import { Dialogues } from './dialogues.js';
 export interface DrainLimits {
   /** The longest wait for connections. */
   graceMs: number;
+  /** The whole stop grace period, of which the gateways may have used a part. An older message expects no response. */
+  requestAgeMsMax: number;
   /** How long a proxy that the service's labels configure may keep sending to the task's own address. */
   proxyMs: number;
 }
@@ -39,17 +41,18 @@ const lastTaskMs = 2_000;
 const traefikRefreshMs = 18_000;
 
 export function drainLimitsOf(revision: RevisionItem, leftGateway?: TaskItem['leftGateway']): DrainLimits {
-  const graceMs = Math.max(0, stopGraceMsOf(revision) - (leftGateway?.drainedMs ?? 0));
-  if (leftGateway?.isOnlyProxy) return { graceMs, proxyMs: 0 };
+  const requestAgeMsMax = stopGraceMsOf(revision);
+  const graceMs = Math.max(0, requestAgeMsMax - (leftGateway?.drainedMs ?? 0));
+  const limits = { graceMs, requestAgeMsMax, proxyMs: 0 };
+  if (leftGateway?.isOnlyProxy) return limits;
   const labels = Object.entries(revision.serviceLabels).filter(([name]) => /^traefik\./i.test(name));
   const has = (name: RegExp, value: RegExp): boolean =>
     labels.some((label) => name.test(label[0]) && value.test(label[1]));
   const usesVirtualIp = has(/^traefik\.(swarm|docker)\.lbswarm$/i, /^(1|t|true)$/i);
-  if (labels.length === 0 || usesVirtualIp || has(/^traefik\.enable$/i, /^(0|f|false)$/i))
-    return { graceMs, proxyMs: 0 };
+  if (labels.length === 0 || usesVirtualIp || has(/^traefik\.enable$/i, /^(0|f|false)$/i)) return limits;
   // The wait for Traefik may exceed the default grace period, but not a grace period that the user has set.
   const isChosen = revision.taskTemplate.ContainerSpec?.StopGracePeriod !== undefined;
-  return { graceMs, proxyMs: isChosen ? Math.min(graceMs, traefikRefreshMs) : traefikRefreshMs };
+  return { ...limits, proxyMs: isChosen ? Math.min(graceMs, traefikRefreshMs) : traefikRefreshMs };
 }
 
 /**
@@ -103,7 +106,7 @@ export class DrainProgress {
     // Ignore a client that keeps sending, and one whose last message is so old that it evidently expects no response.
     this.#hasOldRequest = seen.some(
       ({ awaitsAnswer, idleMs }) =>
-        awaitsAnswer && idleMs >= fromMs - stragglersMs && idleMs < this.#limits.graceMs,
+        awaitsAnswer && idleMs >= fromMs - stragglersMs && idleMs < this.#limits.requestAgeMsMax,
     );
     if (this.#hasOldRequest) this.#oldRequestAtMs = fromMs;
   }

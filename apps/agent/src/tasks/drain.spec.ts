@@ -10,6 +10,7 @@ describe('draining a task', () => {
     const nowMs = (): number => Math.max(0, polls - 1) * pollIntervalMs;
     await drain({
       graceMs,
+      requestAgeMsMax: graceMs,
       proxyMs: 0,
       isOver: () => {
         polls++;

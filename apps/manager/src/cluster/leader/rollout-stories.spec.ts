@@ -167,6 +167,10 @@ class Stage {
         return world.agents.disconnect(world.view, id);
       case 'down':
         return world.declareDown(id);
+      case 'times-out':
+        return world.patchNode(id, {
+          status: { ...node.status, state: 'down', message: 'heartbeat failure' },
+        });
       case 'returns':
         return world.reviveNode(id);
       case 'label':

@@ -154,7 +154,7 @@ async function settled(store: MemoryStore, followers: readonly Follower[]): Prom
 }
 
 /** Creates all nodes and networks of the example, and a function that starts a leader for them. */
-async function newCluster(topicEntriesMax: number, featureKinds = [notes]) {
+async function newCluster(topicEntriesMax: number, featureKinds = [notes], gateWaitMsMax = 1e9) {
   const store = new MemoryStore(() => 1);
   await store.propose(firstChanges);
   for (const index of nodes.keys()) await store.propose(step(store.view(), [0, index, 0, 0]));
@@ -169,7 +169,7 @@ async function newCluster(topicEntriesMax: number, featureKinds = [notes]) {
       isAgentAway: (id: NodeId) => awayAgents.has(id),
     };
     const limits = { reach, topicEntriesMax };
-    const leader = new Dispatcher({ ...options, gateWaitMsMax: () => 1e9, limits, featureKinds });
+    const leader = new Dispatcher({ ...options, gateWaitMsMax: () => gateWaitMsMax, limits, featureKinds });
     await leader.start(++term, new AbortController().signal);
     return leader;
   };
@@ -411,16 +411,24 @@ describe('the dispatcher', () => {
     }
   });
 
-  it('does not wait the whole grace period for an open stream before the only task is replaced', async () => {
-    const routes: ItemKind = { ...notes, audience: () => true, reaches: () => ['web' as never] };
-    const { store, lead, time } = await newCluster(1_000, [routes]);
-    const leader = await lead();
-    const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
-    const [host, far] = [followers[0]!, followers[4]!];
-    const told = () => host.items.find((item) => item.kind === 'task');
-    const hasEndpoints = (count: number) => () =>
-      far.items.some((item) => item.kind === 'balance' && item.endpoints.length === count);
-    try {
+  describe('while the only task of a routed service is replaced', () => {
+    let leader: Dispatcher;
+    afterEach(() => leader.stop());
+
+    /** The task's grace period is 2 minutes. */
+    async function setUp() {
+      const routes: ItemKind = { ...notes, audience: () => true, reaches: () => ['web' as never] };
+      const { store, lead, time, awayAgents } = await newCluster(1_000, [routes], 3_000);
+      leader = await lead();
+      const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
+      const far = followers[4]!;
+      let isFarAway = false;
+      const hasEndpoints = (count: number) => () =>
+        followers.every(
+          (each) =>
+            (each === far && isFarAway) ||
+            each.items.some((item) => item.kind === 'balance' && item.endpoints.length === count),
+        );
       for (const follower of followers) follower.connect();
       await store.propose(step(store.view(), [1, 0, 0, 0]));
       const ofWeb = {
@@ -428,36 +436,73 @@ describe('the dispatcher', () => {
         revisionId: 'patient' as never,
         networks: [{ networkId: 'back' as never, address: '10.0.0.1' }],
       };
-      const taskTemplate = { ContainerSpec: { Image: 'web', StopGracePeriod: 60e9 } };
       const revision = {
         id: ofWeb.revisionId,
         serviceId: ofWeb.serviceId,
         serviceName: 'web',
         serviceLabels: {},
-        taskTemplate,
+        taskTemplate: { ContainerSpec: { Image: 'web', StopGracePeriod: 120e9 } },
       };
       await store.propose([
         { op: 'put', table: 'revisions', object: revision },
         { op: 'put', table: 'tasks', object: { ...plainTask('t0', 'n0', 'running', 'running'), ...ofWeb } },
-      ]);
-      await eventually(hasEndpoints(1));
-      far.reportBusy(['t0']);
-      await store.propose(stopped(store, 't0'));
-      await eventually(hasEndpoints(0));
-      time.nowMs += 20_000;
-      leader.checkGates();
-      await delay(20 * roundMs);
-      expect(told(), 'while no successor waits').to.include({ desiredState: 'running' });
-      await store.propose([
         { op: 'put', table: 'tasks', object: { ...plainTask('t1', 'n1', 'ready', 'ready'), ...ofWeb } },
       ]);
-      await eventually(() => {
-        leader.checkGates();
-        return told()?.desiredState === 'shutdown';
-      });
-    } finally {
-      leader.stop();
+      await eventually(hasEndpoints(1));
+      return {
+        far,
+        awayAgents,
+        async replace() {
+          await store.propose(stopped(store, 't0'));
+          await eventually(hasEndpoints(0));
+          await delay(20 * roundMs);
+        },
+        async loseFar(state: 'disconnected' | 'down') {
+          if (!isFarAway) far.disconnect();
+          isFarAway = true;
+          const { status, description } = store.view().nodes.get(far.nodeId)!;
+          const fields = {
+            status: { ...status, state },
+            description: { ...description, gateway: { ports: [443] } },
+          };
+          await store.propose([{ op: 'patch', table: 'nodes', id: far.nodeId, fields }]);
+        },
+        keepsRunningAfter(ms: number): boolean {
+          time.nowMs += ms;
+          leader.checkGates();
+          return leader.isLeaving('t0' as TaskId);
+        },
+      };
     }
+
+    it("gives a gateway's requests the whole grace period", async () => {
+      const { far, replace, keepsRunningAfter } = await setUp();
+      far.reportBusy(['t0']);
+      await replace();
+      expect([0, 119_999, 1].map(keepsRunningAfter)).to.deep.equal([true, true, false]);
+    });
+
+    it('waits for the requests of a gateway without its agent, until its node is down', async () => {
+      const { far, replace, loseFar, keepsRunningAfter } = await setUp();
+      far.reportBusy(['t0']);
+      await replace();
+      await loseFar('disconnected');
+      expect(keepsRunningAfter(100_000)).to.equal(true);
+      await loseFar('down');
+      expect(keepsRunningAfter(0)).to.equal(false);
+    });
+
+    it('waits for a gateway that was disconnected before it could begin to hold requests', async () => {
+      const { far, awayAgents, replace, loseFar, keepsRunningAfter } = await setUp();
+      await loseFar('disconnected');
+      await replace();
+      expect(keepsRunningAfter(9_000)).to.equal(true);
+      awayAgents.add(far.nodeId);
+      await loseFar('down');
+      expect(keepsRunningAfter(40_000), 'while its killed agent is expected back').to.equal(true);
+      awayAgents.clear();
+      expect(keepsRunningAfter(0)).to.equal(false);
+    });
   });
 
   it('reaches every queued node, even if nothing else changes', async () => {

@@ -10,7 +10,6 @@ import {
   type ClusterStore,
   type ClusterView,
   compareTaskStates,
-  isWanted,
   nanosecondsPerMillisecond,
   type NodeId,
   type ServiceId,
@@ -43,11 +42,6 @@ import { Topics } from './topics.js';
 
 /** The longest that a round may block the event loop at a time. */
 const sliceMsMax = 10;
-/**
- * How long a service's only task waits for the gateways' requests when it is replaced. A stream never ends by itself,
- * and the gateways hold new requests for only a minute.
- */
-const onlyTaskWaitMsMax = 20_000;
 
 /**
  * The Raft term forms the high bits of a generation, so a leader's generations exceed those of all earlier leaders.
@@ -128,7 +122,10 @@ export class Dispatcher {
   #kinds: { of: ItemKind; rebuild: (id: string) => void }[] = [];
   #kindWatches: (() => void)[] = [];
   readonly #leaving = new Set<TaskId>();
-  /** By node: the removed tasks to which its gateway still has requests in flight. No entry is empty. */
+  /**
+   * By node: the removed tasks to which its gateway still has requests in flight. No entry is empty. An entry outlasts
+   * the node's session, because the gateway keeps serving without its agent.
+   */
   readonly #busyTasks = new Map<NodeId, ReadonlySet<string>>();
   #routed = new RoutedServices();
   #lastEndpoints = this.#newLastEndpoints();
@@ -270,9 +267,7 @@ export class Dispatcher {
   }
 
   detach(feed: Feed): void {
-    if (this.#feeds.get(feed.nodeId) !== feed) return;
-    this.#feeds.delete(feed.nodeId);
-    this.#busyTasks.delete(feed.nodeId);
+    if (this.#feeds.get(feed.nodeId) === feed) this.#feeds.delete(feed.nodeId);
   }
 
   /**
@@ -320,10 +315,7 @@ export class Dispatcher {
     const ofServices = new Map<ServiceId | undefined, GateNodes>();
     for (const taskId of waiting) {
       const task = view.tasks.get(taskId);
-      // Without another endpoint the node has nowhere better to send connections, and waiting would prolong the outage.
-      const isRestarting = (id: NodeId): boolean =>
-        (view.nodes.get(id)?.status.state === 'disconnected' || this.#isAgentAway(id)) &&
-        this.#hasEndpoints(task);
+      const isRestarting = (id: NodeId): boolean => this.#isAwaited(id, task, view);
       const nodes = ofServices.get(task?.serviceId) ?? {
         all: () => (task ? this.#sources.needs.nodesWith(`balance:${task.serviceId}`) : []),
         isBehind: (id: NodeId, generation: number) =>
@@ -338,6 +330,15 @@ export class Dispatcher {
     }
   }
 
+  /** True if the task keeps running until this node's agent is back. */
+  #isAwaited(nodeId: NodeId, task: Readonly<Task> | undefined, view: ClusterView): boolean {
+    const node = view.nodes.get(nodeId);
+    if (node?.status.state !== 'disconnected' && !this.#isAgentAway(nodeId)) return false;
+    if (this.#hasEndpoints(task)) return true;
+    // Without another endpoint, waiting prolongs the gap. That pays only for a gateway, which can then hold requests.
+    return node?.description.gateway !== undefined && task !== undefined && this.#routed.has(task.serviceId);
+  }
+
   #hasEndpoints(task: Readonly<Task> | undefined): boolean {
     const item = this.#sources.items.get(`balance:${task?.serviceId}`)?.source;
     return item?.kind === 'balance' && item.endpoints.length > 0;
@@ -346,15 +347,13 @@ export class Dispatcher {
   #requestsTo(taskId: TaskId, view: ClusterView): { nodeId: NodeId; graceMs: number } | undefined {
     for (const [nodeId, busy] of this.#busyTasks) {
       if (!busy.has(taskId)) continue;
-      const task = view.tasks.get(taskId);
-      const revision = view.revisions.get(task?.revisionId ?? '');
+      if (!this.#feeds.has(nodeId) && !mayBalanceTo(view.nodes.get(nodeId)) && !this.#isAgentAway(nodeId)) {
+        this.#busyTasks.delete(nodeId);
+        continue;
+      }
+      const revision = view.revisions.get(view.tasks.get(taskId)?.revisionId ?? '');
       const grace = revision?.taskTemplate.ContainerSpec?.StopGracePeriod ?? stopGracePeriodDefault;
-      const isAwaited =
-        task && !this.#hasEndpoints(task) && view.tasksOfService(task.serviceId).some(isWanted);
-      return {
-        nodeId,
-        graceMs: Math.min(grace / nanosecondsPerMillisecond, isAwaited ? onlyTaskWaitMsMax : Infinity),
-      };
+      return { nodeId, graceMs: grace / nanosecondsPerMillisecond };
     }
     return undefined;
   }

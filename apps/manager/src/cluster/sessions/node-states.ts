@@ -1,13 +1,14 @@
 /** Derives each node's stored state from its session. */
-import type {
-  Change,
-  ClusterView,
-  HeldTls,
-  MachineStop,
-  Node,
-  NodeDescription,
-  NodeId,
-  NodeState,
+import {
+  heartbeatFailure,
+  type Change,
+  type ClusterView,
+  type HeldTls,
+  type MachineStop,
+  type Node,
+  type NodeDescription,
+  type NodeId,
+  type NodeState,
 } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 

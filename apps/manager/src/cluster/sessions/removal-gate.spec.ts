@@ -80,6 +80,17 @@ describe('removal gate', () => {
     expect(endless.check(task, busy, 11_000).open).to.equal(true);
   });
 
+  it('begins the grace period when the last node has stopped sending to the task', () => {
+    const made = gate();
+    const back = nodesOf(node('a', 'ready', 8));
+    const busy = { ...back, requestsTo: () => ({ nodeId: 'a' as NodeId, graceMs: 10_000 }) };
+    made.check(task, { ...nodesOf(node('a', 'disconnected', 0)), isRestarting: () => true }, 30_000);
+    expect(made.check(task, busy, 31_000)).to.include({ open: false, untilMs: 41_000 });
+    expect(made.check(task, busy, 32_000)).to.include({ open: false, untilMs: 41_000 });
+    made.check(task, back, 33_000);
+    expect(made.waitedMs(task)).to.equal(2000);
+  });
+
   it('stays open once opened, whatever nodes come later, until the task is forgotten', () => {
     const opened = gate();
     expect(opened.isOpen(task)).to.equal(false);

@@ -9,7 +9,7 @@
  * agent is restarting, and such a node is waited for even if it has been declared down.
  *
  * HTTP gateways also report the removed tasks that still have requests in flight. Such a task waits until those have
- * ended, for at most its stop grace period.
+ * ended, for at most its stop grace period. That period begins when the last node has stopped sending to the task.
  */
 import type { NodeId, Task, TaskId } from '#libs/model';
 import { announcedRestartGraceMs } from './node-states.js';
@@ -37,6 +37,8 @@ interface Exclusion {
   atMs: number;
   /** When the gate last waited for a restarting agent. */
   restartAtMs?: number;
+  /** When the wait for the nodes' acknowledgements ended. */
+  removedAtMs?: number;
   /** A node that was behind at the last check. As long as it still is, no other node needs to be checked. */
   waitingFor?: NodeId | undefined;
 }
@@ -57,7 +59,7 @@ export class RemovalGate {
    * checked yet.
    */
   readonly #behind = new Map<NodeId | undefined, Set<TaskId>>();
-  /** How long each task that may stop has waited. */
+  /** How much of its stop grace period each task that may stop has used. */
   readonly #opened = new Map<TaskId, number>();
 
   constructor(options: { waitMsMax: () => number }) {
@@ -115,13 +117,15 @@ export class RemovalGate {
       this.#wait(taskId, excluded, waitingFor);
       return { open: false, waitingFor, untilMs };
     }
+    excluded.removedAtMs ??= excluded.waitingFor === undefined ? excluded.atMs : nowMs;
+    const { removedAtMs } = excluded;
     const requests = nodes.requestsTo?.(taskId);
-    if (requests !== undefined && nowMs < excluded.atMs + requests.graceMs) {
+    if (requests !== undefined && nowMs < removedAtMs + requests.graceMs) {
       this.#wait(taskId, excluded, requests.nodeId);
-      return { open: false, waitingFor: requests.nodeId, untilMs: excluded.atMs + requests.graceMs };
+      return { open: false, waitingFor: requests.nodeId, untilMs: removedAtMs + requests.graceMs };
     }
     this.#end(taskId);
-    this.#opened.set(taskId, nowMs - excluded.atMs);
+    this.#opened.set(taskId, nowMs - removedAtMs);
     return { open: true };
   }
 

@@ -11,7 +11,7 @@ import { newRouteTable, readingOf, settle } from './cluster-routes.js';
 import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
 import { gatewayAudience } from './gateway-nodes.js';
 import { gatewaySettings, settingsId, settingsTable, traefikTable } from './gateway-settings.js';
-import { isBeingReplaced } from './replacement.js';
+import { isBeingReplaced, oldTaskGraceMs } from './replacement.js';
 
 const servicesPerPart = 100;
 
@@ -104,6 +104,7 @@ export function gatewayItemKinds(): ItemKind[] {
       const { traffic, spec } = service;
       const all = gatewayEndpoints(view, service.id);
       if (all.length === 0) unserved.add(id);
+      const graceMs = all.length === 0 ? oldTaskGraceMs(view, service.id) : undefined;
       return {
         kind: 'gateway/endpoints',
         id: service.id,
@@ -112,6 +113,7 @@ export function gatewayItemKinds(): ItemKind[] {
         ...(traffic && { traffic }),
         ...(settingsOf(spec).balance.mode === 'local' && { prefersLocal: true }),
         ...(all.length === 0 && isBeingReplaced(view, service.id) && { isBeingReplaced: true }),
+        ...(graceMs !== undefined && { oldTaskGraceMs: graceMs }),
       };
     },
     reaches: (item) => [item.id as ServiceId],

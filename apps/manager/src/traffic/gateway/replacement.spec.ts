@@ -3,7 +3,7 @@ import { volumeHomes, volumeLocks, volumeMoves, type VolumeMove } from '#libs/or
 import { applyChanges, StoreState } from '#libs/store';
 import { expect } from 'chai';
 import { plainNode, plainTask, revision, web } from '../../cluster/sessions/testing/example-cluster.js';
-import { isBeingReplaced } from './replacement.js';
+import { isBeingReplaced, oldTaskGraceMs } from './replacement.js';
 
 const [a, b] = ['a', 'b'].map((id) => ({ id: id as NodeId, hostname: `host-${id}` })) as [
   VolumeMove['from'],
@@ -94,11 +94,29 @@ describe('a service without endpoints', () => {
     ['the new version crashed and is rolled back', false, old('shutdown'), old('failed'), next('update')],
     ['its node was lost', false, old('running', 'lost'), next('drain')],
   ];
+  const viewAfter = (history: Change[]) =>
+    [...cluster, ...history].reduce(
+      (view, change, index) => applyChanges(view, [change], { index: index + 1, atMs: 1 }).state,
+      StoreState.empty(),
+    );
+
+  it("has its old task's grace period while that task runs and another waits for it", () => {
+    const histories = [
+      [old('running'), next('update')],
+      [old('shutdown'), next('update')],
+      [old('running', 'lost'), next('drain')],
+      [old('running')],
+    ];
+    expect(histories.map((history) => oldTaskGraceMs(viewAfter(history), web))).to.deep.equal([
+      10_000,
+      undefined,
+      undefined,
+      undefined,
+    ]);
+  });
+
   for (const [what, isPlanned, ...history] of table)
     it(`is ${isPlanned ? 'being replaced' : 'down'} when ${what}`, () => {
-      let view = StoreState.empty();
-      for (const [index, change] of [...cluster, ...history].entries())
-        view = applyChanges(view, [change], { index: index + 1, atMs: 1 }).state;
-      expect(isBeingReplaced(view, web)).to.equal(isPlanned);
+      expect(isBeingReplaced(viewAfter(history), web)).to.equal(isPlanned);
     });
 });

@@ -2,7 +2,15 @@
  * Distinguishes a planned gap between two tasks of a service from an outage. Gateways hold requests only during a
  * planned gap. Pure.
  */
-import { isTerminal, isWanted, type ClusterView, type ServiceId, type Task } from '#libs/model';
+import {
+  isTerminal,
+  isWanted,
+  nanosecondsPerMillisecond,
+  stopGracePeriodDefault,
+  type ClusterView,
+  type ServiceId,
+  type Task,
+} from '#libs/model';
 import { holdOn, isHeldBy, lockHolding, moveHolding, volumeMoves } from '#libs/orchestrator';
 import { mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
 
@@ -17,6 +25,19 @@ export function isBeingReplaced(view: ClusterView, serviceId: ServiceId): boolea
   for (const task of tasks) if (hasRun(task) && task.version > (last?.version ?? -1)) last = task;
   // The last task may already have been pruned from a short task history.
   return last === undefined || wasStoppedOnPurpose(view, last);
+}
+
+/**
+ * For a service without endpoints, returns the stop grace period of the old task that the next one waits for. Undefined
+ * if no old task is running, or no next task is wanted.
+ */
+export function oldTaskGraceMs(view: ClusterView, serviceId: ServiceId): number | undefined {
+  const tasks = view.tasksOfService(serviceId);
+  const periods = tasks
+    .filter((task) => !isWanted(task) && task.status.state === 'running' && wasStoppedOnPurpose(view, task))
+    .map(({ revisionId }) => view.revisions.get(revisionId)?.taskTemplate.ContainerSpec?.StopGracePeriod)
+    .map((grace = stopGracePeriodDefault) => grace / nanosecondsPerMillisecond);
+  return periods.length > 0 && tasks.some(isWanted) ? Math.max(...periods) : undefined;
 }
 
 function isSuccessor(task: Readonly<Task>): boolean {
