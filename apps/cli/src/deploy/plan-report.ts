@@ -1,6 +1,7 @@
 /** Formats a plan as text and as JSON. Neither includes the content of a secret or config. */
 import type { Operations } from '#libs/api-client';
 import { consequencesOf, type Plan, type ServicePlan, type Stack, type Warning } from '#libs/compose';
+import { swapConsequences } from '#libs/compose/changes';
 import { isJob } from '#libs/model';
 import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
@@ -87,10 +88,16 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
 }
 
 function consequencesIn({ plan }: Report): Map<ServicePlan['service'], string[]> {
-  return new Map(plan.services.map((each) => [each.service, consequencesOf(each)]));
+  const changes = plan.services.map(({ live, spec }) => ({ before: live?.Spec, after: spec }));
+  return new Map(
+    plan.services.map((each, index) => [
+      each.service,
+      [...consequencesOf(each), ...swapConsequences(changes[index]!, changes)],
+    ]),
+  );
 }
 
-function actionText({ action, service, spec, needsBuild, differences }: ServicePlan): string {
+function actionText({ action, service, spec, live, needsBuild, differences }: ServicePlan): string {
   const fields = differences.map(({ field }) => field);
   if (fields.length > fieldsShownMax)
     fields.splice(fieldsShownMax - 1, Infinity, `${fields.length - fieldsShownMax + 1} more`);
@@ -98,7 +105,11 @@ function actionText({ action, service, spec, needsBuild, differences }: ServiceP
     create: isJob(spec) ? 'create job' : 'create',
     update: `update (${fields.join(', ')})`,
     recreate: `remove and create again (${fields.join(', ')})`,
-    retry: isJob(spec) ? 'run again, because its last run failed' : 'resume the paused update',
+    retry: isJob(spec)
+      ? 'run again, because its last run failed'
+      : live?.isStopped
+        ? 'start again, because an earlier deployment stopped it'
+        : 'resume the paused update',
     unchanged: 'update if the image changes',
   } satisfies Record<ServicePlan['action'], string>;
   return `${needsBuild ? `build ${service.build?.title}; ` : ''}${texts[action]}`;

@@ -3,7 +3,7 @@ import type { ApiClient } from '#libs/api-client';
 import { stackLabel, type PayloadKind, type Stack } from '#libs/compose';
 import type { ClusterState, LiveNetwork, LivePayload, LiveService, LiveTask } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
-import { isCommandRun, serviceLabels } from '#libs/model';
+import { isCommandRun, isJob, serviceLabels } from '#libs/model';
 
 /** Over ssh, each request is a session on one shared connection, and sshd allows ten sessions by default. */
 export const requestsAtOnce = 4;
@@ -31,10 +31,14 @@ export class StackClient {
     const listed = await this.#list<LiveService>('services', this.#ownFilter());
     const services = listed.filter(({ Spec }) => !isCommandRun(Spec));
     for (const service of services) service.isScheduled = await this.#isScheduled(service);
-    return {
-      services,
-      tasks: services.length === 0 ? [] : await this.#list<LiveTask>('tasks', this.#ownFilter()),
-    };
+    const tasks = services.length === 0 ? [] : await this.#list<LiveTask>('tasks', this.#ownFilter());
+    const serving = new Set(
+      tasks.filter((task) => task.DesiredState === 'running').map((task) => task.ServiceID),
+    );
+    for (const service of services)
+      if (!serving.has(service.ID) && !service.isScheduled && !isJob(service.Spec))
+        service.isStopped = (await this.#summaryOf(service))?.isStopped;
+    return { services, tasks };
   }
 
   /** Reads the stack's own secrets or configs, and those that it refers to by name but does not own. */
@@ -65,10 +69,15 @@ export class StackClient {
   }
 
   /** A service with swarm-cronjob's labels is scheduled only if the cluster reads those labels, so ask the cluster. */
-  async #isScheduled({ ID, Spec }: LiveService): Promise<boolean> {
+  async #isScheduled(service: LiveService): Promise<boolean> {
+    const { Spec } = service;
     if (Spec.Labels?.['swarm.cronjob.enable'] !== 'true') return serviceLabels.cron.schedule.isSetOn(Spec);
+    return (await this.#summaryOf(service))?.isScheduled ?? true;
+  }
+
+  async #summaryOf({ ID, Spec }: LiveService) {
     const { items } = await this.api.call('listServices', { query: { name: Spec.Name } });
-    return items.find(({ id }) => id === ID)?.isScheduled ?? true;
+    return items.find(({ id }) => id === ID);
   }
 
   #ownFilter(): Record<string, string[]> {

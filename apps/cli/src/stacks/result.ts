@@ -1,11 +1,12 @@
 /** Prints the result of a deployment. */
-import type { ApiClient, Operations } from '#libs/api-client';
+import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
 import { describeError } from '#libs/model';
 import { inComposeTerms } from '../deploy/compose-advice.js';
 import type { Terminal } from '../deploy/terminal.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { whyLines } from '../why/why.js';
 import type { Deployment, Step } from './deployments.js';
+import { isAboutDigests, undoResult } from './stack-lines.js';
 
 type NameOf = (name: string) => string;
 
@@ -22,15 +23,19 @@ export async function printSuccess(
   const urls = new Set(
     routes.flatMap(({ urls, state }) => (state === 'closed' || state === 'refused' ? [] : urls)),
   );
-  // For an undo, print only the note about replaced data. The plan has already shown the other notes.
-  terminal.print(...notes.filter((note) => kind !== 'undo' || note.startsWith('The replaced data')));
+  // For an undo, print only the notes that qualify its result. The plan has already shown the others.
+  terminal.print(
+    ...notes.filter(
+      (note) => kind !== 'undo' || note.startsWith('The replaced data') || isAboutDigests(note),
+    ),
+  );
   const waiting = steps.filter((step) => step.state === 'waiting').map((step) => nameOf(step.name));
   const result =
     state === 'waiting'
       ? `waits for the promotion of ${waiting.join(', ')}`
       : restores === undefined
         ? 'is up'
-        : `is back at deployment ${restores}`;
+        : undoResult({ restores, notes });
   if (state === 'waiting' && steps.some(({ action, state }) => action === 'remove' && state === 'queued'))
     terminal.print('Pruning follows the last promotion.');
   terminal.print(`${name} ${result}${urls.size > 0 ? `: ${[...urls].join(' ')}` : ''}`);
@@ -55,7 +60,11 @@ export async function printFailure(
       deployment.undoneBy === undefined ? withComposeAdvice(cause) : { ...cause, suggestions: [] };
     const lines = await api.call('explainService', { params: { id: name } }).then(
       (answer) => (answer.asDeclared ? [] : whyLines({ ...answer, causes: answer.causes.map(shown) })),
-      (error: unknown) => [`No details: ${describeError(error)}`],
+      (error: unknown) => [
+        error instanceof ApiError && error.status === 404
+          ? 'The service has been removed, and its logs with it.'
+          : `No details: ${describeError(error)}`,
+      ],
     );
     terminal.print(
       '',

@@ -20,6 +20,21 @@ export function progressText(stack: string, { state, text }: Step): string {
   return state === 'queued' || state === 'skipped' ? text.replaceAll(` ${stack}_`, ' ') : text;
 }
 
+/** What an undo that succeeded has achieved, as the end of a sentence about the stack. */
+export function undoResult({ restores, notes }: Pick<Deployment, 'restores' | 'notes'>): string {
+  return notes.some(isAboutDigests)
+    ? `has the specs of deployment ${restores} again, but perhaps not its images`
+    : `is back at deployment ${restores}`;
+}
+
+export const isAboutDigests = (note: string): boolean => note.startsWith('No digest was recorded');
+
+/** An undo only stops a service that has anonymous volumes. The API has no action of its own for that. */
+function actionOf({ kind, name, action }: Step, notes: readonly string[]): string {
+  const isStopped = notes.some((note) => note.startsWith(`Service ${name} is stopped instead of removed`));
+  return kind === 'service' && action === 'remove' && isStopped ? 'stop' : action;
+}
+
 function stateText({ state, causedBy }: Pick<Deployment, 'state' | 'causedBy'>): string {
   const text = state === 'waiting' ? 'waiting for promotion' : state;
   return causedBy === undefined ? text : `${text} (undo after ${causedBy} failed)`;
@@ -50,7 +65,7 @@ export function statusLines(deployment: Deployment): string[] {
   };
   const rows = steps.map((step) => [
     titleOf(stack, step),
-    step.action,
+    actionOf(step, notes),
     step.state.replace('-', ' '),
     step.state === 'refused' ? step.text : progressText(stack, step),
   ]);
@@ -87,11 +102,11 @@ export function historyLines(history: readonly Deployment[]): string[] {
   ];
 }
 
-function summaryOf({ stack, kind, restores, message, steps }: Deployment): string[] {
+function summaryOf({ stack, kind, restores, message, steps, notes }: Deployment): string[] {
   if (kind === 'existing') return ['the stack as it was found before the next deployment'];
   const changes = steps
     .filter((step) => step.action !== 'keep' || step.changes.length > 0)
-    .map((step) => `${titleOf(stack, step)}: ${actionText(step)}`);
+    .map((step) => `${titleOf(stack, step)}: ${actionText(step, notes)}`);
   const more = changes.splice(changesShownMax).length;
   return [
     ...(message ? [`"${message}"`] : []),
@@ -104,7 +119,7 @@ function summaryOf({ stack, kind, restores, message, steps }: Deployment): strin
 export function undoPlanLines({ target, steps, notes, stops }: UndoPlan): string[] {
   const { stack, number, startedAt, author, message } = target;
   const changing = steps.filter(({ action }) => action !== 'keep');
-  const lines = columns(changing.map((step) => [titleOf(stack, step), step.action]));
+  const lines = columns(changing.map((step) => [titleOf(stack, step), actionOf(step, notes)]));
   return [
     `${stack}: back to deployment ${number} of ${shownTime(startedAt)} UTC by ${author}${message ? ` (${message})` : ''}`,
     ...changing.flatMap(({ changes }, index) => [lines[index]!, ...changes.map(changeLine)]),
@@ -124,8 +139,9 @@ function titleOf(stack: string, { kind, name }: Step): string {
   return kind === 'service' ? shortName(stack, name) : `${kind} ${name}`;
 }
 
-function actionText({ action, changes }: Step): string {
-  const fields = changes.map(({ field }) => field);
+function actionText(step: Step, notes: readonly string[]): string {
+  const action = actionOf(step, notes);
+  const fields = step.changes.map(({ field }) => field);
   if (fields.length > 5) fields.splice(4, Infinity, `${fields.length - 4} more`);
   return fields.length === 0 ? action : `${action === 'keep' ? 'update' : action} (${fields.join(', ')})`;
 }

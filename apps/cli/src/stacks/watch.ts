@@ -8,7 +8,7 @@ import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { deadlineOf, nextVersion, type Deployment, type Step } from './deployments.js';
 import { printFailure, printSuccess } from './result.js';
-import { progressText, shortName } from './stack-lines.js';
+import { progressText, shortName, undoResult } from './stack-lines.js';
 
 export interface WatchOptions {
   /** Seconds. */
@@ -70,7 +70,7 @@ export async function watchToEnd(
     const isBack = ended.state === 'succeeded';
     if (isBack) terminal.print(...ended.notes);
     throw new UserError(
-      `the deployment of ${stack} failed, and ${isBack ? 'the stack is back at' : 'so did the return to'} deployment ${ended.restores}`,
+      `the deployment of ${stack} failed, and ${isBack ? `the stack ${undoResult(ended)}` : `so did the return to deployment ${ended.restores}`}`,
     );
   }
   if (ended.state === 'failed')

@@ -256,6 +256,13 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
         { name: 'web', running: 2, wanted: 3 },
         { name: 'api', running: 2, wanted: 3, updateState: 'updating' },
         { name: 'shop', running: 3, wanted: 3, updateState: 'paused', updateMessage: 'a task failed' },
+        {
+          name: 'ws',
+          running: 3,
+          wanted: 3,
+          updateState: 'paused',
+          updateMessage: 'Cannot roll back: a port',
+        },
       ],
     },
     [
@@ -265,6 +272,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
         'docker service ps --no-trunc shop',
         'docker service rollback shop',
       ],
+      ['! The update of service ws is paused: Cannot roll back: a port', 'docker service ps --no-trunc ws'],
     ],
   ],
   [

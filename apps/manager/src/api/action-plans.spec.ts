@@ -169,6 +169,8 @@ describe("the plans that the dashboard's dialogs show", function () {
     expect(consequenceNotes(view(), undo)).to.deep.equal([
       `Service ${name} is down while its only task is replaced (stop-first).`,
     ]);
+    const differences = [{ field: 'port 80:80/tcp', change: 'added' as const, after: 'ingress' }];
+    expect(consequenceNotes(view(), { ...undo, changes: [{ name, differences }] })).to.deep.equal([]);
   });
 
   it('say how a new cron run affects the run in progress', async () => {

@@ -1342,6 +1342,8 @@ export interface ServiceSummary {
   isScheduled: boolean;
   /** Whether the autoscaler sets the number of replicas */
   isAutoscaled: boolean;
+  /** True if a deployment has stopped the service */
+  isStopped?: boolean;
   runningTasks: number;
   desiredTasks: number;
   /** The state of the latest update, as in Docker's UpdateStatus.State */

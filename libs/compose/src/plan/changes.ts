@@ -2,7 +2,7 @@
  * The parts of this library that the manager needs to compare specs. The manager imports only this file, so it does not
  * load the YAML parser.
  */
-import type { ServiceSpec } from '#libs/model';
+import { settingsOf, type ServiceSpec } from '#libs/model';
 import { mountedDataOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 
@@ -28,6 +28,27 @@ export function takesOver(taker: SpecChange, giver: SpecChange): boolean {
     publishedPortsOf(giver.before).some((port) => passes((spec) => publishedPortsOf(spec).includes(port))) ||
     (giver.before ? mountedDataOf(giver.before) : []).some(({ name }) => passes((spec) => writes(spec, name)))
   );
+}
+
+/** True if one service gets a route that the other one gives up. */
+export function takesSite(taker: SpecChange, giver: SpecChange): boolean {
+  const sitesOf = (spec: ServiceSpec | undefined): string[] =>
+    (spec && settingsOf(spec).http.sites)?.map(({ host, path }) => host + path) ?? [];
+  return sitesOf(giver.before).some(
+    (site) => !sitesOf(giver.after).includes(site) && sitesOf(taker.after).includes(site),
+  );
+}
+
+/**
+ * A service gives up a route only when its new owner is up. In a circle of such handovers, one service has to give up
+ * its route before that.
+ */
+export function swapConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
+  const givers = new Set(all.filter((giver) => takesSite(change, giver)));
+  for (const taker of givers) for (const giver of all) if (takesSite(taker, giver)) givers.add(giver);
+  return [...givers].some((taker) => takesSite(taker, change))
+    ? ['swaps routes with another service, so one of these routes answers 404 during the change']
+    : [];
 }
 
 /**

@@ -11,6 +11,8 @@ export interface LiveService {
   ServiceStatus?: { DesiredTasks: number };
   /** Not part of Docker's API. The cluster starts such a service's tasks by its schedule, so a deployment neither runs nor awaits them. */
   isScheduled?: boolean;
+  /** Not part of Docker's API. A deployment has stopped the service, and the next one starts it again. */
+  isStopped?: boolean;
 }
 
 export interface LiveTask {

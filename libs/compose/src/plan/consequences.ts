@@ -57,15 +57,18 @@ function hasNewConstraint({ before, after }: ServiceChange): boolean {
   return next.some((constraint) => !old.includes(constraint));
 }
 
+/** A new placement replaces only the tasks that no longer fit. Only a port in host mode belongs to the tasks. */
+function replacesAllTasks({ field, before, after }: Difference): boolean {
+  if (field.startsWith('port ')) return before === 'host' || after === 'host';
+  return !/^(placement\.|label |replicas$|(update|rollback)_config\.)/.test(field);
+}
+
 /** `count` is the number of tasks after the change. */
 function downtimeOf(change: ServiceChange, count: number): string | undefined {
   const { before, after, differences, tasks, isRecreated } = change;
   if (tasks === 0 || isJob(before)) return undefined;
   if (isRecreated) return 'is down until its new tasks have started';
-  // A new placement replaces only the tasks that no longer fit.
-  const replacesTasks = differences.some(
-    ({ field }) => !/^(placement\.|label |replicas$|(update|rollback)_config\.)/.test(field),
-  );
+  const replacesTasks = differences.some(replacesAllTasks);
   const { Order: order, Parallelism: atOnce = 0 } = after.UpdateConfig ?? { Parallelism: 1 };
   if (serviceLabels.rollout.strategy.isSetOn(after) || (atOnce > 0 && atOnce < count)) return undefined;
   const which = count === 1 ? 'its only task is replaced' : 'all its tasks are replaced at once';

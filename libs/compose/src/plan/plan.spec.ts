@@ -2,6 +2,7 @@ import { plainVolumeLabel, shownServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import type { Stack } from '../convert/stack.js';
 import { stackOf, withWeb } from '../testing/example-project.js';
+import { swapConsequences } from './changes.js';
 import type { ClusterState, LiveService, LiveTask } from './cluster.js';
 import { consequencesOf } from './consequences.js';
 import type { Images } from './images.js';
@@ -111,6 +112,27 @@ describe('the consequences of a plan', () => {
       expect(plan.services.flatMap(consequencesOf)).to.deep.equal(expected);
     });
 
+  it('include the 404 of services that pass their routes around in a circle', () => {
+    const specOf = (host: string) =>
+      stackOf(withWeb(`labels: {enxame.http: ${host}.test}`)).services[0]!.spec;
+    const warned = (...moves: string[]): number[] => {
+      const changes = moves.map(([from, to]) => ({ before: specOf(from!), after: specOf(to!) }));
+      return changes.map((change) => swapConsequences(change, changes).length);
+    };
+    expect(warned('ab', 'ba', 'cc')).to.deep.equal([1, 1, 0]);
+    expect(warned('ab', 'bc', 'ca')).to.deep.equal([1, 1, 1]);
+    expect(warned('ab', 'bc', 'cd')).to.deep.equal([0, 0, 0]);
+  });
+
+  it('include no downtime for a new ingress port beside a new placement', () => {
+    const [old, next] = ['ports: [80:80]', 'ports: [81:80]'].map((keys, index) =>
+      stackOf(withWeb(`${keys}\ndeploy: {placement: {max_replicas_per_node: ${index + 2}}}`)),
+    );
+    expect(planStack(next!, deployed(old!), imagesOf(next!)).services.flatMap(consequencesOf)).to.deep.equal(
+      [],
+    );
+  });
+
   it('include the tasks that a global service loses to a new constraint', () => {
     const [old, next] = ['', ', placement: {constraints: [node.role==worker]}'].map((more) =>
       stackOf(withWeb(`deploy: {mode: global${more}}`)),
@@ -179,6 +201,12 @@ describe('planning a stack', () => {
         Spec.TaskTemplate,
       );
     }
+  });
+
+  it('starts a service again that a failed deployment has stopped', () => {
+    const cluster = deployed(stack);
+    cluster.services[0]!.isStopped = true;
+    expect(summary(stack, cluster)).to.deep.equal(['retry']);
   });
 
   it('follows a tag that has moved, and keeps the digest when the lookup fails', () => {

@@ -181,7 +181,11 @@ function compare(
 function needsRetry(live: LiveService, cluster: ClusterState): boolean {
   if (live.isScheduled) return false;
   if (!isJob(live.Spec))
-    return live.UpdateStatus?.State === 'paused' || live.UpdateStatus?.State === 'rollback_paused';
+    return (
+      live.isStopped === true ||
+      live.UpdateStatus?.State === 'paused' ||
+      live.UpdateStatus?.State === 'rollback_paused'
+    );
   const run = tasksOfRun(live, cluster.tasks);
   return run.some(hasFailed) && !run.some(isActive) && !isRunComplete(live, run);
 }

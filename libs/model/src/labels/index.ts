@@ -14,6 +14,9 @@ export const stackLabel = 'com.docker.stack.namespace';
 /** On a service that a stack's token created without `stackLabel`. It gives that stack's tokens access, but no deployment prunes the service. */
 export const tokenStackLabel = 'com.enxame.token-stack';
 
+/** On a service that an undo has stopped for its anonymous volumes. The rest of its spec is gone. */
+export const parkedLabel = 'com.enxame.stopped-by-undo';
+
 /** The stack whose tokens may reach a service with these labels. */
 export const ownerStackOf = (labels: Readonly<Record<string, string>> | undefined): string | undefined =>
   labels?.[stackLabel] ?? labels?.[tokenStackLabel];

@@ -132,11 +132,13 @@ function isUnplaceable({ health }: ServiceFacts): boolean {
 function commandsFor(service: ServiceFacts): string[] {
   const { name, health } = service;
   const runAgain = health?.isScheduled ? 'enxame cron run' : 'docker service update --force';
+  const canRollBack =
+    service.updateState === 'paused' && !service.updateMessage?.includes('Cannot roll back');
   const hasLogs = health?.tasks.some(({ containerId }) => containerId !== undefined);
   return [
     `docker service ps --no-trunc ${name}`,
     ...(hasLogs ? [`enxame logs ${name} --tail 20`] : []),
-    ...(service.updateState === 'paused' ? [`docker service rollback ${name}`] : []),
+    ...(canRollBack ? [`docker service rollback ${name}`] : []),
     ...(health?.abandoned || service.updateState === 'rollback_paused'
       ? [`${runAgain} ${name}   # run the failed tasks again`]
       : []),

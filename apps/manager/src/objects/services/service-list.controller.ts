@@ -1,5 +1,5 @@
 import { scaleRangeOf, type ClusterStore, type ClusterView, type Service } from '#libs/model';
-import { isScheduled } from '#libs/orchestrator';
+import { isHalted, isScheduled } from '#libs/orchestrator';
 import { Controller, Get, Inject, Query } from '@nestjs/common';
 import { storeToken } from '../../api/edge/providers.js';
 import { Caller, inScope, Operation, Permission, stackLabel, type Access } from '../../api/routing/index.js';
@@ -42,6 +42,7 @@ function summarize(view: ClusterView, service: Readonly<Service>): ServiceSummar
     labels: spec.Labels ?? {},
     isScheduled: isScheduled(view, service),
     isAutoscaled: scaleRangeOf(spec) !== undefined,
+    ...(isHalted(service) && { isStopped: true }),
     runningTasks: RunningTasks,
     desiredTasks: DesiredTasks,
     rollout: updateStatus?.state,

@@ -22,6 +22,8 @@ export class ServiceSummaryDto {
   @Field('boolean', { description: 'Whether the service runs on a schedule' }) isScheduled!: boolean;
   @Field('boolean', { description: 'Whether the autoscaler sets the number of replicas' })
   isAutoscaled!: boolean;
+  @Field('boolean', { optional: true, description: 'True if a deployment has stopped the service' })
+  isStopped?: boolean;
   @Field('integer') runningTasks!: number;
   @Field('integer') desiredTasks!: number;
   @Field('string', {

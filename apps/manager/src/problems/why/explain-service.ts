@@ -2,6 +2,7 @@
 import {
   isJob,
   isWanted,
+  parkedLabel,
   type ClusterView,
   type PortConflict,
   type ScheduleNote,
@@ -9,6 +10,7 @@ import {
   type Task,
   stackLabel,
 } from '#libs/model';
+import { findPortConflict } from '#libs/network';
 import { isHalted, readCron } from '#libs/orchestrator';
 import { composeAdvice } from '#libs/status';
 import { whyTaskIsMisplaced } from '#libs/scheduler';
@@ -62,7 +64,7 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
     ...portCauses(view, service, portConflicts),
     ...(health.rolloutWait
       ? [rolloutWaitCause(name, health.rolloutWait)]
-      : rolloutCauses(service, suspects.length > 0)),
+      : rolloutCauses(view, service, suspects.length > 0)),
     ...(desired === 0 && health.abandoned === 0 && !health.isScheduled && !isHalted(service)
       ? globalCauses(view, service)
       : []),
@@ -94,19 +96,28 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
 }
 
 function haltCauses(service: Readonly<Service>): CauseDto[] {
+  const { Name: name, Labels: labels = {} } = service.spec;
+  if (labels[parkedLabel] !== undefined)
+    return [
+      cause('rollout', 'An undo has stopped the service, and kept only its anonymous volumes.', {
+        suggestions: [suggest('Deploy it again, or delete it with its data', `docker service rm ${name}`)],
+      }),
+    ];
   if (!isHalted(service) || isJob(service.spec)) return [];
   const suggestions = [
-    suggest('Deploy again, or start it as it is', `docker service update --force ${service.spec.Name}`),
+    suggest('Deploy again, or start it as it is', `docker service update --force ${name}`),
   ];
   return [
     cause('rollout', 'The service was stopped, because its deployment did not succeed.', { suggestions }),
   ];
 }
 
-function rolloutCauses(
-  { updateStatus: status, rollouts, spec: { Name: name } }: Readonly<Service>,
-  hasSuspects: boolean,
-): CauseDto[] {
+function rolloutCauses(view: ClusterView, service: Readonly<Service>, hasSuspects: boolean): CauseDto[] {
+  const {
+    updateStatus: status,
+    rollouts,
+    spec: { Name: name },
+  } = service;
   if (status === undefined || status.state === 'completed') return [];
   const details = [status.message];
   switch (status.state) {
@@ -140,10 +151,21 @@ function rolloutCauses(
       return [
         cause('rollout', 'The update is paused until you deploy a fix or roll back.', {
           details,
-          suggestions: [suggest('Return to the previous version', `docker service rollback ${name}`)],
+          suggestions: [wayBack(view, service)],
         }),
       ];
   }
+}
+
+/** Another service of the stack may have taken a port of the previous version. Then both have to go back. */
+function wayBack(
+  view: ClusterView,
+  { id, spec, previousSpec }: Readonly<Service>,
+): CauseDto['suggestions'][number] {
+  const stack = spec.Labels?.[stackLabel];
+  return stack !== undefined && previousSpec && findPortConflict(view, { id, spec: previousSpec })
+    ? suggest('Another service has its port now, so take the whole stack back', `enxame stack undo ${stack}`)
+    : suggest('Return to the previous version', `docker service rollback ${spec.Name}`);
 }
 
 function portCauses(

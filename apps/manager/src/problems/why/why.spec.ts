@@ -215,6 +215,12 @@ describe('why a service is not as declared', () => {
         'undone by root',
       ],
     ],
+    [
+      'a service that an undo has stopped',
+      [],
+      { spec: { Labels: { 'com.enxame.stopped-by-undo': 'true' }, Mode: { Replicated: { Replicas: 0 } } } },
+      ['rollout: An undo has stopped the service, and kept only its anonymous volumes.'],
+    ],
     ['a rollback on request', [task('running')], { service: rolledBack }, []],
   ];
   for (const [what, tasks, scene, expected] of cases) {

@@ -1,10 +1,14 @@
 /** The consequences that the plan of an undo shows, in the words of the plan of `enxame deploy`. Pure. */
-import { consequencesOfChange } from '#libs/compose/changes';
+import { consequencesOfChange, swapConsequences } from '#libs/compose/changes';
 import { isWanted, type ClusterView } from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
 import type { NewDeployment } from './deployment-table.js';
 
 export function consequenceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
+  const all = content.services.map(({ spec }) => ({
+    before: view.serviceByName(spec.Name)?.spec,
+    after: spec,
+  }));
   return steps.flatMap(({ kind, name, action }) => {
     const live = view.serviceByName(name);
     const after = content.services.find(({ spec }) => spec.Name === name)?.spec;
@@ -12,12 +16,15 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
     const slots = new Set(
       view.tasksOfService(live.id).flatMap((task) => (isWanted(task) ? task.slot || task.nodeId : [])),
     );
-    return consequencesOfChange({
+    const own = consequencesOfChange({
       before: live.spec,
       after,
       differences: changes.find((each) => each.name === name)?.differences ?? [],
       tasks: isScheduled(view, live) ? 0 : slots.size,
       isRecreated: action === 'recreate',
-    }).map((text) => `Service ${name}${text.startsWith('its ') ? ':' : ''} ${text}.`);
+    });
+    return [...own, ...swapConsequences({ before: live.spec, after }, all)].map(
+      (text) => `Service ${name}${text.startsWith('its ') ? ':' : ''} ${text}.`,
+    );
   });
 }

@@ -159,14 +159,18 @@ describe('the data of a deployment', () => {
 
   function submit(snapshot: boolean, access?: Access): Promise<unknown> {
     const Mounts = Object.keys(places).map((Source) => ({ Type: 'volume', Source, Target: `/${Source}` }));
-    const spec = { Name: 'shop_db', TaskTemplate: { ContainerSpec: { Image: `db:${++release}`, Mounts } } };
+    const spec = {
+      Name: 'shop_db',
+      TaskTemplate: { ContainerSpec: { Image: `db:${++release}@sha256:${'0'.repeat(64)}`, Mounts } },
+    };
     return store.propose(planSubmission(context(access), 'shop', { services: [{ spec }], snapshot }).changes);
   }
   const deploy = (snapshot = true) => submit(snapshot).then(finish);
   const startUndo = (access?: Access) =>
     store.propose(planUndo(context(access), 'shop', { withData: true }).changes);
   const undo = () => startUndo().then(finish);
-  const image = () => store.view().serviceByName('shop_db')!.spec.TaskTemplate.ContainerSpec!.Image;
+  const image = () =>
+    store.view().serviceByName('shop_db')!.spec.TaskTemplate.ContainerSpec!.Image.split('@')[0];
 
   beforeEach(async () => {
     const cluster = await smallCluster();

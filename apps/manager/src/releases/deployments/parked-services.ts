@@ -4,6 +4,7 @@
  * content. A deployment that includes it again finds the data. Pure.
  */
 import {
+  parkedLabel,
   stackLabel,
   tokenStackLabel,
   wantedReplicas,
@@ -15,8 +16,6 @@ import { isHalted } from '#libs/orchestrator';
 import { requireInScope, rootAccess } from '../../api/routing/index.js';
 import { planRestore, type WriteContext } from '../../objects/services/service-changes.js';
 
-const parkedLabel = 'com.enxame.stopped-by-undo';
-
 export function isParked(service: Readonly<Service>): boolean {
   const isStopped = wantedReplicas(service) === 0 || isHalted(service);
   return service.spec.Labels?.[parkedLabel] !== undefined && isStopped;
@@ -26,10 +25,13 @@ export function isParked(service: Readonly<Service>): boolean {
 export function planParking(context: WriteContext, service: Readonly<Service>): Change[] {
   const { Name, Labels = {}, Mode, TaskTemplate } = service.spec;
   const owners = Object.entries(Labels).filter(([name]) => name === stackLabel || name === tokenStackLabel);
+  const { Image, Mounts = [] } = TaskTemplate.ContainerSpec!;
+  // The anonymous mounts tell later plans which data the service has.
+  const anonymous = Mounts.filter(({ Type, Source }) => Type === 'volume' && !Source);
   const spec: ServiceSpec = {
     Name,
     Labels: { ...Object.fromEntries(owners), [parkedLabel]: 'true' },
-    TaskTemplate: { ContainerSpec: { Image: TaskTemplate.ContainerSpec!.Image } },
+    TaskTemplate: { ContainerSpec: { Image, ...(anonymous.length > 0 && { Mounts: anonymous }) } },
     Mode: Mode?.Global ? Mode : { Replicated: { Replicas: 0 } },
   };
   // Whoever may remove the service may park it, although a token's policy might not admit this spec.

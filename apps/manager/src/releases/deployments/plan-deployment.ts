@@ -38,6 +38,8 @@ export interface DeploymentInput {
 const blockedMsMax = 60_000;
 /** The minimum interval between writes that change only the progress text. */
 const progressMs = 200;
+/** How long an automatic undo leaves a failed service in place, so that clients can still read why it failed. */
+const logsKeptMs = 5_000;
 const jobWait = 'its running task to end';
 
 type Fields = Partial<Pick<Deployment, 'steps' | 'state' | 'reason' | 'notes' | 'undoneBy' | 'data'>>;
@@ -151,6 +153,8 @@ function advance(
     if (step.state === 'queued') {
       const awaited = awaitedBy(deployment, step, steps, transaction.view);
       if (awaited.length > 0) steps[index] = { ...step, text: `waiting for ${awaited.join(', ')}` };
+      else if (isKeptForLogs(transaction.context, deployment, step))
+        steps[index] = { ...step, text: 'waiting for its logs to be read' };
       else if (mayWrite)
         steps[index] = { ...startStep(transaction, deployment, step), arrivedBefore: arrived };
       // Without `depends_on`, an application often crashes until its database is up.
@@ -161,6 +165,17 @@ function advance(
   const failing = isStuck ? steps.findIndex(({ state }) => state === 'failing') : -1;
   if (failing >= 0) steps[failing] = withdraw(transaction, deployment, steps[failing]!, 'failed');
   return steps;
+}
+
+function isKeptForLogs(
+  { view, nowMs }: DeploymentInput,
+  { stack, causedBy, createdAtMs }: Readonly<Deployment>,
+  { stage, objectId }: Step,
+): boolean {
+  if (stage !== 'prune' || causedBy === undefined || Math.abs(nowMs - createdAtMs) >= logsKeptMs)
+    return false;
+  const cause = historyOf(view, stack).find(({ number }) => number === causedBy);
+  return cause?.steps.some((step) => step.objectId === objectId && hasFailed(step)) ?? false;
 }
 
 function cancel(transaction: Transaction, deployment: Readonly<Deployment>, steps: readonly Step[]): Step[] {

@@ -31,6 +31,7 @@ import {
   type StackContent,
   type Step,
 } from './deployment-table.js';
+import { digestNotes } from './digest-notes.js';
 import { addRecord, requireTurn, undoTarget, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
@@ -123,6 +124,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   const ofMounts = mountNotes(view, steps, services);
   notes.push(...ofMounts);
   const data = dataUndo && restoreStep(view, { ...dataUndo, notes: [...dataUndo.notes, ...ofMounts] }, steps);
+  notes.push(...digestNotes(view, target, steps, data?.stops ?? []));
   const record = addRecord(
     transaction,
     before,

@@ -1,5 +1,13 @@
 /** The leader's writes to start, retry and withdraw a step. Each function returns the updated step. Pure. */
-import { EnxameError, isEnxameError, isWanted, type Change, type Service, type ServiceId } from '#libs/model';
+import {
+  EnxameError,
+  isEnxameError,
+  isWanted,
+  type Change,
+  type Service,
+  type ServiceId,
+  type ServiceSpec,
+} from '#libs/model';
 import { findRollout, isHalted, stableVersion, usesAnonymousVolumes } from '#libs/orchestrator';
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import { userOf } from '../../objects/networks/network-users.js';
@@ -63,11 +71,8 @@ function attempt(
   }
 }
 
-function startService(
-  transaction: Transaction,
-  { kind, content, data }: Readonly<Deployment>,
-  step: Step,
-): Step {
+function startService(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
+  const { kind, content, data } = deployment;
   const live = transaction.view.serviceByName(step.name);
   const isChanged = live?.id !== step.objectId || (live && fingerprintOf(live.spec)) !== step.fingerprint;
   // After a data restore, write the old spec even over somebody else's change, because only that spec fits the data.
@@ -91,8 +96,32 @@ function startService(
     rolloutId,
     hasWritten: true,
     ...(isNew && kind === 'deploy' && !step.isJob && { isNew }),
-    warnings: [...warnings, ...routeWarnings(spec, transaction.view)],
+    warnings: [...warnings, ...lastingRouteWarnings(transaction, deployment, spec)],
   };
+}
+
+/** Leaves out conflicts with services that give up the route in a later step. */
+function lastingRouteWarnings(
+  { context, view }: Transaction,
+  { kind, content, steps }: Readonly<Deployment>,
+  spec: ServiceSpec,
+): string[] {
+  const warnings = routeWarnings(spec, view);
+  const later = new Transaction(context);
+  for (const { name, state, action, objectId } of steps) {
+    const holder = view.services.get(objectId ?? '');
+    if (holder === undefined || name === spec.Name || state !== 'queued' || action === 'keep') continue;
+    if (!warnings.some((warning) => warning.endsWith(`service ${name}`))) continue;
+    const wanted = content.services.find((each) => each.spec.Name === name);
+    try {
+      if (wanted === undefined) later.add(planRemoval(later.context, holder));
+      else writeService(later, kind, wanted);
+    } catch (error) {
+      // A step that would be refused now leaves the conflict in place.
+      if (!isEnxameError(error)) throw error;
+    }
+  }
+  return routeWarnings(spec, later.view);
 }
 
 function check(transaction: Transaction, service: Readonly<Service>): string | undefined {

@@ -3,8 +3,8 @@
  * its new dependencies, but a new service may never have run with the old ones. An undo therefore uses the reverse
  * order. Pure.
  */
-import { takesOver } from '#libs/compose/changes';
-import { settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
+import { takesOver, takesSite } from '#libs/compose/changes';
+import type { ClusterView } from '#libs/model';
 import type { DeployedService, Dependency, Step } from './deployment-table.js';
 import { isUp } from './judge-service.js';
 import { isParked } from './parked-services.js';
@@ -55,17 +55,6 @@ export function withUndoOrder(
   order((first, second) => missing.has(first) && !down.has(second), false);
   order((first, second) => needs.get(first.name)!.has(second.name), false);
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
-}
-
-type SpecChange = Parameters<typeof takesOver>[0];
-
-/** True if one service gets a route that the other one gives up. */
-function takesSite(taker: SpecChange, giver: SpecChange): boolean {
-  const sitesOf = (spec: ServiceSpec | undefined): string[] =>
-    (spec && settingsOf(spec).http.sites)?.map(({ host, path }) => host + path) ?? [];
-  return sitesOf(giver.before).some(
-    (site) => !sitesOf(giver.after).includes(site) && sitesOf(taker.after).includes(site),
-  );
 }
 
 /**

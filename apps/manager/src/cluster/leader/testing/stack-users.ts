@@ -16,7 +16,7 @@ import { isBad, neverCrashes } from './true-outcomes.js';
 import type { World } from './world.js';
 
 const imageOf = ({ TaskTemplate }: Pick<ServiceSpec, 'TaskTemplate'>): string =>
-  TaskTemplate.ContainerSpec!.Image;
+  TaskTemplate.ContainerSpec!.Image.split('@')[0]!;
 
 export class StackUsers {
   /** The commands and their output. */

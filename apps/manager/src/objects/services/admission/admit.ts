@@ -2,6 +2,7 @@
 import {
   EnxameError,
   isEnxameError,
+  parkedLabel,
   settingsOf,
   type ClusterView,
   type RuleInput,
@@ -42,6 +43,7 @@ export function admit(
     requireInScope(access, 'service', before?.spec ?? { Name: sent.Name, Labels: sent.Labels });
     const spec = permitted(view, access, before?.spec, sent, isRollback);
     if (before !== undefined) requireSameIdentity(before.spec, spec);
+    if (before !== undefined && !isRollback) refuseStartingParked(spec);
     checkServiceSpec(view, spec, before?.id);
     if (before === undefined) requireFreeName(view, spec.Name);
     const verdict = applyRules({ view, spec, before }, { isRollback });
@@ -74,6 +76,14 @@ function requireSameIdentity(stored: ServiceSpec, spec: ServiceSpec): void {
     throw new EnxameError('not-implemented', 'invalid Name: renaming services is not supported');
   if (modeOf(spec) !== modeOf(stored))
     throw new EnxameError('not-implemented', 'invalid Mode: service mode change is not allowed');
+}
+
+function refuseStartingParked({ Name, Labels, Mode }: ServiceSpec): void {
+  if (Labels?.[parkedLabel] === undefined || Mode?.Replicated?.Replicas === 0) return;
+  throw new EnxameError(
+    'failed-precondition',
+    `an undo has stopped service ${Name} and kept only its anonymous volumes, so it would start without its settings. Deploy it again instead`,
+  );
 }
 
 function requireFreeName(view: ClusterView, name: string): void {

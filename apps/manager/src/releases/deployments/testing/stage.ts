@@ -16,6 +16,7 @@ import { parseCommand } from '../../../../../../libs/scheduler/src/testing/story
 import { rootAccess } from '../../../api/routing/index.js';
 import { imageVolume } from '../../../cluster/leader/testing/agents.js';
 import { World } from '../../../cluster/leader/testing/world.js';
+import { explainService } from '../../../problems/why/explain-service.js';
 import { describePromotion } from '../../rollouts/promotion-plan.js';
 import { promotion } from '../../rollouts/rollout-commands.js';
 import { planRemoval, planUpdate } from '../../../objects/services/service-changes.js';
@@ -33,6 +34,7 @@ import { newSnapshot, planDiscards } from '../snapshot-rules.js';
 
 const stack = 'shop';
 const tickMs = 500;
+const digest = `@sha256:${'0'.repeat(64)}`;
 
 /** `web:crash,after=db,rollback`: a name, the tag of its image, and settings. */
 function serviceOf(text: string): ServiceRequestDto {
@@ -52,12 +54,16 @@ function serviceOf(text: string): ServiceRequestDto {
       ...(has('volume') && { 'enxame.volumes': 'pinned' }),
       ...(has('cron') && { 'enxame.cron': '* * * * *' }),
       ...(has('snapshot') && { 'enxame.snapshot': 'true' }),
-      ...(has('site') && { 'enxame.http': 'shop.example.com', 'enxame.http.port': '80' }),
+      ...(has('site') && {
+        'enxame.http': `${values('site')[0] || 'shop'}.example.com`,
+        'enxame.http.port': '80',
+      }),
       ...(has('needs') && { 'enxame.depends-on': values('needs').join() }),
     },
     TaskTemplate: {
       ContainerSpec: {
-        Image: `demo:${tag}`,
+        Image: `demo:${tag}${has('unpinned') ? '' : digest}`,
+        ...(has('scratch') && { Mounts: [{ Type: 'volume', Target: '/data' }] }),
         ...(has('volume') && { Mounts: [{ Type: 'volume', Source: `${stack}_data`, Target: '/data' }] }),
         ...(has('bind') && { Mounts: [{ Type: 'bind', Source: '/srv/uploads', Target: '/data' }] }),
         Secrets: values('secret').map((name) => ({ SecretName: `${stack}_${name}`, File: { Name: name } })),
@@ -123,6 +129,7 @@ export class Stage {
     return this.#lines
       .join('\n')
       .replaceAll(`${stack}_`, '')
+      .replaceAll(digest, '')
       .replace(/\b[a-z0-9]{25}\b/g, 'ID');
   }
 
@@ -175,7 +182,7 @@ export class Stage {
       }
       case 'update': {
         const spec = structuredClone(service().spec) as ServiceSpec;
-        spec.TaskTemplate.ContainerSpec!.Image = `demo:${first.split(':')[1]}`;
+        spec.TaskTemplate.ContainerSpec!.Image = `demo:${first.split(':')[1]}${digest}`;
         return this.#commit(planUpdate(context, service(), spec, { version: service().version }).changes);
       }
       case 'outsider':
@@ -190,7 +197,24 @@ export class Stage {
         return;
       case 'scale': {
         const spec = { ...service().spec, Mode: { Replicated: { Replicas: Number(words[1]) } } };
-        return this.#commit(planUpdate(context, service(), spec, { version: service().version }).changes);
+        const { changes, refusals } = planUpdate(context, service(), spec, { version: service().version });
+        if (refusals.length > 0) throw refusals[0];
+        return this.#commit(changes);
+      }
+      case 'mounts':
+        this.#lines.push(
+          ...(service().spec.TaskTemplate.ContainerSpec!.Mounts ?? []).map(({ Target }) => Target ?? ''),
+        );
+        return;
+      case 'warnings':
+        for (const { name, warnings = [] } of historyOf(view, stack).at(-1)!.steps)
+          this.#lines.push(`${name}: ${warnings.join('; ') || 'no warning'}`);
+        return;
+      case 'why': {
+        const facts = { view, service: service(), nowMs, suspects: [], portConflicts: [], others: [] };
+        for (const { message, suggestions } of explainService(facts).causes)
+          this.#lines.push(message, ...suggestions.map(({ command }) => `  ${command}`));
+        return;
       }
       case 'remove':
         return this.#commit(planRemoval(context, service()));
