@@ -8,6 +8,7 @@ import { parts } from './runner/parts.js';
 import {
   aloneFiles,
   coveredPaths,
+  expectedSkips,
   filesToRepeat,
   findEndToEndFiles,
   longFiles,
@@ -33,6 +34,17 @@ describe('the test runner', () => {
 
   it('runs every part before a release', () => {
     expect(suites['release']?.stages.flat(2)).to.have.members(Object.keys(parts));
+  });
+
+  it('expects skips only of tests that exist', () => {
+    const specs = ['apps', 'libs'].flatMap((top) =>
+      readdirSync(join(root, top), { recursive: true, encoding: 'utf8' }).map((file) => join(root, top, file)),
+    );
+    const missing = expectedSkips.filter(
+      ([end, title]) =>
+        !specs.some((file) => file.endsWith(end.replace(/js$/, 'ts')) && readFileSync(file, 'utf8').includes(title)),
+    );
+    expect(missing).to.deep.equal([]);
   });
 
   it('repeats nothing when many files fail', () => {

@@ -236,7 +236,7 @@ export function filesToRepeat<File extends FailedFile>(failed: readonly File[]):
  * Tests that need something of the host's kernel, by the end of their file's name and a part of their title. The emulated
  * machines of `npm run test:release` run them. Any other skip is a failure: it usually means that a tool is missing.
  */
-const expectedSkips: readonly (readonly [file: string, title: string])[] = [
+export const expectedSkips: readonly (readonly [file: string, title: string])[] = [
   // WireGuard
   ['/encrypted-networks.system.spec.js', ''],
   ['/node-links.system.spec.js', ''],
@@ -250,7 +250,7 @@ const expectedSkips: readonly (readonly [file: string, title: string])[] = [
   ['/launcher.system.spec.js', 'with cgroup v2'],
   ['/launcher-cgroup-v1.system.spec.js', ''],
   ['/cgroup.system.spec.js', ''],
-  ['/lifecycle.system.spec.js', 'where no process may be killed'],
+  ['/lifecycle.system.spec.js', 'when the OOM killer is disabled'],
   // Only for crun, which runs the same tests for comparison
   ['/owners-and-clocks.system.spec.js', 'sets the clocks'],
 ];
