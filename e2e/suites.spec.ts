@@ -38,11 +38,15 @@ describe('the test runner', () => {
 
   it('expects skips only of tests that exist', () => {
     const specs = ['apps', 'libs'].flatMap((top) =>
-      readdirSync(join(root, top), { recursive: true, encoding: 'utf8' }).map((file) => join(root, top, file)),
+      readdirSync(join(root, top), { recursive: true, encoding: 'utf8' }).map((file) =>
+        join(root, top, file),
+      ),
     );
     const missing = expectedSkips.filter(
       ([end, title]) =>
-        !specs.some((file) => file.endsWith(end.replace(/js$/, 'ts')) && readFileSync(file, 'utf8').includes(title)),
+        !specs.some(
+          (file) => file.endsWith(end.replace(/js$/, 'ts')) && readFileSync(file, 'utf8').includes(title),
+        ),
     );
     expect(missing).to.deep.equal([]);
   });

@@ -3,6 +3,7 @@ export { makeFolderSync, replaceDurably, replaceDurablySync, syncFolder, syncFol
 export { LogLimiter } from './log-limiter.js';
 export { takeLock, type ProcessLock } from './process-lock.js';
 export { buildOf } from './program-build.js';
+export { readIfPresent } from './read-if-present.js';
 export {
   isServed,
   listenSharedUnix,

@@ -2,10 +2,10 @@
  * A node's identity on disk. The key, the certificate chain and the root certificate are in one file, so that a crash
  * during a renewal can never leave a key that does not match its certificate.
  */
-import { makeFolderSync, replaceDurablySync } from '#libs/files';
+import { makeFolderSync, readIfPresent, replaceDurablySync } from '#libs/files';
 import { EnxameError, isEnxameError } from '#libs/model';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { verifyNodeCertificate, type CertificateFacts } from './node-certificate.js';
 import { parseUnlockKey } from './unlock-key.js';
@@ -165,16 +165,6 @@ export function readPendingKey(stateDir: string): string | undefined {
 
 export function writePendingKey(stateDir: string, keyPem: string): void {
   writeAtomically(join(stateDir, pendingKeyFile), keyPem);
-}
-
-/** Undefined when there is no such file. */
-export function readIfPresent(file: string): string | undefined {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
-  }
 }
 
 /** Writes the file durably with mode 0600, and creates its directory if needed. */

@@ -7,10 +7,11 @@
  * this file also holds the earlier unlock keys: even after a crash between the two writes, a key that opens this file
  * gives access to the other.
  */
+import { readIfPresent } from '#libs/files';
 import { EnxameError } from '#libs/model';
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import { readIfPresent, writeAtomically } from './identity-files.js';
+import { writeAtomically } from './identity-files.js';
 import { parseUnlockKey } from './unlock-key.js';
 
 export interface StorageKey {

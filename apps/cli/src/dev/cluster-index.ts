@@ -1,6 +1,6 @@
 /** Assigns each local cluster a small unique index, from which its kernel object names and subnets are derived. */
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { replaceDurablySync } from '#libs/files';
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readIfPresent, replaceDurablySync } from '#libs/files';
 import { devClusterIndexMax, runRoot, stateRoot } from './layout.js';
 
 export interface ClusterRecord {
@@ -21,7 +21,9 @@ const indexFolder = `${stateRoot}/.index`;
 /** Returns the record of an existing cluster, whether or not it is running. */
 export function readClusterRecord(name: string): ClusterRecord | undefined {
   const file = `${stateRoot}/${name}/cluster.json`;
-  return existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as ClusterRecord) : undefined;
+  // A node's own files are in the same directory, so the name may be that of a plain file.
+  const text = existsSync(file) ? readIfPresent(file) : undefined;
+  return text === undefined ? undefined : (JSON.parse(text) as ClusterRecord);
 }
 
 export function writeClusterRecord(record: ClusterRecord): void {
@@ -44,8 +46,7 @@ export function listClusterRecords(): ClusterRecord[] {
 export function claimClusterIndex(name: string): number {
   mkdirSync(indexFolder, { recursive: true });
   for (let index = 0; index <= devClusterIndexMax; index++) {
-    const file = `${indexFolder}/${index}`;
-    if (existsSync(file) && readFileSync(file, 'utf8') === name) return index;
+    if (readIfPresent(`${indexFolder}/${index}`) === name) return index;
   }
   forgetAbandonedClaims();
   for (let index = 0; index <= devClusterIndexMax; index++) {
@@ -67,9 +68,11 @@ export function claimClusterIndex(name: string): number {
 function forgetAbandonedClaims(): void {
   for (const entry of readdirSync(indexFolder)) {
     const file = `${indexFolder}/${entry}`;
-    const name = readFileSync(file, 'utf8');
+    const name = readIfPresent(file);
+    const claimedMs = statSync(file, { throwIfNoEntry: false })?.mtimeMs;
+    if (name === undefined || claimedMs === undefined) continue;
     // An index is claimed shortly before the cluster's state is created.
-    const isFresh = Date.now() - statSync(file).mtimeMs < claimGraceMs;
+    const isFresh = Date.now() - claimedMs < claimGraceMs;
     if (isFresh || existsSync(`${stateRoot}/${name}`) || existsSync(`${runRoot}/${name}`)) continue;
     rmSync(file, { force: true });
   }
