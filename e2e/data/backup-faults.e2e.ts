@@ -140,6 +140,8 @@ describe('failures during volume backups', function () {
     );
     await cluster.allRunning('pair', 1, 120_000);
     await db.enxame('volume backup one');
+    await db.enxame(`volume keep one ${(await db.backups('one'))[0]!.id}`);
+    expect((await db.backups('two'))[0], 'the other half').to.have.property('isKept', true);
     await docker('run -d --name reader --network none -v two:/data enxame/postgres:1 sleep 9999');
     expect(await db.refused('volume restore one two --yes')).to.contain('in use by container reader');
     expect(await cluster.tasks('pair')).to.have.length(1);

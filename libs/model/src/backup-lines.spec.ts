@@ -15,3 +15,13 @@ describe('the choice of a backup after the clock was set back', () => {
     ]);
   });
 });
+
+describe('the choice between two lines of version 0.6', () => {
+  const writer: Writer = { id: 'own', host: '', ancestors: [], sinceMs: 0 };
+  const backups = [1, 2].map((atMs) => ({ atMs, volumeCreatedAtMs: atMs }) as VolumeBackup);
+
+  it("is unclear if the later one is not the cluster's recorded line", () => {
+    const count = (recordedAtMs: number) => restoreCandidates(backups, { writer, recordedAtMs }).length;
+    expect([count(1), count(2)]).to.deep.equal([2, 1]);
+  });
+});

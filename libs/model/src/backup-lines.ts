@@ -103,6 +103,8 @@ export interface BackupChoice {
   limitMs?: number | undefined;
   /** Restricts the choice to one line, or to all lines of one writer. */
   line?: string | undefined;
+  /** The time of the last backup that the cluster has on record. It identifies the cluster's line of version 0.6.0. */
+  recordedAtMs?: number | undefined;
 }
 
 /**
@@ -111,7 +113,7 @@ export interface BackupChoice {
  */
 export function restoreCandidates(
   backups: readonly VolumeBackup[],
-  { writer, limitMs = Infinity, line }: BackupChoice,
+  { writer, limitMs = Infinity, line, recordedAtMs }: BackupChoice,
 ): VolumeBackup[] {
   const inTime = (list: readonly VolumeBackup[] = []): VolumeBackup[] => {
     const earlier = list.filter(({ atMs }) => atMs <= limitMs);
@@ -130,7 +132,13 @@ export function restoreCandidates(
     // The choice is unclear if version 0.6.0, which records no writer, made the latest backup from another copy of the
     // volume. That copy may be on an older node of this cluster, or in another cluster.
     const isUnclear = signed !== undefined && signed.volumeCreatedAtMs !== latest.volumeCreatedAtMs;
-    return isUnclear ? [signed, latest] : [latest];
+    if (isUnclear) return [signed, latest];
+    // It is also unclear if that version made the latest backup after the cluster's recorded line had begun.
+    const recorded = backups.find((backup) => backup.atMs === recordedAtMs && backup.writer === undefined);
+    const known = recorded && own.findLast((backup) => lineOf(backup) === lineOf(recorded));
+    return known !== undefined && known !== latest && latest.writer === undefined
+      ? [known, latest]
+      : [latest];
   }
   // A cluster that has its own backups does not fall back to another cluster's just because only those are old enough.
   if (family.some((id) => groups.has(id) && id !== writer.id)) return [];

@@ -55,6 +55,7 @@ import {
 import { findRestoredNode, startNode } from './restored-node.js';
 import {
   chooseState,
+  copyNotes,
   findVolumeBackup,
   openTarget,
   planLines,
@@ -193,6 +194,7 @@ async function begin(
     images: [],
     volumes: volumes.map((name) => ({ name })),
     notes: [
+      ...copyNotes(snapshot, backup.cluster),
       ...notes,
       ...older.notes.filter((note) => !rehearsal || !note.startsWith('Scheduled jobs')),
       ...harmless.notes,

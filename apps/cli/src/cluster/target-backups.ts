@@ -1,6 +1,6 @@
 /** Finds and reads a backup of the cluster at a target, without a cluster. */
-import { formatBytes, type ClusterView, type VolumeBackup } from '#libs/model';
-import { fixedVolumesOf, restoreWarnings, servicesMounting } from '#libs/orchestrator';
+import { formatBytes, historyOf, type Cluster, type ClusterView, type VolumeBackup } from '#libs/model';
+import { backupRecords, fixedVolumesOf, restoreWarnings, servicesMounting } from '#libs/orchestrator';
 import {
   backupsIn,
   clusterRepository,
@@ -94,13 +94,30 @@ export function planLines(states: readonly StateSnapshot[], chosen: StateSnapsho
   ];
 }
 
+/** Version 0.6.0 wrote the states of a restored copy into its original's line, so only the state itself shows that. */
+export function copyNotes({ sequence }: StateSnapshot, cluster: Pick<Cluster, 'restored'>): string[] {
+  const { atMs } = historyOf(cluster);
+  if (sequence !== undefined || atMs === 0) return [];
+  const before = new Date(atMs - 1_000).toISOString().replace(/\.\d+/, '');
+  return [
+    `This backup is from a cluster that Enxame 0.6 restored ${ageOf(atMs)}. If that was only a trial, restore the original with --at ${before}`,
+  ];
+}
+
 /** See `chooseForCluster`. */
 export async function findVolumeBackup(
   source: TargetBackups,
   view: ClusterView,
   volume: string,
-  choice: Parameters<typeof chooseForCluster>[2],
+  wanted: Parameters<typeof chooseForCluster>[2],
 ): Promise<ReturnType<typeof chooseForCluster>> {
+  const choice = {
+    ...wanted,
+    recordedAtMs: backupRecords.rows(view).get(volume)?.lastBackup?.atMs,
+    isTargetShared: source.states.some(
+      ({ clusterId, services }) => clusterId !== view.cluster?.id && services > 0,
+    ),
+  };
   const listed = new Map<string, VolumeBackup[]>();
   const list = async (name: string): Promise<void> => {
     if (!listed.has(name)) listed.set(name, backupsIn(await source.volume(name).snapshots()));

@@ -8,7 +8,7 @@ import { ageOf } from './backup-target.js';
 import { drillState } from './drill.js';
 import { planLoss } from './lost-machines.js';
 import { openBackup } from './restore.js';
-import { findVolumeBackup, readState, type TargetBackups } from './target-backups.js';
+import { copyNotes, findVolumeBackup, readState, type TargetBackups } from './target-backups.js';
 
 export async function drillTarget(
   source: TargetBackups,
@@ -20,6 +20,7 @@ export async function drillTarget(
   const { title, contents } = await drillState(address, bytes);
   console.log([`The state can be restored: ${title}`, ...contents].join('\n'));
   const { state, cluster, head } = openBackup(bytes, address);
+  for (const note of copyNotes(snapshot, cluster)) console.log(`Note: ${note}`);
   const [failures, untested]: [string[], string[]] = [[], []];
 
   for (const id of snapshot.images) {

@@ -76,3 +76,26 @@ for (const version of ['0.6', '0.7'])
       expect(() => choose(staging, [])).to.throw('enxame volume restore data --line staging.9');
     });
   });
+
+describe('two lines of version 0.6 on a target that another cluster uses', () => {
+  const backups = [1, 2].map(
+    (atMs): VolumeBackup => ({
+      id: `${atMs}`,
+      atMs,
+      volumeCreatedAtMs: atMs,
+      kind: 'files',
+      isManual: false,
+      labels: {},
+      ...sizes,
+    }),
+  );
+  const chooseWith = (recordedAtMs: number | undefined, isTargetShared = true) =>
+    chooseForCluster('data', new Map([['data', backups]]), { writer, recordedAtMs, isTargetShared })?.backup
+      .id;
+
+  it("need the user's choice, unless the state confirms the latest", () => {
+    expect(() => chooseWith(1)).to.throw(/--line 0\.6-1" .*on record; .*--line 0\.6-2"/);
+    expect(() => chooseWith(undefined)).to.throw('Choose one');
+    expect([chooseWith(2), chooseWith(1, false)]).to.deep.equal(['2', '2']);
+  });
+});

@@ -5,10 +5,15 @@ import {
   lineOf,
   ownBackups,
   warningsAbout,
+  type BackupChoice,
   type VolumeBackup,
-  type Writer,
 } from '#libs/model';
 import { describeBackup, goodBeforeCollapse } from '#libs/orchestrator';
+
+interface ClusterChoice extends Omit<BackupChoice, 'line'> {
+  /** Another cluster with services has written to the target. */
+  isTargetShared?: boolean;
+}
 
 /**
  * Chooses the latest backup in the backup lines of `writer`, the cluster that is being restored, or an earlier one that
@@ -19,7 +24,7 @@ import { describeBackup, goodBeforeCollapse } from '#libs/orchestrator';
 export function chooseForCluster(
   volume: string,
   listed: ReadonlyMap<string, readonly VolumeBackup[]>,
-  { writer, limitMs = Infinity }: { writer: Writer; limitMs?: number | undefined },
+  { writer, limitMs = Infinity, recordedAtMs, isTargetShared }: ClusterChoice,
 ): { backup: VolumeBackup; warnings: string[]; loss: string | undefined } | undefined {
   const all = listed.get(volume) ?? [];
   if (all.length === 0) return undefined;
@@ -34,6 +39,7 @@ export function chooseForCluster(
   const ofWriter = (name: string): VolumeBackup[] =>
     ownBackups(listed.get(name) ?? [], { ...writer, id }).filter(({ atMs }) => atMs <= limitMs);
   const own = ofWriter(volume);
+  if (isTargetShared) requireOwnLine(volume, own, latest, recordedAtMs);
   const others = [...listed.keys()].filter(
     (name) => name !== volume && (latest.set?.volumes.includes(name) ?? true),
   );
@@ -49,6 +55,29 @@ export function chooseForCluster(
     warnings: warningsAbout(volume, backup, all, writer),
     loss: describeLoss(volume, backup, own),
   };
+}
+
+/**
+ * Version 0.6.0 recorded no writer, so any of its lines could be another cluster's. Throws if there are several, unless
+ * the state's record of its last backup confirms the latest.
+ */
+function requireOwnLine(
+  volume: string,
+  own: readonly VolumeBackup[],
+  latest: VolumeBackup,
+  recordedAtMs: number | undefined,
+): void {
+  const lines = new Map(own.map((each) => [lineOf(each), each]));
+  const recorded = own.find(({ atMs }) => atMs === recordedAtMs);
+  if (latest.writer !== undefined || lines.size === 1 || (recorded && lineOf(recorded) === lineOf(latest)))
+    return;
+  const choices = Array.from(lines, ([line, each]) => {
+    const hint = recorded && lineOf(recorded) === line ? ', whose line this cluster has on record' : '';
+    return `"enxame volume restore ${volume} --line ${line}" for ${describeBackup(each)}${hint}`;
+  });
+  throw new Error(
+    `Enxame 0.6 did not record which cluster made its backups. Choose one: ${choices.join('; ')}`,
+  );
 }
 
 /**

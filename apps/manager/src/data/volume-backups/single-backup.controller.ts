@@ -36,7 +36,7 @@ import type { Clock } from '../../timing/clock.js';
 import { NodeVolumes, refusalOf } from '../volumes/node-volumes.js';
 import { requireVolumeAccess } from '../volumes/volume-access.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
-import { refusal } from './backup-sources.js';
+import { refusal, setWith } from './backup-sources.js';
 import { NodeJobs } from './node-jobs.js';
 import { parseLimitMs, withIds } from './restore-rules.js';
 import { activeOperationsOn, recordOf } from './tables.js';
@@ -101,7 +101,11 @@ export class SingleBackupController {
     const backups = await this.jobs.list(view, name);
     const backup =
       id === undefined
-        ? chooseVolumeBackup(name, backups, { writer: writerOf(view.cluster!), limitMs }).backup
+        ? chooseVolumeBackup(name, backups, {
+            writer: writerOf(view.cluster!),
+            limitMs,
+            recordedAtMs: recordOf(view, name)?.lastBackup?.atMs,
+          }).backup
         : withIds(name, backups, [id])[0]!;
     if (backup.isEmpty)
       throw new EnxameError('not-found', `volume ${name} was empty at the time of this backup`);
@@ -149,30 +153,43 @@ export class SingleBackupController {
     requireVolumeAccess(view, access, name);
     const readOnly = whyReadOnly(view);
     if (readOnly !== undefined) throw new EnxameError('failed-precondition', readOnly);
-    const request = {
-      volumes: [name],
-      operation: 'backup',
-      signal: AbortSignal.timeout(answerWaitMs),
-    } as const;
-    return this.locks.hold(request, async ({ signal }) => {
+    const timeout = AbortSignal.timeout(answerWaitMs);
+    const backup = withIds(name, await this.jobs.list(view, name), [id])[0]!;
+    // Version 0.6.0 recorded no sets, but gave their backups the same time.
+    const others = (backup.set ?? setWith(view, name)).volumes.filter((each) => each !== name);
+    for (const volume of others) requireVolumeAccess(view, access, volume);
+    const volumes = [name, ...others];
+    return this.locks.hold({ volumes, operation: 'backup', signal: timeout }, async ({ signal }) => {
       // A restore refers to its backup by ID, which this request would change.
-      if (activeOperationsOn(this.store.view(), [name]).some(({ kind }) => kind === 'restore'))
+      if (activeOperationsOn(this.store.view(), volumes).some(({ kind }) => kind === 'restore'))
         throw refusal(`volume ${name} is being restored. Try again when the restore has ended`);
-      const backup = withIds(name, await this.jobs.list(view, name), [id])[0]!;
-      if ((backup.isKept ?? false) === isKept) return presentBackup(name, backup);
-      const body: KeepJob<RepositoryAccess> = {
-        repository: repositoryAccess(view, `volumes/${name}`),
-        backup,
-        isKept,
-      };
-      const call = { node: this.#ownNode(view), method: 'POST', path: `/${name}/keep`, body, signal };
-      const changed = await this.nodes.ask<VolumeBackup>(call);
-      // The status may suggest a restore by the backup's old ID.
-      const now = this.store.view();
-      if (recordOf(now, name)?.doubt !== undefined)
-        await storeListing(this.store, now, name, await readTarget(this.jobs, now, name), this.clock.nowMs());
-      return presentBackup(name, changed);
+      // The named backup comes last, so that its ID still works if the request must be repeated.
+      for (const volume of others) {
+        const partner = (await this.jobs.list(view, volume)).findLast(
+          ({ set, atMs }) => set?.id === backup.set?.id && atMs === backup.atMs,
+        );
+        if (partner !== undefined) await this.#mark(view, volume, { backup: partner, isKept }, signal);
+      }
+      return presentBackup(name, await this.#mark(view, name, { backup, isKept }, signal));
     });
+  }
+
+  /** Returns the backup with its new ID. */
+  async #mark(
+    view: ClusterView,
+    name: string,
+    { backup, isKept }: { backup: VolumeBackup; isKept: boolean },
+    signal: AbortSignal,
+  ): Promise<VolumeBackup> {
+    if ((backup.isKept ?? false) === isKept) return backup;
+    const body: KeepJob<RepositoryAccess> = { repository: repositoryAccess(view, `volumes/${name}`), backup, isKept };
+    const call = { node: this.#ownNode(view), method: 'POST', path: `/${name}/keep`, body, signal };
+    const changed = await this.nodes.ask<VolumeBackup>(call);
+    // The status may suggest a restore by the backup's old ID.
+    const now = this.store.view();
+    if (recordOf(now, name)?.doubt !== undefined)
+      await storeListing(this.store, now, name, await readTarget(this.jobs, now, name), this.clock.nowMs());
+    return changed;
   }
 
   #ownNode(view: ClusterView): NodeReference {

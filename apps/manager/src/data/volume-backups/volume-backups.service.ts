@@ -160,6 +160,7 @@ export class VolumeBackupsService {
         writer,
         limitMs,
         line: request.line ?? undefined,
+        recordedAtMs: recordOf(view, volume)?.lastBackup?.atMs,
       });
       warnings.push(...warningsAbout(volume, backup, all, writer));
       if (backup.kind === 'command' && (as ?? volume) === volume)
