@@ -5,6 +5,7 @@
  * work on another copy.
  */
 import {
+  heartbeatFailure,
   isTerminal,
   isWanted,
   type ClusterView,
@@ -16,7 +17,6 @@ import {
 } from '#libs/model';
 import { isWriter } from '#libs/orchestrator';
 import { isEndpoint, mayBalanceTo } from './assignment-items.js';
-import { heartbeatFailure } from './node-states.js';
 
 /** The longest time that a task is kept, counted from when this leader first saw its node down. */
 export const keptMsMax = 60_000;

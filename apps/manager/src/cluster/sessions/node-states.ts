@@ -58,8 +58,6 @@ export interface NodeTimes {
 /** Long enough for all nodes to receive one key before the next one changes. */
 export const linkKeyPauseMs = 20_000;
 
-/** The message of a node that is down because it fell silent. */
-export const heartbeatFailure = 'heartbeat failure';
 /** A node is down after this many periods without a message. */
 export const missedPeriodsMax = 3;
 /** The longer limit for nodes that have not connected to a new leader yet. */

@@ -182,7 +182,11 @@ export class SingleBackupController {
     signal: AbortSignal,
   ): Promise<VolumeBackup> {
     if ((backup.isKept ?? false) === isKept) return backup;
-    const body: KeepJob<RepositoryAccess> = { repository: repositoryAccess(view, `volumes/${name}`), backup, isKept };
+    const body: KeepJob<RepositoryAccess> = {
+      repository: repositoryAccess(view, `volumes/${name}`),
+      backup,
+      isKept,
+    };
     const call = { node: this.#ownNode(view), method: 'POST', path: `/${name}/keep`, body, signal };
     const changed = await this.nodes.ask<VolumeBackup>(call);
     // The status may suggest a restore by the backup's old ID.
