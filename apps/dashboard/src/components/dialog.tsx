@@ -42,6 +42,8 @@ export function Modal(props: { label: string; class: string; close(): void; chil
   useLayoutEffect(() => {
     const element = dialog.current;
     element?.showModal();
+    // The browser scrolls to the first button, which in a long plan is below the title and the first lines.
+    element?.scrollTo(0, 0);
     element?.querySelector('input')?.select();
     return () => element?.close();
   }, []);
@@ -88,6 +90,8 @@ function QuestionDialog({ asked }: { asked: Question }) {
       const valueOf = (name: string): string => String(form.get(name) ?? '');
       const outcome = await run(valueOf('value'), valueOf);
       if (typeof outcome === 'string') notify(outcome);
+      // A next question with the same title keeps this dialog's state.
+      else setState({});
       // The user may have closed this dialog meanwhile.
       if (question.value === asked) question.value = typeof outcome === 'string' ? undefined : outcome;
     } catch (error) {

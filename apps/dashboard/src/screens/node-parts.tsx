@@ -4,6 +4,7 @@ import { useStats, useStatus } from '../api/cluster.js';
 import { api } from '../api/session.js';
 import { updateNode, type NodeSpec } from '../api/updates.js';
 import { Action } from '../components/action.js';
+import { withCurrentPlan } from '../components/current-plan.js';
 import { ask, askWhenPlanned, notify, notifyFailure, type Question } from '../components/dialog.js';
 import { Badge, Meter } from '../components/parts.js';
 import { shownPlan } from '../components/plan.js';
@@ -65,18 +66,20 @@ async function reviewLabels(
   });
   const { Spec } = await api.json<{ Spec: NodeSpec }>('GET', `/nodes/${id}`);
   const [before, after] = [Spec.Labels ?? {}, merged(Spec)];
-  const plan = await api.call('planNodeUpdate', { params: { node: id }, body: { labels: after } });
   const differences = Object.keys({ ...before, ...after })
     .map((field) => ({ field, before: before[field], after: after[field] }))
     .filter((each) => each.before !== each.after);
-  return {
-    title: `Change the labels of ${name}?`,
-    ...shownPlan({ ...plan, differences }),
-    confirm: 'Save',
-    isDestructive: plan.warnings.length > 0,
-    run: () =>
+  return withCurrentPlan({
+    read: () => api.call('planNodeUpdate', { params: { node: id }, body: { labels: after } }),
+    show: (plan) => ({
+      title: `Change the labels of ${name}?`,
+      ...shownPlan({ ...plan, differences }),
+      confirm: 'Save',
+      isDestructive: plan.warnings.length > 0,
+    }),
+    act: () =>
       updateNode(id, (spec) => (spec.Labels = merged(spec))).then(() => `Saved the labels of ${name}`),
-  };
+  });
 }
 
 export function NodeActions({ node, isRow }: { node: NodeSummary; isRow?: boolean }) {
@@ -86,13 +89,16 @@ export function NodeActions({ node, isRow }: { node: NodeSummary; isRow?: boolea
     updateNode(id, (spec) => Object.assign(spec, { Availability }));
   const drain = (): void =>
     askWhenPlanned(
-      api.call('planNodeUpdate', { params: { node: id }, body: { availability: 'drain' } }).then((plan) => ({
-        title: `Drain ${name}?`,
-        ...shownPlan(plan),
-        confirm: 'Drain',
-        isDestructive: true,
-        run: () => setAvailability('drain').then(() => `Draining ${name}`),
-      })),
+      withCurrentPlan({
+        read: () => api.call('planNodeUpdate', { params: { node: id }, body: { availability: 'drain' } }),
+        show: (plan) => ({
+          title: `Drain ${name}?`,
+          ...shownPlan(plan),
+          confirm: 'Drain',
+          isDestructive: true,
+        }),
+        act: () => setAvailability('drain').then(() => `Draining ${name}`),
+      }),
     );
   const activate = (): void =>
     void setAvailability('active').then(() => notify(`Activated ${name}`), notifyFailure);
