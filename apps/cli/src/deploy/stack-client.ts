@@ -3,7 +3,7 @@ import type { ApiClient } from '#libs/api-client';
 import { stackLabel, type PayloadKind, type Stack } from '#libs/compose';
 import type { ClusterState, LiveNetwork, LivePayload, LiveService, LiveTask } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
-import { isCommandRun, isJob, serviceLabels } from '#libs/model';
+import { isCommandRun, serviceLabels } from '#libs/model';
 
 /** Over ssh, each request is a session on one shared connection, and sshd allows ten sessions by default. */
 export const requestsAtOnce = 4;
@@ -36,7 +36,7 @@ export class StackClient {
       tasks.filter((task) => task.DesiredState === 'running').map((task) => task.ServiceID),
     );
     for (const service of services)
-      if (!serving.has(service.ID) && !service.isScheduled && !isJob(service.Spec))
+      if (!serving.has(service.ID) && !service.isScheduled)
         service.isStopped = (await this.#summaryOf(service))?.isStopped;
     return { services, tasks };
   }

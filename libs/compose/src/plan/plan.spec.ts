@@ -240,6 +240,9 @@ describe('planning a stack', () => {
     expect(
       (['complete', 'running', 'failed'] as const).flatMap((state) => summary(job, after(state))),
     ).to.deep.equal(['unchanged', 'unchanged', 'retry']);
+    const [cutShort, completed] = [after('shutdown'), after('complete')];
+    for (const { services } of [cutShort, completed]) services[0]!.isStopped = true;
+    expect([cutShort, completed].flatMap((each) => summary(job, each))).to.deep.equal(['retry', 'unchanged']);
     expect(summary(job, deployed(stackOf(withWeb(''))))[0]).to.match(/^recreate/);
   });
 

@@ -187,7 +187,7 @@ function needsRetry(live: LiveService, cluster: ClusterState): boolean {
       live.UpdateStatus?.State === 'rollback_paused'
     );
   const run = tasksOfRun(live, cluster.tasks);
-  return run.some(hasFailed) && !run.some(isActive) && !isRunComplete(live, run);
+  return (live.isStopped === true || run.some(hasFailed)) && !run.some(isActive) && !isRunComplete(live, run);
 }
 
 function needsUpdate({ kind, at, spec }: StackPayload, live: LivePayload, stack: Stack): boolean {

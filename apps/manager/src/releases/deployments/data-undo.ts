@@ -116,15 +116,20 @@ export function planDataUndo(
   };
 }
 
-/** Names a failed deployment's migration that is older than `target`, and that only an undo without data has followed. */
+/** Names what a failed deployment may have done to the data, if it is older than `target` and only an undo without data has followed. */
 export function earlierMigration(
   view: ClusterView,
   { stack, number }: Readonly<Deployment>,
 ): string | undefined {
-  const found = beforeFailures(historyOf(view, stack), keptSnapshots(view, stack));
-  if (found === undefined || found.number > number || found.jobs.length === 0) return undefined;
-  const command = finishCommand({ stack, restores: found.snapshot.dataOf });
-  return `The data of deployment ${number} still has what job ${found.jobs.join(', ')} did in deployment ${found.number}. For the data from before that, run "${command}"`;
+  const sentences = beforeFailures(historyOf(view, stack), keptSnapshots(view, stack))
+    .filter((failure) => failure.number <= number)
+    .map(({ snapshot, number: failed, jobs, written }) => {
+      const what =
+        jobs.length > 0 ? `what job ${jobs.join(', ')} did` : `whatever ${written.join(', ')} did to it`;
+      const command = finishCommand({ stack, restores: snapshot.dataOf });
+      return `The data of deployment ${number} still has ${what} in deployment ${failed}. For the data from before that, run "${command}"`;
+    });
+  return sentences.length === 0 ? undefined : sentences.join('. ');
 }
 
 /** True if a service has had another version since this undo succeeded. That version may have migrated the data again. */

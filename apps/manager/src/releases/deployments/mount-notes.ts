@@ -4,10 +4,12 @@ import type { ClusterView, ServiceSpec } from '#libs/model';
 import { dataNodesOf, isPerNode, usesAnonymousVolumes } from '#libs/orchestrator';
 import type { DeployedService, Step } from './deployment-table.js';
 
+/** `replaced`: the volumes that the undo restores from a snapshot. They have a note of their own. */
 export function mountNotes(
   view: ClusterView,
   steps: readonly Step[],
   services: readonly DeployedService[],
+  replaced: readonly string[] = [],
 ): string[] {
   return steps.flatMap(({ kind, name, action }) => {
     if (kind !== 'service' || action === 'keep') return [];
@@ -17,7 +19,8 @@ export function mountNotes(
     const isAnonymous = (data: { kind: string }): boolean => data.kind === 'anonymous';
     // Only the nodes know of an image's `VOLUME`.
     const hasAnonymous = live !== undefined && usesAnonymousVolumes(view, live.id);
-    const named = (all: typeof added): typeof added => all.filter((data) => !isAnonymous(data));
+    const named = (all: typeof added): typeof added =>
+      all.filter((data) => !isAnonymous(data) && !replaced.includes(data.name));
     return [
       ...(hasAnonymous ? anonymousNotes(name, action, dropped.some(isAnonymous)) : []),
       ...(added.some(isAnonymous) && !hasAnonymous

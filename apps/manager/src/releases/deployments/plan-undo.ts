@@ -38,8 +38,8 @@ import { mountNotes } from './mount-notes.js';
 import { isParked } from './parked-services.js';
 import type { Submission } from './plan-submission.js';
 import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
-import { refusal, snapshotFor } from './snapshot-rules.js';
-import { contentOf, differencesOf, isPartOf, loginOf, runsOnce } from './stack-content.js';
+import { refusal, snapshotFor, writtenBy } from './snapshot-rules.js';
+import { contentOf, differencesOf, isPartOf, isSameSpec, loginOf, runsOnce } from './stack-content.js';
 import { Transaction } from './transaction.js';
 import { withUndoOrder } from './undo-order.js';
 
@@ -69,6 +69,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   const dataUndo = request.withData ? planDataUndo(context, target, request.to !== undefined) : undefined;
   const staleJobs = dataUndo?.jobs ?? [];
   const notes = dataUndo ? [...dataUndo.notes] : migrationNotes(before, target, since);
+  if (request.to === undefined) notes.push(...skippedReleaseNotes(before, since.at(-1)));
   const networkIds = restoreNetworks(transaction, stack, content, notes);
   restorePayloads(transaction, stack, content, notes);
   const hasPrepared = transaction.changes.length > 0;
@@ -121,7 +122,12 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   const services = tryOut(transaction, 'undo', stepsFor(wanted), wanted);
   const steps = stepsFor(services);
   requireKeptVolumes(view, steps);
-  const ofMounts = mountNotes(view, steps, services);
+  const ofMounts = mountNotes(
+    view,
+    steps,
+    services,
+    dataUndo?.volumes.map(({ name }) => name),
+  );
   notes.push(...ofMounts);
   const data = dataUndo && restoreStep(view, { ...dataUndo, notes: [...dataUndo.notes, ...ofMounts] }, steps);
   notes.push(...digestNotes(view, target, steps, data?.stops ?? []));
@@ -165,6 +171,20 @@ function requireKeptVolumes(view: ClusterView, steps: readonly Step[]): void {
   }
 }
 
+/** After a release by other means, the user may mean the latest deployment, which the default target skips. */
+function skippedReleaseNotes(view: ClusterView, latest: Readonly<Deployment> | undefined): string[] {
+  if (latest?.state !== 'succeeded' || latest.kind === 'undo') return [];
+  const changed = latest.content.services.flatMap(({ spec }) => {
+    const live = view.serviceByName(spec.Name);
+    return live && !runsOnce(view, spec) && !isSameSpec(view, live.spec, spec) ? spec.Name : [];
+  });
+  return changed.length === 0
+    ? []
+    : [
+        `Since deployment ${latest.number}, ${changed.join(', ')} ${changed.length === 1 ? 'was' : 'were'} changed by other means. To take back only that, use --to ${latest.number}.`,
+      ];
+}
+
 function migrationNotes(
   view: ClusterView,
   target: Readonly<Deployment>,
@@ -181,7 +201,12 @@ function migrationNotes(
       ? `Job ${name} has run since then. The data stays migrated: an undo does not change it.`
       : `Job ${name} was started since then, but did not complete. Whatever it changed in the data stays.`,
   );
-  if (notes.length > 0 && snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), number))
+  const hasSnapshot = snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), number) !== undefined;
+  // Many programs migrate when they start, without a job.
+  const written = writtenBy(since.slice(restored + 1).filter(({ kind }) => kind === 'deploy'));
+  if (hasSnapshot && notes.length === 0 && written.length > 0)
+    notes.push(`The data stays as it is, with whatever ${written.join(', ')} did to it since then.`);
+  if (hasSnapshot && notes.length > 0)
     notes.push(`To bring the data back too, run: ${finishCommand({ stack, restores: number })}`);
   const migrated = earlierMigration(view, target);
   if (migrated !== undefined) notes.push(`${migrated}.`);

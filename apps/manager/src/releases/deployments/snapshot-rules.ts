@@ -34,8 +34,8 @@ import { lastOtherSuccess } from './history.js';
 import { needsAnotherTry } from './judge-service.js';
 import { runsOnce, servicesOf } from './stack-content.js';
 
-/** Usually two are kept. The third is one from before failed deployments. */
-const snapshotsMax = 3;
+/** Usually two are kept. The others are from before failed deployments. */
+const snapshotsMax = 4;
 
 type History = readonly Readonly<Deployment>[];
 type Snapshot = Readonly<Draft<StackSnapshot>>;
@@ -204,13 +204,14 @@ export function snapshotFor<T extends Snapshot>(
 }
 
 /**
- * Returns the snapshot from before the failed deployments that have followed the last good one, with the first of them
- * that may have changed the data. An undo without data succeeds, but leaves what they did to the data.
+ * Returns the snapshots from before the failed deployments that have followed the last good one, oldest first. An undo
+ * without data succeeds, but leaves what they did to the data. Any service may migrate when it starts, so the first
+ * change counts. The first job is the likelier migration, so its snapshot counts too.
  */
 export function beforeFailures<T extends Snapshot>(
   history: History,
   snapshots: readonly T[],
-): { snapshot: T; number: number; jobs: string[] } | undefined {
+): { snapshot: T; number: number; jobs: string[]; written: string[] }[] {
   const lastGood =
     history.findLast(({ kind, state, data }) =>
       kind === 'undo' ? data?.state === 'done' : kind === 'deploy' && state === 'succeeded',
@@ -223,11 +224,16 @@ export function beforeFailures<T extends Snapshot>(
   );
   const jobsOf = ({ steps }: Readonly<Deployment>): string[] =>
     steps.flatMap(({ isJob, hasWritten, name }) => (isJob && hasWritten ? name : []));
-  const first =
-    failed.find((row) => jobsOf(row).length > 0) ?? failed.find((row) => writtenBy([row]).length > 0);
-  if (first === undefined) return undefined;
-  const snapshot = candidates.findLast(({ takenBy }) => takenBy! <= first.number)!;
-  return { snapshot, number: first.number, jobs: jobsOf(first) };
+  const found = [
+    failed.find((row) => writtenBy([row]).length > 0),
+    failed.find((row) => jobsOf(row).length > 0),
+  ].flatMap((row) => {
+    if (row === undefined) return [];
+    const snapshot = candidates.findLast(({ takenBy }) => takenBy! <= row.number)!;
+    return { snapshot, number: row.number, jobs: jobsOf(row), written: writtenBy([row]) };
+  });
+  // With one snapshot for both, the earlier deployment decides which later ones have its changes.
+  return found.filter(({ snapshot }, index) => snapshot !== found[index - 1]?.snapshot);
 }
 
 /**
@@ -238,7 +244,8 @@ export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>
   const [history, older] = [historyOf(view, added.stack), keptSnapshots(view, added.stack)];
   const target = lastOtherSuccess(view, history, deployment)?.number;
   const needed = target === undefined ? undefined : snapshotFor<Snapshot>(history, [...older, added], target);
-  const wanted = older.filter((row) => row === needed || row === beforeFailures(history, older)?.snapshot);
+  const unspoiled = beforeFailures(history, older).map(({ snapshot }) => snapshot);
+  const wanted = older.filter((row) => row === needed || unspoiled.includes(row));
   const kept = wanted.length > 0 ? wanted.slice(0, snapshotsMax - 1) : older.slice(-1);
   return older
     .filter((row) => !kept.includes(row))
