@@ -2,7 +2,15 @@
  * A paused update keeps restarting the tasks that failed, and gives its version to every added replica. Once the cause
  * is gone, a version that the deployment reported as failed would go live with nobody watching. Pure.
  */
-import { isWanted, type ClusterView, type Service, type Task } from '#libs/model';
+import {
+  failedAtStart,
+  failureOf,
+  isWanted,
+  withoutExitCode,
+  type ClusterView,
+  type Service,
+  type Task,
+} from '#libs/model';
 import { isHalted, isWriter, latestRollout, stableVersion } from '#libs/orchestrator';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
@@ -29,10 +37,11 @@ export function endPausedUpdate(
   const tasks = view.tasksOfService(service.id);
   const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
   const oldServes = running.some(({ revisionId }) => revisionId === service.previousRevisionId);
+  const risksData = stable !== undefined && mayHaveUpgradedData(view, service, tasks);
   const canGoBack =
     service.previousSpec !== undefined &&
     service.previousRevisionId !== service.revisionId &&
-    (oldServes || (stable !== undefined && !mayHaveUpgradedData(view, service, tasks)));
+    (oldServes || (stable !== undefined && !risksData));
   const rollback = canGoBack ? planAutomaticRollback(context, service, { reason, failedTask }) : undefined;
   if (rollback?.refusals.length === 0) {
     transaction.add(rollback.changes);
@@ -44,7 +53,8 @@ export function endPausedUpdate(
     return step.text.endsWith(text) ? undefined : { ...rest, text: step.text + text };
   }
   transaction.add([halt(service)]);
-  return { ...rest, text: `${step.text}; it is stopped until the next deployment or undo` };
+  const why = risksData ? ', because its new image may have changed its data' : '';
+  return { ...rest, text: `${step.text}; it is stopped until the next deployment or undo${why}` };
 }
 
 function willBeUndone(view: ClusterView, deployment: Readonly<Deployment>, steps: readonly Step[]): boolean {
@@ -67,8 +77,16 @@ function mayHaveUpgradedData(
     tasks.some(
       (task) =>
         task.revisionId === revisionId &&
-        task.status.state !== 'rejected' &&
+        mayHaveRun(task) &&
         (isWriter(view, task) || task.status.container?.hasAnonymousVolumes),
     )
   );
+}
+
+/** A script that exits with 127 also counts as a bad command, but it has run. */
+function mayHaveRun({ status }: Readonly<Task>): boolean {
+  const { state, message, error = '' } = status;
+  const hasNoProgram =
+    message === failedAtStart && failureOf(status)?.kind === 'command' && withoutExitCode(error) === error;
+  return state !== 'rejected' && !hasNoProgram;
 }

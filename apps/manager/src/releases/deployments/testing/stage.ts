@@ -3,6 +3,7 @@
  * `cluster/leader/testing/agents.ts`.
  */
 import {
+  failedAtStart,
   isEnxameError,
   isWanted,
   supportedFeatures,
@@ -224,6 +225,12 @@ export class Stage {
         for (const task of view.tasksOfService(service().id))
           if (task.status.state === 'running') world.failTask(task);
         return this.#commit([]);
+      case 'no-program': {
+        const error = 'exec: "nosuch": executable file not found in $PATH';
+        const fields = { status: { state: 'failed' as const, atMs: nowMs, message: failedAtStart, error } };
+        const tasks = view.tasksOfService(service().id).filter(isWanted);
+        return this.#commit(tasks.map(({ id }) => ({ op: 'patch', table: 'tasks', id, fields })));
+      }
       case 'exit':
         for (const task of view.tasksOfService(service().id)) world.completeTask(task);
         return this.#commit([]);
