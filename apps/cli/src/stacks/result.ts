@@ -16,13 +16,21 @@ export async function printSuccess(
   nameOf: NameOf,
   terminal: Terminal,
 ): Promise<void> {
-  const { items } = await retryDuringOutage(() => api.call('listRoutes'));
+  const { items, problems, hasHiddenProblems } = await retryDuringOutage(() => api.call('listRoutes'));
   const routes = items.filter(({ stack }) => stack === name);
   for (const { service, errors } of routes)
     for (const error of errors) terminal.warn(`route of ${service}: ${error}`);
   const urls = new Set(
     routes.flatMap(({ urls, state }) => (state === 'closed' || state === 'refused' ? [] : urls)),
   );
+  const troubles = hasHiddenProblems
+    ? ['the gateway has a problem. Ask an admin to run "enxame status"']
+    : problems.map(
+        ({ message, nodes }) =>
+          `the gateway has a problem${nodes.length > 0 ? ` on ${nodes.join(', ')}` : ''}: ${message}`,
+      );
+  if (urls.size > 0) for (const trouble of troubles) terminal.warn(trouble);
+  const doubt = troubles.length > 0 ? ', but the gateway has a problem and may not serve' : '';
   // For an undo, print only the notes that qualify its result. The plan has already shown the others.
   terminal.print(
     ...notes.filter(
@@ -38,7 +46,7 @@ export async function printSuccess(
         : undoResult({ restores, notes });
   if (state === 'waiting' && steps.some(({ action, state }) => action === 'remove' && state === 'queued'))
     terminal.print('Pruning follows the last promotion.');
-  terminal.print(`${name} ${result}${urls.size > 0 ? `: ${[...urls].join(' ')}` : ''}`);
+  terminal.print(`${name} ${result}${urls.size > 0 ? `${doubt}: ${[...urls].join(' ')}` : ''}`);
 }
 
 /** Prints the causes of the failure with their log lines, then the outcome for each service. */

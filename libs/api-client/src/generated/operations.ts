@@ -1215,6 +1215,8 @@ export interface RouteList {
   items: Array<Route>;
   /** Problems with the gateways themselves. Empty for tokens limited to stacks */
   problems: Array<GatewayProblem>;
+  /** True if the gateways have problems that a token limited to stacks may not see */
+  hasHiddenProblems?: boolean;
   /** The number of services whose Traefik labels are ignored because Traefik label support is off */
   ignoredTraefikServices: number;
 }

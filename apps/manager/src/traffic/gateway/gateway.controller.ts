@@ -42,9 +42,11 @@ export class GatewayController {
     const named = query.service === undefined ? undefined : findService(view, query.service);
     if (named) requireInScope(access, 'service', named.spec);
     const services = named ? [named] : [...view.services.all()].filter(({ spec }) => inScope(access, spec));
+    const problems = gatewayProblems(view);
     return {
       items: presentRoutes(view, services).filter(({ errors }) => !query.failing || errors.length > 0),
-      problems: access.stacks === undefined ? gatewayProblems(view) : [],
+      problems: access.stacks === undefined ? problems : [],
+      ...(access.stacks !== undefined && problems.length > 0 && { hasHiddenProblems: true }),
       ignoredTraefikServices: countIgnoredTraefikServices(view, services),
     };
   }

@@ -63,6 +63,11 @@ export class RouteListDto {
     description: 'Problems with the gateways themselves. Empty for tokens limited to stacks',
   })
   problems!: GatewayProblemDto[];
+  @Field('boolean', {
+    optional: true,
+    description: 'True if the gateways have problems that a token limited to stacks may not see',
+  })
+  hasHiddenProblems?: boolean;
   @Field('integer', {
     description:
       'The number of services whose Traefik labels are ignored because Traefik label support is off',
