@@ -46,12 +46,17 @@ function checkTags(version) {
 
 function releaseNotes(version) {
   const sections = readFileSync(join(root, 'CHANGELOG.md'), 'utf8').split(/^## /m);
-  const notes = sections
-    .find((section) => section.startsWith(`${version}\n`))
-    ?.slice(version.length)
-    .trim();
+  const under = (title) =>
+    sections
+      .find((section) => section.startsWith(`${title}\n`))
+      ?.slice(title.length)
+      .trim();
+  const [notes, unreleased] = [under(version), under('Unreleased')];
   if (!notes) throw new Error(`CHANGELOG.md has no notes under "## ${version}"`);
-  return `${notes}\n`;
+  // The packages contain the unreleased changes too, so their notes must.
+  return unreleased
+    ? `## Changes since ${version}\n\n${unreleased}\n\n## ${version}\n\n${notes}\n`
+    : `${notes}\n`;
 }
 
 function requireKey(key) {
