@@ -46,6 +46,6 @@ export async function makeTestRelease(): Promise<void> {
 export function installCommands(url: string): string {
   const page = readFileSync(join(repository, 'docs/start/install.md'), 'utf8');
   const [, block = ''] = /^```\n([^]*?)^```/m.exec(page) ?? [];
-  const lines = block.split('\n').filter((line) => /^(curl|echo|apt) /.test(line));
+  const lines = block.split('\n').filter((line) => /^(curl|chmod|echo|apt) /.test(line));
   return lines.join('\n').replaceAll('RELEASE_URL', url).replace('apt install', 'apt install -y');
 }
