@@ -57,8 +57,8 @@ function processesOf({ places }: Traces): number[] {
 }
 
 /**
- * Checks the program itself, because a shell or editor may have our paths among its arguments too. Launchers and shims
- * put their whole process title into argv[0].
+ * Whether a command line is that of one of Enxame's programs. Our paths alone prove nothing, because a shell or editor
+ * may have them as arguments too. Launchers and shims put their whole process title into argv[0].
  */
 export function isOwnProgram([program = '', ...args]: readonly string[]): boolean {
   if (/^enxame-|\/enxame-[a-z]+$|(?:^|\/)haproxy$/.test(program)) return true;

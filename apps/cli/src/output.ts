@@ -1,7 +1,10 @@
 /** Shared formatting of tables, warnings and untrusted text. */
 import { stripVTControlCharacters } from 'node:util';
 
-/** Text from files, containers and other users must not forge lines, reverse their direction or control the terminal. */
+/**
+ * Removes escape sequences and replaces control characters, so that untrusted text cannot forge lines, reverse the text
+ * direction or control the terminal.
+ */
 export function printable(text: string): string {
   return stripVTControlCharacters(text).replace(/[\p{Cc}\p{Bidi_Control}]/gu, ' ');
 }

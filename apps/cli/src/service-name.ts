@@ -21,7 +21,10 @@ export async function currentProject(workingDirectory = process.cwd()): Promise<
   }
 }
 
-/** A service's exact name wins, so that a script or a suggested command means the same in every directory. */
+/**
+ * Returns the full name of a project's service. If a deployed service has exactly the given name, it wins, so that a
+ * script or a suggested command means the same in every directory.
+ */
 export function chooseName(name: string, project: CurrentProject, deployed: readonly string[]): string {
   const full = `${project.name}_${name}`;
   return !deployed.includes(name) && (deployed.includes(full) || project.services.includes(name))

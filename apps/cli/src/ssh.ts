@@ -167,7 +167,10 @@ function optionsFor(host: readonly string[]): string[] {
 let controlDirectory: string | undefined;
 const connections = new Map<string, { host: readonly string[]; socket: string }>();
 
-/** One login per machine: every login costs time, may prompt, and counts against limits such as `ufw limit ssh`. */
+/**
+ * Returns the socket through which all scripts for a machine share one login. Every login costs time, may prompt, and
+ * counts against limits such as `ufw limit ssh`.
+ */
 function controlSocketOf(host: readonly string[]): string {
   if (controlDirectory === undefined) {
     // Not the user's temporary directory, which on macOS is too long for a socket path.

@@ -44,7 +44,7 @@ function cannotWrite(cause: unknown): UserError {
 export interface KeptBackupCommand {
   to: string;
   keep: number;
-  /** Undefined leaves the daily schedule unchanged. */
+  /** Whether the leader repeats the backup every day. Undefined leaves that setting unchanged. */
   daily?: boolean;
   managerSocket?: string;
 }

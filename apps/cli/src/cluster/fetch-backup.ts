@@ -28,7 +28,8 @@ const answerWaitMs = 30_000;
 export async function defaultManagerSocket(): Promise<string | undefined> {
   if (isClientOnly()) return undefined;
   const hasContext = currentEndpoint().host !== `unix://${nodeSocket}`;
-  // dockerd and older managers lack this route. Earlier versions of this command ignored such a context.
+  // Use the context only if its server has this route. dockerd and older managers lack it, so fall back to a local
+  // socket for them, as earlier versions of this command did.
   if (hasContext && (await apiClient().text('GET', '/enxame/v1/backup-target')).status !== 404)
     return undefined;
   return [nodeOfState({}).managerSocket, `${runRoot}/dev/node-1/manager.sock`].find((path) =>

@@ -119,7 +119,10 @@ function howToPlace({ spec }: Readonly<Service>, node: Readonly<Node>): string {
 
 const isLive = (task: Readonly<Task>): boolean => isWanted(task) && !isTerminal(task.status.state);
 
-/** A slot that was running starts over, whatever its restart policy. Finished tasks of other slots stay, so that no job is repeated. */
+/**
+ * Deletes unfinished tasks, and all tasks of each slot that was running, so that the slot starts over whatever its
+ * restart policy. Finished tasks of other slots stay, so that no job is repeated.
+ */
 function planTasks(tasks: readonly Readonly<Task>[]): Change[] {
   const slotOf = ({ slot, nodeId, run }: Readonly<Task>): string => `${run} ${slot || nodeId}`;
   const running = new Set(tasks.filter(isLive).map(slotOf));
@@ -139,7 +142,7 @@ function planData(
   const volumes = new Set([
     ...Array.from(volumeHomes.rows(view).all(), ({ id }) => id),
     ...Array.from(volumeLocations.rows(view).all(), ({ volume }) => volume),
-    // The backup may be older than a service's first task.
+    // Include the volumes in service specs, because the backup may be older than a service's first task.
     ...[...view.services.all()].flatMap(({ spec }) => [...fixedVolumesOf(spec.TaskTemplate).keys()]),
   ]);
   for (const volume of [...volumes].sort()) {
@@ -153,7 +156,8 @@ function planData(
         volumeLocations.patch(location, { node, standIn: undefined, standInTask: undefined }),
       );
     if (volumeMoves.rows(view).get(volume) !== undefined) loss.changes.push(volumeMoves.delete(volume));
-    // A restored backup would overwrite the standby, which is probably newer.
+    // Do not restore a volume that has a complete standby on a survivor. The backup would overwrite the standby, which
+    // is probably newer.
     const standby = completeStandbysOf(view, volume).find((row) => survives(row.node));
     if (standby !== undefined)
       loss.obstacles.push(
@@ -169,7 +173,7 @@ function planData(
     if (row.node === undefined || !survives(row.node)) loss.changes.push(standbys.delete(row.id));
   for (const row of hostPaths.rows(view).all()) {
     if (survives(row.node)) continue;
-    // The new machine may have the old one's ID or name, but it does not have the files.
+    // Assign the path to a placeholder node. The new machine may have the old one's ID or name, but not its files.
     loss.changes.push(hostPaths.patch(row, { node: { id: 'lost' as NodeId, hostname: 'a lost node' } }));
     const [, path, service = ''] = /^[^:]*:(.*):([^:]*)$/.exec(row.id) ?? [];
     if (view.serviceByName(service) !== undefined)

@@ -106,7 +106,7 @@ function failedDeployment({ id, steps, shownAs }: Deployment): Change {
     state: 'failed',
     reason: unknownOutcome,
     steps: steps.map((step) => (step.state === 'queued' ? { ...step, state: 'skipped' } : step)),
-    // Only an open deployment holds the key that keeps a second one from starting.
+    // Release the unique key, which would keep the stack's next deployment from starting.
     uniqueKeys: {},
     shownAs: shownAs && { ...shownAs, attributes: { ...shownAs.attributes, state: 'failed' } },
   };

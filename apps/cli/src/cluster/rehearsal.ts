@@ -6,8 +6,8 @@ import type { Adjustment } from './older-state.js';
 const destinationTable = 'alerts/destination';
 
 /**
- * The managers and nodes enforce the rest when `cluster.rehearsal` is set: no backups, no certificate orders, and the
- * firewall.
+ * Plans the changes to the state that a rehearsal needs. The other restrictions (no backups, no certificate orders, the
+ * firewall) are enforced by the managers and nodes when `cluster.rehearsal` is set.
  */
 export function planRehearsal(view: ClusterView, { allowsOutside }: { allowsOutside: boolean }): Adjustment {
   const changes: Change[] = [

@@ -10,7 +10,7 @@ import { untilDone } from '../volumes/volume-backups.js';
 const pollMs = 500;
 const servicesWaitMs = 300_000;
 const failuresMax = 3;
-/** The time for which a rolling update monitors a new task by default. */
+/** How long a task must run to count as started. The same as a rolling update's default monitor period. */
 const steadyMs = 5_000;
 
 export async function restoreImage(

@@ -176,7 +176,7 @@ async function begin(
   const { state } = adjusted;
   const own = { id: backup.head.nodeId, hostname: config.nodeName, address: config.address };
   const { changes, notes, volumes, obstacles } = planLoss(state, { own, survivors });
-  // The address and the credentials that work now may not be those in the backup.
+  // Store the target's address and credentials that this restore used, because those in the backup may be outdated.
   changes.push(backupTargets.patch(backupTargets.rows(state).get(targetId)!, { ssh: undefined, ...target }));
   changes.push(
     stateBackups.patch(stateBackupOf(state)!, {
@@ -236,7 +236,8 @@ async function restoreData(
   const images = source.images.filter(({ id }) => recovery.snapshot.images.includes(id));
   if (images.length < recovery.snapshot.images.length)
     failures.push("Some of the backup's images have been deleted from the target.");
-  // Loading an older image may also set a tag, so the images that services refer to by tag are loaded last.
+  // Load the images that are pinned by digest first. Loading one may also set its tag, and the image that services
+  // refer to by that tag must win.
   for (const image of images.sort(
     (a, b) => Number(b.reference.includes('@')) - Number(a.reference.includes('@')),
   )) {

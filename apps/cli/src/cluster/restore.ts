@@ -223,8 +223,8 @@ async function certify(
 export function requireRoom(stateDir: string): string[] {
   const present = stateOfMember.filter((name) => existsSync(join(stateDir, name)));
   const isOfMember = present.some((name) => name !== swarmFile) || isInCluster(stateDir);
-  // A restored state that never replaced the original cluster holds nothing beyond the backup, so it may be
-  // overwritten.
+  // An earlier restore may be overwritten if it is unfinished or never took over from the original cluster, because its
+  // state holds nothing beyond the backup.
   const isCopy = [unfinishedRestoreFile, restoredFile].some((name) => existsSync(join(stateDir, name)));
   if (isOfMember && !isCopy) {
     throw new UserError(

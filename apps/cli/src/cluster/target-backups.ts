@@ -94,7 +94,10 @@ export function planLines(states: readonly StateSnapshot[], chosen: StateSnapsho
   ];
 }
 
-/** Version 0.6.0 wrote the states of a restored copy into its original's line, so only the state itself shows that. */
+/**
+ * Returns a warning if the backup was made by a cluster that version 0.6.0 had restored. That version wrote such
+ * backups into the original cluster's line, so only the state inside the backup shows where it came from.
+ */
 export function copyNotes({ sequence }: StateSnapshot, cluster: Pick<Cluster, 'restored'>): string[] {
   const { atMs } = historyOf(cluster);
   if (sequence !== undefined || atMs === 0) return [];
@@ -104,7 +107,7 @@ export function copyNotes({ sequence }: StateSnapshot, cluster: Pick<Cluster, 'r
   ];
 }
 
-/** See `chooseForCluster`. */
+/** Lists the target's backups of the volume and of related volumes, and lets `chooseForCluster` pick one. */
 export async function findVolumeBackup(
   source: TargetBackups,
   view: ClusterView,

@@ -58,8 +58,8 @@ export function chooseForCluster(
 }
 
 /**
- * Version 0.6.0 recorded no writer, so any of its lines could be another cluster's. Throws if there are several, unless
- * the state's record of its last backup confirms the latest.
+ * Throws if the latest backup may belong to another cluster. Version 0.6.0 did not record which cluster wrote a backup,
+ * so with several lines, the latest must be in the line of the last backup that the restored state has on record.
  */
 function requireOwnLine(
   volume: string,
@@ -97,7 +97,7 @@ function describeLoss(
 
 function wereTakenTogether(own: VolumeBackup, theirs: VolumeBackup, latest: VolumeBackup): boolean {
   if (own.set !== undefined) return own.set.id === theirs.set?.id;
-  // Version 0.6.0 recorded no sets. The backups of a service's other volumes stop when the service switches to dumps or
-  // loses its backup label.
+  // Version 0.6.0 recorded no sets, so compare times. Ignore a match if the service has since switched to dumps or the
+  // volume is now backed up for another service, because the backups of its other volumes may then have stopped.
   return own.atMs === theirs.atMs && latest.kind === 'files' && own.service === latest.service;
 }

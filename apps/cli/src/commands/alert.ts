@@ -11,7 +11,7 @@ const { addDestination, listAlerts, muteAlerts, removeDestination, testDestinati
 );
 const { showEvents } = lazy(() => import('../events/events.js'));
 
-/** Parses a duration into seconds. It may be 0. */
+/** Returns a parser that converts a duration between 0 and `days` days into seconds. */
 const upToDays =
   (days: number) =>
   (text: string): number => {

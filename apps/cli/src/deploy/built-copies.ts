@@ -36,7 +36,10 @@ export async function countCopies(api: ApiClient, image: string): Promise<ImageC
   }
 }
 
-/** The cluster makes the copies by itself. Waiting for them means that a finished deployment survives the loss of any node. */
+/**
+ * Waits until the cluster has copied the built images to enough nodes, so that a finished deployment survives the loss
+ * of any node. Only warns if that takes too long.
+ */
 export async function awaitCopies(api: ApiClient, plan: Plan, terminal: Terminal): Promise<void> {
   const untilMs = performance.now() + copyWaitMsMax;
   for (const image of builtImagesIn(plan)) {

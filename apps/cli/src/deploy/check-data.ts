@@ -6,7 +6,7 @@ import type { ClusterState, DataPlan } from '#libs/compose';
 
 type Places = Pick<ClusterState, 'volumes' | 'hostnames'>;
 
-/** Listing volumes makes every node measure them, and a deployment must not be held up by that. */
+/** A short timeout: listing volumes makes every node measure their sizes, which must not hold up a deployment. */
 const listWaitMs = 10_000;
 
 const isNewVolume = ({ kind, state }: DataPlan): boolean => kind === 'volume' && state === 'new';
@@ -29,8 +29,8 @@ export async function checkData(
 }
 
 /**
- * The target may have a backup that the cluster has no record of, for example if an existing target was attached to the
- * cluster.
+ * For a volume without its data, adds the standby or backup that has the data. This includes new volumes, because the
+ * backup target may have backups from before it was attached to this cluster.
  */
 async function withBackup(api: ApiClient, data: DataPlan): Promise<DataPlan> {
   if (data.kind !== 'volume' || !['new', 'missing', 'node-removed'].includes(data.state)) return data;

@@ -8,7 +8,7 @@ import { requestsAtOnce } from './stack-client.js';
 
 type Request = Operations['createDeployment']['request']['body'];
 
-/** A request is limited to 4 MiB, and the specs need room too. */
+/** The most secret and config data to send in the request, which is limited to 4 MiB and also holds the specs. */
 const payloadBytesMax = 2 * 1024 * 1024;
 
 export async function requestOf(

@@ -10,7 +10,10 @@ import type { Terminal } from './terminal.js';
 
 type Directories = Stack['dataDirectories'];
 
-/** `--yes` alone copies nothing: a developer's test data must not reach a server unasked. */
+/**
+ * Returns the directories to copy, as chosen by `--copy-data` or at a prompt. `--yes` alone copies nothing, because a
+ * developer's test data must not reach a server unasked.
+ */
 export async function chooseFirstData(
   stack: Stack,
   data: readonly DataPlan[],

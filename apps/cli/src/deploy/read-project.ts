@@ -6,8 +6,8 @@ import { basename } from 'node:path';
 import type { DeployOptions } from './options.js';
 
 /**
- * Larger than every limit that the Compose library has for a file's size. A pipe or device has no size to check first,
- * so the read itself must be bounded.
+ * The most bytes to read from one file, because a pipe or device has no size to check first. It is larger than every
+ * limit that the Compose library has for a file's size.
  */
 const readBytesMax = 4 * 1024 * 1024 + 4;
 

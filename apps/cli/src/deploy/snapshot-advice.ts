@@ -1,4 +1,4 @@
-/** The plan's line about a snapshot: that one is taken, or why one would be wise. */
+/** The plan's line that announces a snapshot, or explains why the user should take one. */
 import type { Plan, ServicePlan } from '#libs/compose';
 import { isJob, settingsOf } from '#libs/model';
 

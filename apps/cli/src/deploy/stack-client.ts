@@ -68,7 +68,10 @@ export class StackClient {
     return payloads;
   }
 
-  /** A service with swarm-cronjob's labels is scheduled only if the cluster reads those labels, so ask the cluster. */
+  /**
+   * Whether the service runs on a schedule. If it has swarm-cronjob's labels, asks the cluster, which may be set to
+   * ignore those labels.
+   */
   async #isScheduled(service: LiveService): Promise<boolean> {
     const { Spec } = service;
     if (Spec.Labels?.['swarm.cronjob.enable'] !== 'true') return serviceLabels.cron.schedule.isSetOn(Spec);

@@ -71,7 +71,7 @@ function forgetAbandonedClaims(): void {
     const name = readIfPresent(file);
     const claimedMs = statSync(file, { throwIfNoEntry: false })?.mtimeMs;
     if (name === undefined || claimedMs === undefined) continue;
-    // An index is claimed shortly before the cluster's state is created.
+    // Keep a recent claim, because a cluster claims its index shortly before it creates its state.
     const isFresh = Date.now() - claimedMs < claimGraceMs;
     if (isFresh || existsSync(`${stateRoot}/${name}`) || existsSync(`${runRoot}/${name}`)) continue;
     rmSync(file, { force: true });

@@ -121,7 +121,7 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
         address: `${underlay}.${number}`,
         clusterPort: 2377,
         enginePort: 2378,
-        // The first nodes of all local clusters share the machine's ports.
+        // Node 1 of every local cluster shares the host's loopback address, so its port depends on the cluster's index.
         publicApi: { address: `${underlay}.${number}`, ...(first ? { loopbackPort: 7480 + index } : {}) },
         // For the same reason, only the cluster of `npm start` listens on localhost.
         ...(first

@@ -22,7 +22,7 @@ export async function showEvents(name: string | undefined, options: EventOptions
   if (options.json) return printJson(list);
   if (list.events.length === 0)
     return console.log(`No events${service ? ` of ${service}` : ''} in this time range.`);
-  // Logs and alerts are in UTC.
+  // Name the time zone, because logs and alerts show UTC.
   if (new Date().getTimezoneOffset() !== 0)
     console.error(`Times are local: ${new Date().toTimeString().slice(9)}`);
   console.log(list.events.toReversed().flatMap(linesOf).map(printable).join('\n'));

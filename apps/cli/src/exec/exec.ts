@@ -23,7 +23,8 @@ async function attach(
   { tty, env = [], ...options }: Options,
 ): Promise<void> {
   const { stdin, stdout } = process;
-  // A terminal would change line ends and mix errors into the output, which ruins a redirected dump.
+  // Request a terminal only if stdin and stdout are both terminals. It changes line endings and mixes errors into the
+  // output, which would ruin a redirected dump.
   const terminal = tty && stdin.isTTY && stdout.isTTY ? terminalSize() : undefined;
   const body = { ...options, command, terminal, env: env.flatMap(withValue) };
   stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
@@ -40,7 +41,8 @@ async function attach(
       onStart(channel) {
         if (terminal === undefined) return;
         stdin.setRawMode(true);
-        // Node's raw mode still turns LF into CR LF, which misplaces an editor's cursor. Leaving raw mode undoes this too.
+        // Turn off the conversion of LF to CR LF, which Node's raw mode leaves on and which misplaces an editor's
+        // cursor. Leaving raw mode restores the setting.
         spawnSync('stty', ['-onlcr'], { stdio: ['inherit', 'ignore', 'ignore'] });
         stdout.on('resize', () => channel.send({ type: 'resize', ...terminalSize() }));
       },

@@ -1,4 +1,7 @@
-/** `enxame forward`. Each connection gets its own channel, so it finds the service after a rollout and needs a valid token. */
+/**
+ * `enxame forward`. Each local connection opens its own channel to the service, so new connections still work after a
+ * rollout, and the token is checked each time.
+ */
 import { ApiError, pathOf } from '#libs/api-client';
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';

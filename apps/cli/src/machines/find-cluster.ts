@@ -26,7 +26,10 @@ export function clusterEndpoint(name: string | undefined): Endpoint | undefined 
   return readContext(chosen) === undefined ? undefined : endpointOfContext(chosen);
 }
 
-/** Packages are installed over ssh, so a tcp:// endpoint only supplies the host name. */
+/**
+ * Returns the ssh URL of the endpoint's machine, because packages are installed over ssh. For a tcp:// endpoint, only
+ * the host name is used.
+ */
 export function loginOf({ host }: Endpoint): string | undefined {
   if (host.startsWith('ssh://')) return sshUrlOf(host);
   return host.startsWith('tcp://') && URL.canParse(host) ? `ssh://${new URL(host).hostname}` : undefined;

@@ -184,8 +184,8 @@ function portsOf(
   manages: boolean,
 ): string[] {
   const ofCluster = neededPorts(machine, cluster);
-  // Like 2377/tcp, the API port is also opened on workers, because they may be promoted later. The exception is workers
-  // that expose only WireGuard.
+  // Open the API port on workers too, like 2377/tcp, because they may be promoted later. Skip it on workers that expose
+  // only WireGuard.
   const needed = manages || ofCluster === clusterPorts ? [...ofCluster, apiPort] : ofCluster;
   return (machine.firewall?.closedPorts ?? []).filter((port) => needed.includes(port));
 }

@@ -7,10 +7,15 @@ import { fileURLToPath } from 'node:url';
 import { UserError } from '../user-error.js';
 import { packageFolder } from './machine-facts.js';
 
-/** The package version, which a release shares with the commits that follow it. */
+/**
+ * The version without its `+COMMIT` suffix, so a release and the commits that follow it have the same package version.
+ */
 export const packageVersion = productVersion.replace(/\+.*/, '');
 
-/** `given`: the file from --package, whose name may end in its architecture. Otherwise the usual directories are searched. */
+/**
+ * Returns a function that finds the package for an architecture. `given` is the file from --package, which fits every
+ * architecture unless its name ends in one. Without it, the usual directories are searched.
+ */
 export function packageFinder(
   given?: string,
   version = packageVersion,

@@ -110,7 +110,10 @@ async function firstMachine(
   return undefined;
 }
 
-/** Ignores the user, but not the port: machines behind one gateway may differ in nothing else. */
+/**
+ * Whether two ssh addresses lead to the same machine. Ignores the user but compares the port, because machines behind
+ * one gateway may differ only in their port.
+ */
 function isSameLogin(one: string, other: string): boolean {
   const key = (host: string): string => [...sshArgumentsOf(host).slice(0, -1), hostNameOf(host)].join(' ');
   return key(one) === key(other);

@@ -31,8 +31,8 @@ until error=$(enxame engine GET /_ping 2>&1 > /dev/null); do
 done`;
 
 /**
- * The script's argument is a version whose package is already on the machine; without one, it reads the package from its
- * input. The last two packages are kept for rollbacks.
+ * A script that installs a package. With a version as its argument, it uses a package that is already on the machine.
+ * Otherwise it reads the package from stdin. The last two packages are kept for rollbacks.
  */
 const installation = `set -e
 folder=${packageFolder}

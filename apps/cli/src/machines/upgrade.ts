@@ -50,7 +50,10 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);
 }
 
-/** Asks every manager, because version 0.2.0 lacks this route and a broken manager does not respond. */
+/**
+ * Reads the cluster's features. Asks all managers and ignores failures, because one may be broken or run 0.2.0, which
+ * lacks this route.
+ */
 async function featuresOf(managers: readonly Machine[]): Promise<Features> {
   const ask = (manager: Machine): Promise<{ items: Features }> =>
     callNode(manager, 'GET', '/enxame/v1/features');
@@ -78,7 +81,10 @@ function targetOf({ package: given, to }: UpgradeOptions): Target {
   };
 }
 
-/** `hosts`: logins of machines that ssh cannot reach at their cluster addresses, or one manager to start from. */
+/**
+ * Pairs each of the cluster's nodes with its machine. `hosts` are the ssh logins that the user gave: for machines that
+ * ssh cannot reach at their cluster addresses, or for one manager to start from.
+ */
 async function membersOf(hosts: string[], name: string | undefined): Promise<Member[]> {
   const named = await inspectAll(hosts);
   const endpoint = named.some(isManager) ? undefined : clusterEndpoint(name);

@@ -2,8 +2,8 @@
 import type { Image } from './facts.js';
 
 /**
- * Swarm pulls `nginx:1@sha256:...`, which leaves the image without a tag. An image archive carries no digests, so the
- * image is given that tag, or a unique name if another image has the tag.
+ * Names the images that have no tag. Swarm pulls `nginx:1@sha256:...`, which leaves the image with only a digest, and
+ * image archives carry no digests. Such an image gets its tag (`nginx:1`), or a unique name if that tag is taken.
  */
 export class ImageNames {
   /** The additional names given to images, with each image's ID in dockerd. */

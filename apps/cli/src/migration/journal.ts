@@ -23,7 +23,7 @@ export interface Journal {
 
 export const nothing: Workload = { services: [], containers: [] };
 
-/** The lock is held until this process exits. */
+/** Throws if another migration is running on this machine. Otherwise holds a lock until this process exits. */
 export async function beTheOnlyOne(): Promise<void> {
   if (!(await takeLock('enxame-migrate')))
     throw new UserError('another "enxame migrate" is running on this machine');

@@ -167,7 +167,7 @@ function networkBody(network: OldEngine['networks'][number]): NetworkBody {
   const Options = Object.fromEntries(
     Object.entries(network.Options ?? {}).filter(
       ([option]) =>
-        // The bridge device belongs to dockerd, and the VXLAN IDs are dockerd's own allocation.
+        // Omit the bridge name, because dockerd owns that device, and the VXLAN IDs, which dockerd allocated.
         option !== 'com.docker.network.bridge.name' &&
         !(isOverlay && (option === 'encrypted' || option.endsWith('.vxlanid_list'))),
     ),

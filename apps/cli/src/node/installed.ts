@@ -21,7 +21,7 @@ export async function finishInstallation({ selfTest }: { selfTest: boolean }): P
   console.log(`${productName} ${productVersion} is running on ${config.nodeName} (${config.address}).`);
   console.log(await dockerHint(config.apiSocket));
   if (!selfTest) return;
-  // A cluster member is being upgraded, and has no network for new containers until it has rejoined.
+  // Skip the self-test when a cluster member is upgraded: it has no network for new containers until it has rejoined.
   if (Swarm.LocalNodeState !== 'inactive') return;
   const report = await testNode({ host: `unix://${config.apiSocket}` }, config.nodeName);
   console.log(selfTestLines(report).join('\n'));

@@ -37,7 +37,7 @@ export async function sweepNode(): Promise<void> {
   for (const listener of config.apiListeners ?? []) {
     if (listener.kind === 'unix') await removeDeadSocket(listener.path);
   }
-  // Local clusters keep their sockets in the same directory.
+  // Remove the directory only if it is empty, because local clusters keep their sockets there too.
   if (existsSync(runRoot) && readdirSync(runRoot).length === 0) tryCommand('rmdir', [runRoot]);
   console.log(`Stopped the node and its containers. Its data is still in ${config.stateDir}.`);
 }
@@ -55,7 +55,7 @@ async function endContainers(socketPath: string): Promise<void> {
   }
 }
 
-/** Local clusters started from a source checkout are left running. */
+/** Whether this installation runs the cluster's supervisor. False for a cluster started from a source checkout. */
 function isRunByThisProgram(cluster: string): boolean {
   const programs = fileURLToPath(new URL('.', import.meta.url));
   try {

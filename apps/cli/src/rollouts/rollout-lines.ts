@@ -23,7 +23,8 @@ export function outcomeLine({ id, to, state, reason }: RolloutRecord): string {
 export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
   const { service, number, restores, state, message, percent, steps, currentStep, stepEndsAt } = rollout;
   const { record } = rollout;
-  // The service's `state` cannot express these two outcomes, so show the record's state.
+  // Show the rollout record's state if it is `untried`, or `failed` without a pause, because the service's `state`
+  // cannot express those outcomes.
   const shownState =
     record?.state === 'untried' || (record?.state === 'failed' && !message.includes('paused due to'))
       ? record.state

@@ -23,7 +23,7 @@ export async function requireDeployments(api: ApiClient): Promise<void> {
   );
 }
 
-/** The request ID makes it safe to retry the request if its response was lost. */
+/** Returns the user and host that send a request, and a request ID that makes a retry safe if the response is lost. */
 export function origin(): { client: string; requestId: string } {
   const user = process.env['SUDO_USER'] ?? process.env['USER'] ?? process.env['USERNAME'];
   return { client: `${user ? `${user}@` : ''}${hostname()}`.slice(0, 100), requestId: randomUUID() };

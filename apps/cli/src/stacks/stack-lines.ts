@@ -29,7 +29,10 @@ export function undoResult({ restores, notes }: Pick<Deployment, 'restores' | 'n
 
 export const isAboutDigests = (note: string): boolean => note.startsWith('No digest was recorded');
 
-/** An undo only stops a service that has anonymous volumes. The API has no action of its own for that. */
+/**
+ * Returns `stop` for a service that an undo stops instead of removing it, because it has anonymous volumes. The API
+ * reports that step as `remove`, so only the notes show the difference.
+ */
 function actionOf({ kind, name, action }: Step, notes: readonly string[]): string {
   const isStopped = notes.some((note) => note.startsWith(`Service ${name} is stopped instead of removed`));
   return kind === 'service' && action === 'remove' && isStopped ? 'stop' : action;

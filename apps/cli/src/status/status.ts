@@ -45,7 +45,7 @@ export async function check({ json }: { json: boolean }): Promise<void> {
   if (!json && paths !== undefined) console.log(`${checkLines(paths).join('\n')}\n`);
   const test =
     facts.kind === 'cluster' ? await testCluster(endpoint, login) : await testNode(endpoint, facts.name);
-  // A member that cannot reach its cluster must not look healthy.
+  // Include the node's own problems, so that a member that cannot reach its cluster does not look healthy.
   const membership =
     facts.kind === 'node' ? findingsOf(facts, login).filter(({ kind }) => kind === 'wrong') : [];
   const findings = [...membership, ...test.findings];

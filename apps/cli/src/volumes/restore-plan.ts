@@ -1,7 +1,10 @@
 /** Checks that a manager's plan is the restore that the user asked for. Pure. */
 import { UserError } from '../user-error.js';
 
-/** An older manager ignores these options, and plans a restore of the latest backup or a plain undo instead. */
+/**
+ * Throws if the manager's plan shows that it ignored `--undo`, `--line` or `--to`. An older manager does not know these
+ * options, and plans a restore of the latest backup or a plain undo instead.
+ */
 export function requireUnderstood(
   {
     undo,

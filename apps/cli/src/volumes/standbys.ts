@@ -66,7 +66,7 @@ function planLines({
   ];
 }
 
-/** Returns false if there is no promotion that the caller may cancel. A drain's promotion is refused. */
+/** Returns false if there is no promotion, or the caller may not cancel it. Throws for one that a drain started. */
 export async function cancelPromotion(name: string): Promise<boolean> {
   try {
     await apiClient().call('cancelVolumePromotion', { params: { name } });

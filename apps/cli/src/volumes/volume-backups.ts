@@ -16,7 +16,7 @@ type Operation = Operations['getVolumeOperation']['response'];
 
 const pollMs = 250;
 const startWaitMs = 120_000;
-/** The time for which a rolling update monitors a new task by default. */
+/** How long a task must run to count as started. The same as a rolling update's default monitor period. */
 const steadyMs = 5_000;
 const failuresMax = 2;
 /** Every operation waits briefly before it starts, so report the wait only after this many polls. */

@@ -40,7 +40,7 @@ export async function listVolumes({ json }: { json: boolean }): Promise<void> {
     usedBy.join(', ') || '-',
     ...standbyOf(name, node),
   ]);
-  // The home may be down, or may have lost the volume.
+  // Add rows for volumes known only from their standby, because their home node may be down or may have lost them.
   for (const standby of standbys)
     for (const name of standby.volumes)
       if (!list.volumes.some((each) => each.name === name && each.node === (standby.home ?? each.node)))
@@ -85,7 +85,10 @@ export async function moveVolumes(
   for (const name of names) await untilStarted(client, name);
 }
 
-/** False if the moves must be started one by one, as on managers before 0.6.0. */
+/**
+ * Starts moving several volumes in one request. Returns false if the caller must start the moves one by one: for a
+ * single volume, or on managers before 0.6.0.
+ */
 async function startTogether(
   client: ApiClient,
   [name = '', ...together]: string[],
@@ -102,7 +105,7 @@ async function startTogether(
 }
 
 export async function cancelMove(name: string): Promise<void> {
-  // The promotion comes first, because cancelling the backup that it waits for would start it.
+  // Cancel the promotion first. It may be waiting for a backup, and cancelling that backup would let it start.
   const isCancelled = await cancelPromotion(name).catch(async (error: unknown) => {
     if (error instanceof ApiError && error.status === 409 && (await cancelOperations(name))) return true;
     throw error;
