@@ -181,7 +181,8 @@ export class AcmeClient {
     const { newAccount, meta } = await this.#readDirectory();
     const what = 'the CA refused the account';
     const contact = [`mailto:${this.#account.email}`];
-    // The binding is needed only once, and some CAs accept it only once. Later, the account's key is enough to find the account.
+    // If the CA requires an external account binding and none is given, only look the account up by its key. The
+    // binding is needed only to create the account, and some CAs accept it only once.
     const isLookup = external === undefined && meta?.externalAccountRequired === true;
     const request = isLookup
       ? { onlyReturnExisting: true }
@@ -261,8 +262,8 @@ function bindingOf({ keyId, hmacKey }: ExternalAccount, url: string, jwk: object
 }
 
 /**
- * step-ca leaves a failed challenge `pending`, with an error. A CA that will retry the challenge reports `processing`
- * (RFC 8555, 8.2).
+ * Detects a failed challenge at step-ca, which leaves it `pending` with an error. A CA that will retry the challenge
+ * reports `processing` instead (RFC 8555, 8.2).
  */
 function hasFailedChallenge(resource: AcmeOrder | AcmeAuthorization): boolean {
   return (

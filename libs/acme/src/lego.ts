@@ -65,7 +65,10 @@ export async function orderWithLego(order: LegoOrder): Promise<string> {
   }
 }
 
-/** Without `account.json`, lego 4 would register again, and lego 5 would replace the key and create an account for every order. */
+/**
+ * Writes the account's key and `account.json` where lego looks for them. Without that file, lego 4 would register
+ * again, and lego 5 would replace the key and create an account for every order.
+ */
 async function writeAccount({ account, accountUrl, folder }: LegoOrder, isVersion4: boolean): Promise<void> {
   const { directory, email, keyPem } = account;
   const home = join(folder, 'accounts', new URL(directory).host.replaceAll(':', '_'), email);
