@@ -79,7 +79,7 @@ ${switchedInput('ip6', bridges)}
 /** Returns undefined if no network has IPv6, in which case the table must not exist. */
 export function buildIpv6Ruleset(program: Ipv6Program): Ruleset | undefined {
   if (program.networks.length === 0) return undefined;
-  // The subnet's own route rejects connections to virtual addresses that have no backends.
+  // Virtual addresses without backends need no rule here, because the subnet's own route rejects those connections.
   const { chains, virtual, published } = translations('ipv6_addr', program);
   const backends = new Set([
     ...program.publishedPorts.flatMap((port) => port.backends),

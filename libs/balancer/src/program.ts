@@ -141,7 +141,9 @@ export interface BalancerProgram {
   lostBackends?: readonly string[];
   portLimits?: readonly PortLimits[];
   keptPorts?: readonly KeptPort[];
-  /** The machine is shutting down: it serves as before, but ignores probes so that the other nodes stop using it. */
+  /**
+   * The machine is shutting down. It still serves traffic, but ignores probes so that the other nodes stop using it.
+   */
   isStopping?: boolean;
 }
 

@@ -1,4 +1,7 @@
-/** Guards the IPv6 relay's sockets for private ports. A table of its own, because the containers' networks may have no IPv6. */
+/**
+ * Rules that guard the IPv6 relay's sockets for private ports. They have their own table, because the containers' IPv6
+ * table does not exist if their networks have no IPv6.
+ */
 import { checkPortLimits, portLimitRules } from './port-limits.js';
 import type { PortLimits } from './program.js';
 import { tableName, type Ruleset } from './ruleset.js';

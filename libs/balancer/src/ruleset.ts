@@ -74,7 +74,7 @@ function establishedFlows({ flowTable, devicePrefix }: BalancerProgram, translat
 `;
 }
 
-/** A generation is up to 53 bits; the kernel's marks are 32. */
+/** Splits a generation into two marks, because it has up to 53 bits and a kernel mark has only 32. */
 export function generationElement(generation: number): string {
   return `${hex(Math.floor(generation / 2 ** 32))} . ${hex(generation % 2 ** 32)}`;
 }

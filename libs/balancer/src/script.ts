@@ -98,10 +98,9 @@ function deltaScript(previous: Ruleset, next: Ruleset): string {
 }
 
 /**
- * The script that takes the kernel from one program to the next, for `nft -f FILE`; empty when nothing but the
- * generation differs.
- * Without a previous program, or when the fixed part differs, it replaces the table whole: still one transaction, and
- * open connections stay translated, since conntrack holds them.
+ * Returns the `nft -f FILE` script that changes the rules from one program to the next. It is empty if only the
+ * generation differs. Without a previous program, or if the base chains differ, it replaces the whole table. That is
+ * still one transaction, and conntrack keeps open connections translated.
  */
 export function diffPrograms(previous: BalancerProgram | undefined, next: BalancerProgram): string {
   return diffRulesets(previous && buildRuleset(previous), buildRuleset(next));

@@ -35,7 +35,10 @@ function byMap(backends: readonly string[], port: number | undefined): string {
   return `dnat ${family} to numgen inc mod ${backends.length} map { ${map.join(', ')} }`;
 }
 
-/** The share is drawn at random: a counter would send its connections in bursts, and start again with every change of the chain. */
+/**
+ * Returns rules that send `share.percent` of new connections to the share's backends. The choice is random, because a
+ * counter would send them in bursts and would restart with every change of the chain.
+ */
 function toShares(
   { backends, share }: Pick<VirtualAddress, 'backends' | 'share'>,
   match: string,
@@ -82,8 +85,8 @@ function chain(name: string, rules: readonly string[]): Chain {
 }
 
 /**
- * A logged packet is later re-injected and then skips the forward chain, so only packets from the service's own network
- * may be logged.
+ * Returns the rules for a sleeping service, which log and drop its packets. Only packets from the service's own network
+ * are logged, because a logged packet is resent later and then skips the forward chain.
  */
 function toLog({ address, logGroup }: VirtualAddress): string[] {
   const ip = address.includes(':') ? 'ip6' : 'ip';
