@@ -85,7 +85,8 @@ function bindOf(field: Field, service: Field, resources: Resources): ProjectBind
     return isFile ? { ...bind, usage: 'edited', files: [empty] } : { ...bind, usage: 'data', files: [] };
   }
   const context = service.get('build').get('context');
-  // A build context that is mounted under /etc also holds settings, which the image does not have there.
+  // The image already has the files of its build context. The exception is a mount under /etc, which supplies settings
+  // that the image does not have at that path.
   if (!isFile && context.isSet && isWithin(context.path(), path) && !target.startsWith('/etc/'))
     return { ...bind, usage: 'image', files: [] };
   const looksLikeData =

@@ -89,7 +89,8 @@ function isDeployed(
   if (services.get(key).isSet) return true;
   const isInactive = inactive.includes(key);
   const reason = `service ${quoted(key)} ${isInactive ? 'belongs to a profile that is not active' : 'is not defined'}`;
-  // `docker stack deploy` accepts a list of unknown names, and stack files use that for services of other stacks.
+  // An undefined service is tolerated for the condition `started`: `docker stack deploy` accepts unknown names in a
+  // `depends_on` list, and stack files use that for services of other stacks.
   if (isRequired && (isInactive || condition !== 'started')) field.fail(reason);
   field.ignore(reason);
   return false;

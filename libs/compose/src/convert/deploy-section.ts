@@ -90,7 +90,7 @@ function nanoCpusOf(field: Field): number | undefined {
   return Math.round((field.number() ?? 0) * 1e9) || undefined;
 }
 
-/** Compose counts memory and swap together, and a service counts swap alone. */
+/** Converts Compose's limit for memory plus swap into a service's limit for swap alone. */
 function swapBytesOf(field: Field, memoryBytes: number | undefined): number | undefined {
   const total = field.text() === '-1' ? -1 : field.bytes();
   if (!total) return undefined;

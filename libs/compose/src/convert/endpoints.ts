@@ -30,11 +30,11 @@ export function networksOf(service: Field, resources: Resources): NetworkAttachm
     .sort(byText(({ Target }) => Target));
 }
 
-/** `labels` has the addresses that ports are bound to, for which a service spec has no field. */
+/** The addresses that ports are bound to are returned in `labels`, because a service spec has no field for them. */
 export function endpointOf(service: Field): { spec: EndpointSpec; labels?: Record<string, string> } {
   const Mode = service.get('deploy').get('endpoint_mode').oneOf('vip', 'dnsrr');
   const list = service.get('ports');
-  // Every port of a task is open to the other tasks of its networks.
+  // `expose` needs no conversion, because every port of a task is open to the other tasks of its networks.
   service.get('expose').skip();
   if (service.get('network_mode').text() === hostNetwork) {
     list.ignore("network_mode is host, so the container listens directly on the node's ports");

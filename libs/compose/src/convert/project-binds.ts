@@ -81,7 +81,7 @@ export class ProjectBinds {
     const Labels = this.#resources.labels(
       paths.length === 0 ? {} : { [volumePathsLabel]: paths.map(encodeURIComponent).join() },
     );
-    // A reader that starts first must not fill the writer's volume from its own image.
+    // Set `NoCopy` on read-only mounts, so that a reader that starts first does not fill the volume from its image.
     const VolumeOptions = compact({ Labels, Subpath: subpath || undefined, NoCopy: isReadOnly || undefined });
     return compact({
       Type: 'volume',

@@ -45,7 +45,7 @@ export function slug(text: string): string {
   return text.replace(/[^\w.-]+/g, '-').replace(/^[-._]+/, '');
 }
 
-/** Undefined if the directory is too large. The limit also ends cycles of symbolic links. */
+/** Lists a directory's files. Returns undefined if it is too large, which also stops cycles of symbolic links. */
 export function filesIn(
   top: Omit<ProjectFile, 'facts'>,
   field: Field,

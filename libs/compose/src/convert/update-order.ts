@@ -28,8 +28,8 @@ export function startFirstDefaults(
     spec.EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === 'host') ||
     service.get('devices').isSet;
   if (needsNodeToItself || mountedDataOf(spec).some(({ isWritable }) => isWritable)) return {};
-  // The file itself declares the volumes exclusive. If the defaults below were added, the cluster would assume that
-  // `enxame deploy` had set that label, and would let a canary share the volumes.
+  // Add no defaults if the file itself declares exclusive volumes and a rollout strategy. With the defaults, the
+  // cluster would assume that `enxame deploy` had set the exclusive label, and would let a canary share the volumes.
   if (settingsOf(spec).volumes.isExclusive && serviceLabels.rollout.strategy.isSetOn(spec)) return {};
   const defaults: UpdateConfig = { Parallelism: 1, MaxFailureRatio: 0, Order: 'start-first' };
   // Only the node knows whether the image has a VOLUME. If it does, this label makes the cluster stop the old task

@@ -19,7 +19,7 @@ const list = (items: Schema): Schema => ({ type: ['array'], items });
 const dictionary = (values: Schema): Schema => ({ type: ['object'], additionalProperties: values });
 const nothing: Schema = { type: ['null'] };
 
-/** The forms differ in type, so one schema can hold them all. Unlike `oneOf`, that gives one precise error. */
+/** Merges alternatives of different types into one schema. Unlike `oneOf`, that gives one precise error. */
 function either(...forms: Schema[]): Schema {
   return Object.assign({}, ...forms, { type: forms.flatMap(({ type = [] }) => type) }) as Schema;
 }

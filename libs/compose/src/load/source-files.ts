@@ -23,7 +23,7 @@ export class SourceFiles {
     return [...this.#warnings.values()].sort((a, b) => a.file.localeCompare(b.file, 'en') || a.line - b.line);
   }
 
-  /** Of several warnings with one `identity`, only the first is kept. */
+  /** Records a warning, unless one with the same `identity` has been recorded already. */
   warn({ file, line }: Position, message: string, identity = `${file}:${line}:${message}`): void {
     if (!this.#warnings.has(identity)) this.#warnings.set(identity, { file, line, message });
   }

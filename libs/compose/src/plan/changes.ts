@@ -40,8 +40,8 @@ export function takesSite(taker: SpecChange, giver: SpecChange): boolean {
 }
 
 /**
- * A service gives up a route only when its new owner is up. In a circle of such handovers, one service has to give up
- * its route before that.
+ * Warns if services swap routes in a cycle. A service normally gives up a route only when the new owner is up, but in a
+ * cycle one of them has to give it up earlier.
  */
 export function swapConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
   const givers = new Set(all.filter((giver) => takesSite(change, giver)));

@@ -22,7 +22,7 @@ export function consequencesOf({ live, spec, action, differences }: ServicePlan)
   return consequencesOfChange({
     before: live.Spec,
     after: spec,
-    // The plan keeps the live template unless it changes.
+    // If the template is unchanged, the plan reuses the live object, and no difference replaces a task.
     differences: spec.TaskTemplate === live.Spec.TaskTemplate ? [] : differences,
     tasks: live.isScheduled ? 0 : tasks,
     isRecreated: action === 'recreate',
@@ -57,7 +57,10 @@ function hasNewConstraint({ before, after }: ServiceChange): boolean {
   return next.some((constraint) => !old.includes(constraint));
 }
 
-/** A new placement replaces only the tasks that no longer fit. Only a port in host mode belongs to the tasks. */
+/**
+ * Whether a difference replaces every task. A new placement replaces only the tasks that no longer fit, and a port
+ * change replaces tasks only in host mode.
+ */
 function replacesAllTasks({ field, before, after }: Difference): boolean {
   if (field.startsWith('port ')) return before === 'host' || after === 'host';
   return !/^(placement\.|label |replicas$|(update|rollback)_config\.)/.test(field);

@@ -56,7 +56,8 @@ export function planData(
     cluster,
   );
   const known = new Map(cluster.volumes?.map(({ name, nodes }) => [name, nodes]));
-  // Anonymous volumes belong to a service's id, and each run of a job or a scheduled service gets new ones.
+  // These services get new anonymous volumes: a recreated service has a new ID, which the volumes are tied to, and a
+  // job or scheduled service gets new ones for each run.
   const afresh = new Set(
     services.flatMap(({ action, spec }) =>
       action === 'recreate' || isJob(spec) || serviceLabels.cron.schedule.isSetOn(spec) ? spec : [],

@@ -48,7 +48,7 @@ export function differences(live: ServiceSpec, wanted: ServiceSpec, names: Names
     if (before === after) continue;
     const change = before === undefined ? 'added' : after === undefined ? 'removed' : 'changed';
     const field = payloadField(path, [wanted, live], names) ?? fieldName(path);
-    // These often hold passwords, and plans end up in the logs of CI.
+    // Hide the values of these fields, because they often hold passwords and plans end up in CI logs.
     const isHidden = /^(Env|Secrets|Configs|MountOptions|LogDriver\.Options)\./.test(path);
     if (!found.has(field))
       found.set(field, {

@@ -51,7 +51,7 @@ export function chooseImage(
   const resolved = images.resolved.get(name);
   if (resolved !== undefined) return pinned(resolved);
   if (fingerprint === undefined) {
-    // A registry that is down must not unpin a running service, because that would replace its tasks.
+    // Without a lookup result, keep the running digest: a registry outage must not unpin and replace the tasks.
     if (live === undefined || !runsSameImage(service, live)) return { image: name, platforms: undefined };
     return { image: imageNameOf(live.Spec), platforms: platformsOf(live) };
   }
