@@ -13,7 +13,7 @@ export class Limiter {
   }
 
   async run<T>(work: () => Promise<T>): Promise<T> {
-    // A caller that had to wait is counted by the loop below, which wakes it.
+    // If this call waits, the loop below increments `#running` for it when it wakes it.
     if (this.isFull) await new Promise<void>((fulfil) => this.#waiting.push(fulfil));
     else this.#running++;
     try {
