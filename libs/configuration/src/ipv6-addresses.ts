@@ -59,7 +59,7 @@ export function routedIpv6Address(
   return devices.flatMap((device) => own.filter((each) => each.device === device))[0]?.address;
 }
 
-/** A kernel without IPv6 has neither file. */
+/** Returns an empty string if the file cannot be read, as on a kernel without IPv6. */
 function readOrNothing(file: string): string {
   try {
     return readFileSync(file, 'utf8');

@@ -68,8 +68,8 @@ function asWholeConfig(text: string): NodeConfig | undefined {
 }
 
 /**
- * An error in Docker's file must not stop this node from starting. Invalid settings become warnings, and the others
- * apply.
+ * Reads Docker's daemon.json. Invalid settings become warnings and the rest still apply, because an error in Docker's
+ * file must not stop this node from starting.
  */
 function readDockerSettings(file: string, machine: Machine): Pick<SettingsText, 'values' | 'warnings'> {
   let given: SettingsText;

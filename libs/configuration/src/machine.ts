@@ -44,7 +44,7 @@ const dockerUnits = [
   '/etc/systemd/system/multi-user.target.wants/docker.service',
 ];
 
-/** The bridge of a `bridge` network has that network's gateway address, which other machines cannot reach. */
+/** Matches the devices of `bridge` networks. They are skipped, because other machines cannot reach their addresses. */
 const containerBridge = /^e[a-z0-9]{4}-b-/;
 
 type Interfaces = NodeJS.Dict<Pick<os.NetworkInterfaceInfo, 'address' | 'family' | 'internal'>[]>;

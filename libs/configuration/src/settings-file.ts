@@ -11,7 +11,7 @@ export interface SettingsText {
   warnings: string[];
 }
 
-/** Windows editors add a byte order mark, and PowerShell writes UTF-16. */
+/** Decodes UTF-8 or UTF-16 and drops a byte order mark: Windows editors add one, and PowerShell writes UTF-16. */
 export function decodeText(bytes: Uint8Array): string {
   const isUtf16 = (bytes[0] === 0xff && bytes[1] === 0xfe) || (bytes[0] === 0xfe && bytes[1] === 0xff);
   const encoding = isUtf16 ? (bytes[0] === 0xff ? 'utf-16le' : 'utf-16be') : 'utf-8';
