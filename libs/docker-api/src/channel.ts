@@ -105,7 +105,8 @@ export class Channel {
   #receive(chunk: Buffer): void {
     this.#missedPings = 0;
     this.#heldBytes += chunk.length;
-    // A peer that ignores the window, or acknowledges what it has not read, must not fill this process's memory.
+    // Close the channel before it fills this process's memory. That happens only if the peer ignores the window or
+    // acknowledges data that it has not read.
     if (Math.max(this.#heldBytes, this.#connection.writableLength) > 4 * windowBytes) return this.close();
     for (const { stream, data } of this.#frames.push(chunk)) {
       this.#heldBytes -= 8 + (stream === 0 ? data.length : 0);

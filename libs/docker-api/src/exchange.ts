@@ -154,8 +154,8 @@ function readExactly(socket: Duplex, length: number): Promise<Buffer> {
 }
 
 /**
- * Node clients send `Transfer-Encoding: chunked` when the length is unknown. Those that keep writing (`attach`) end the
- * body only after the response. So if nothing arrives at first, the body is treated as empty.
+ * Reads a chunked body, or returns an empty one if nothing arrives at first. Node clients send `Transfer-Encoding:
+ * chunked` whenever the length is unknown, and for `attach` they end the body only after the response.
  */
 async function readChunked(socket: Duplex): Promise<Buffer> {
   const first = await readUntil(socket, firstChunkWaitMs, () =>

@@ -42,7 +42,7 @@ export class RequestDomain implements FaultDomain {
 
   faulted(error: unknown, when: 'during' | 'after'): void {
     this.#hasFaulted = true;
-    // With `during`, the handler's promise has been rejected, so the handler's caller sends the error response.
+    // A fault `during` the handler rejects its promise, so in that case the handler's caller sends the error response.
     if (when === 'after' && this.#response?.writableFinished !== true) this.#refuse(error);
   }
 
