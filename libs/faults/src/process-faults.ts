@@ -13,8 +13,8 @@ interface Scope {
 }
 
 /**
- * Since Node 24, the context of a callback that threw stays current, and later callbacks without a context would
- * inherit it.
+ * Whether `take` must clear the context. Since Node 24, the context of a callback that threw stays current, and later
+ * callbacks without a context would inherit it.
  */
 const contextLeaks = Number(process.versions.node.split('.')[0]) >= 24;
 
