@@ -90,7 +90,7 @@ export function syncFolderSync(path: string): void {
   }
 }
 
-/** On Linux, fsync on any descriptor of a file also flushes what was written through other descriptors. */
+/** Syncs a file or directory by path. On Linux, fsync on a new descriptor also flushes writes made through others. */
 export function syncPath(path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     open(path, 'r', (openError, descriptor) => {

@@ -12,8 +12,8 @@ export interface ProcessLock {
 const addressBytes = 108;
 
 /**
- * Undefined if the lock is taken. Node.js 20 pads an abstract address with zeros and later versions do not, which makes two
- * different addresses. The lock holds both, so that it also works between versions of Node.js.
+ * Returns undefined if the lock is taken. Node.js 20 pads an abstract address with zeros and later versions do not, so
+ * one name has two addresses. The lock binds both, so that it works across Node.js versions.
  */
 export async function takeLock(name: string): Promise<ProcessLock | undefined> {
   const address = `\0${name}`;
