@@ -257,7 +257,10 @@ export interface GatewayInput {
   isShuttingDown?: boolean | undefined;
 }
 
-/** Added with `add server BACKEND/NAME ADDRESS OPTIONS`. Until the next reload, one name means one address and options. */
+/**
+ * A server of a backend, added with `add server BACKEND/NAME ADDRESS OPTIONS`. Until the next reload, a name always
+ * stands for the same address and options.
+ */
 export interface Server {
   name: string;
   taskId: TaskId;

@@ -12,7 +12,7 @@ import { gatewayFiles, routeOfBackend } from './names.js';
 
 /** HAProxy gives up after this long, so the agent should answer earlier. */
 export const verdictWaitMsMax = { hold: 300_000, check: 35_000 } as const;
-/** While the agent is away, each of HAProxy's threads keeps holding this many requests, for this long. */
+/** While the agent is unreachable, each HAProxy thread keeps holding up to `requestsMax` requests for `waitMsMax`. */
 const agentAway = { requestsMax: 1_000, waitMsMax: 60_000, pollMs: 250 };
 /** An answer has to fit into one of HAProxy's buffers. A longer body is left out. */
 const verdictBodyBytesMax = 16_000;
@@ -26,7 +26,7 @@ export function parseQuestion(received: Buffer): Question | undefined {
   const [kind, subject = '', ...words] = first.split(' ');
   const serviceId = routeOfBackend(subject)?.serviceId;
   if (kind === 'hold' && serviceId !== undefined) {
-    // A request that came through a Unix socket has no client, and neither has one from an older worker.
+    // The client's address is missing if the request came through a Unix socket or from an older HAProxy worker.
     const [address, port, gatewayPort] = words;
     return {
       kind,

@@ -86,7 +86,7 @@ function stickyLine({ sticky }: Target): string | undefined {
 
 function newSideLines({ sticky }: Target): string[] {
   return [
-    // With leastconn, HAProxy 3.0 hangs after a server of weight 0 was added, used and deleted at run time.
+    // Not leastconn: with it, HAProxy 3.0 hangs after a server of weight 0 is added, used and deleted at run time.
     'balance roundrobin',
     'retries 1',
     'retry-on conn-failure empty-response junk-response 500 501 502 503 504',
@@ -163,7 +163,7 @@ export function renderRoute(
   }
   if (forNewSide === undefined) return { backends };
   const picked = isSplit ? fresh.map((endpoint) => serverOf(endpoint, 'weight 0', newSide)) : [];
-  // Needed even without a split, because a request may have chosen this backend just before the split ended.
+  // Add servers even without a split, because a request may have chosen this backend just before the split ended.
   const fallbacks = (isSplit ? old : reachable).map((endpoint) => serverOf(endpoint, undefined));
   backends.push([name + newSide, backend(forNewSide, [...picked, ...fallbacks])]);
   if (!isSplit) return { backends };

@@ -47,9 +47,9 @@ export function fixedSections({ host, settings }: Context, choices: RouteMap['ch
       'tune.bufsize 40960',
       'tune.maxrewrite 8192',
       'tune.http.maxhdr 1000',
-      // Matching a compiled expression is cheaper than looking for its result in this cache.
+      // Disable the pattern cache, because matching a compiled expression is cheaper than looking up its result.
       'tune.pattern.cache-size 0',
-      // Each thread keeps this much freed memory. The default holds only 12 such buffers, and the rest cost page faults.
+      // Each thread keeps this much freed memory. The default fits only 12 buffers, and further ones cost page faults.
       'tune.memory.hot-size 8388608',
       'ssl-default-bind-options ssl-min-ver TLSv1.2',
       // Nothing uses HAProxy's own HTTP client. Loading the system's CAs for it would take most of the time of a reload.
@@ -77,7 +77,8 @@ export function fixedSections({ host, settings }: Context, choices: RouteMap['ch
       'timeout http-keep-alive 180s',
       'timeout server 1h',
       'timeout tunnel 1h',
-      // Closing an idle connection at a reload would race with the client's next request.
+      // At a reload, close an idle connection only after its next response. Closing it at once would race with the
+      // client's next request.
       'option idle-close-on-response',
       'option dontlognull',
       'option http-ignore-probes',
@@ -158,14 +159,17 @@ function frontend({ host, settings }: Context, scheme: Scheme, conditional: read
   ]);
 }
 
-/** Truncated first: `hex` fails on a long path, which would then match another route's key. */
+/**
+ * Converts a path to its key in the route map. The path is truncated first, because `hex` fails on a long path, and the
+ * request would then match another route's key.
+ */
 const pathKey = `concat(?),bytes(0,${pathBytesMax + 1}),hex`;
 
 function lookUp(scheme: Scheme, pathVariable: string): string {
   return `concat(${schemeLetters[scheme]},${pathVariable}),map_beg(${mapFiles.routes},${notFoundBackend})`;
 }
 
-/** Without this, `//admin` and `/%61dmin` would miss the route for `/admin` and its password. */
+/** Normalizes the path, or `//admin` and `/%61dmin` would miss the route for `/admin` and bypass its password. */
 function normalizingRules(): string[] {
   const steps = [
     'percent-decode-unreserved strict',
@@ -201,9 +205,11 @@ function lookupRules(scheme: Scheme): string[] {
     `http-request set-var(req.key) var(req.exact),${pathKey}`,
     `http-request set-var(txn.route) var(req.site),hex,${lookUp(scheme, 'req.key')}`,
     `acl guarded ${site} -m str guarded`,
-    // Some servers trim bytes such as 0xA0 as white space, and would then serve the guarded path before them.
+    // Reject raw non-ASCII bytes on guarded sites. Some servers trim bytes such as 0xA0 as white space, so a guarded
+    // path with such a byte appended would be served without its guard.
     `${badRequest} if !plain guarded { path -m reg ${word(String.raw`[\x80-\xff]`)} }`,
-    // Servers disagree on `%2F`, backslashes and `;`. On a guarded site, both readings must lead to the same route.
+    // Servers disagree on the meaning of `%2F`, backslashes and `;` in a path. On a guarded site, reject the request
+    // unless the strict and the loose reading lead to the same route.
     `http-request set-var(req.loose) ${word(`path,${loose}`)} if !plain guarded`,
     'acl ambiguous var(req.loose) -m found',
     `${badRequest} if { var(req.loose) -m reg ${word(String.raw`/\.\.?(?:/|$)|\x00`)} }`,
@@ -254,7 +260,9 @@ function plainHttpRules({ binds }: GatewayHost): string[] {
   ];
 }
 
-/** In the frontend, so that a request that is held across a reload goes on to the new worker. */
+/**
+ * Rules that hold requests. They are in the frontend, so that a request held across a reload goes to the new worker.
+ */
 function holdingRules(): string[] {
   return [
     `http-request lua.hold if { ${isIn(mapFiles.holds, 'var(txn.route)')} } { var(txn.route),nbsrv eq 0 } || { ${isIn(mapFiles.paused, 'var(txn.route)')} }`,

@@ -2,7 +2,10 @@
 import type { RequestRecord } from '../contract.js';
 import { healthBackend, routeOfBackend, taskOfServer } from './names.js';
 
-/** Change these with care: HAProxy's workers outlive an upgrade, so the agent also reads the previous format. */
+/**
+ * The fields of a log line. After a change the agent must still read the old format: HAProxy's workers outlive
+ * upgrades.
+ */
 const fields = '%f %[var(txn.route)] %s %[var(txn.picked)] %HM %HV %ST %rc %ts %Ta %Tr %U %B'.split(' ');
 const accessTexts = { host: 'req.fhdr(host)', target: 'pathq', agent: 'req.fhdr(user-agent)' };
 

@@ -16,7 +16,7 @@ export const requestSyntaxRules = [
   'option accept-invalid-http-request',
   'acl http1 fc_http_major eq 1',
   `${badRequest} if http1 !{ req.hdrs -m reg ${validHeaders} } || http1 !{ req.ver 1.1 1.0 }`,
-  // HTTP/1.0 has no chunks, so a task may take them for the next request (RFC 9112, section 6.1).
+  // Reject chunks in HTTP/1.0, which has none: a task may read them as the next request (RFC 9112, section 6.1).
   `${badRequest} if { req.ver 1.0 } { req.fhdr(transfer-encoding) -m found }`,
 ];
 
@@ -27,7 +27,7 @@ export const requestSyntaxRules = [
 export const urlSyntaxRules = [
   'http-request return status 200 if !plain METH_OPTIONS { url * }',
   `${badRequest} if !plain !{ url -m reg ${word(String.raw`^(?:https?://[^/?#]++)?+/[^#]*+\z`)} }`,
-  // The Host header chooses the route, but a task would believe the host in an absolute URL.
+  // Reject an absolute URL whose host differs from the Host header: we route by the header, but a task trusts the URL.
   'http-request set-var(req.authority) url,field(3,/),lower if !plain http1 !{ url_beg / }',
   `${badRequest} if { var(req.authority) -m found } !{ req.fhdr(host),lower,strcmp(req.authority) eq 0 }`,
 ];

@@ -1,4 +1,4 @@
-/** The backend rules of each middleware. Where behaviour is a matter of taste, it is Traefik's. */
+/** The backend rules of each middleware. Where several behaviours would be reasonable, they follow Traefik. */
 import type { BasicAuth, ClientSource, ForwardAuth, HeaderChanges, Middleware } from '../contract.js';
 import { answer, digest, formatWord, literalPattern, redirectRules, regsub, section, word } from './text.js';
 
@@ -153,7 +153,9 @@ function redirectPattern({ replacement, isPermanent }: Of<'redirect-pattern'>, i
 
 const keepPath = 'http-request set-header x-replaced-path %[path]';
 
-/** Rewriting can create dot segments: stripping `/api` from `/api../admin` does. */
+/**
+ * Sets the path and removes dot segments, which rewriting can create, as when `/api` is stripped from `/api../admin`.
+ */
 function setPath(format: string, condition = 'TRUE'): string[] {
   const actions = [
     `set-path ${format}`,
@@ -237,7 +239,10 @@ function cors({ origins, originPatterns, preflight, response, addsVary }: Of<'co
   };
 }
 
-/** The gateway has already appended the connection's address, which Traefik's depth does not count. */
+/**
+ * Returns the expression for the client's address. The depth is one more than Traefik's, because the gateway has
+ * already appended the connection's address to `X-Forwarded-For`.
+ */
 function clientOf({ depth }: ClientSource): string {
   return depth ? `req.hdr_ip(x-forwarded-for,-${depth + 1})` : 'src';
 }

@@ -32,7 +32,7 @@ const served = `var(txn.route),map_str(${mapFiles.originals})`;
 
 /** Frontend lines for after the route is chosen. */
 export const originalPathRules = [
-  // A route for `/api` also matches `/admin/../api`, which a task may take for a page below `/admin`.
+  // Detect `..` segments. A route for `/api` matches `/admin/../api`, which a task may read as a page below `/admin`.
   `acl climbs var(req.original) -m reg -i ${word(String.raw`^[^?]*/(?:\.|%2e){2}(?:[/?]|$)`)}`,
   `http-request set-pathq %[var(req.original)] if !plain !guarded { ${served} -m str all-paths } || !plain !guarded !climbs { ${served} -m found }`,
 ];

@@ -21,7 +21,7 @@ export const schemeLetters = { http: 'p', https: 's' } as const satisfies Record
 
 /** Stands in for a backend in the map. The frontend answers these requests with a redirect. */
 export const toHttps = 'to-https';
-/** Below Traefik's priorities, which have 64 bits. */
+/** The redirect loses to every Traefik rule, because Traefik's priorities fit in 64 bits. */
 const redirectPriority = -(2 ** 64);
 
 export interface Choice {
@@ -99,7 +99,7 @@ export function routeMapOf(routes: readonly Route[], previous?: RouteMap): Route
   return map;
 }
 
-/** A candidate may be listed twice. */
+/** Computes the map entries of one site, for both schemes and each path. `candidates` may contain duplicates. */
 function settleSite(name: string, candidates: Candidate[]): Site {
   const hasSeveral = new Set(candidates).size > 1;
   const isGuarded = candidates.some(({ route, needsPath }) => isGuard(route) && (needsPath || hasSeveral));

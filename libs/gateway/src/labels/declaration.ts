@@ -30,7 +30,7 @@ export interface DeclaredRoute extends Omit<Route, 'middlewares' | 'target' | 'i
   middlewares: string[];
   /** Traefik would also serve this HTTP route over HTTPS if its entry point has TLS, which is unknown. */
   mayServeHttps?: true;
-  /** The error concerns a setting that may restrict access. */
+  /** Set if `error` concerns a setting that may restrict access. */
   hasBrokenGuard?: true;
   /**
    * Set if the router's rule cannot be parsed. `mayBlock` means that the router may deny access by other means than its

@@ -68,7 +68,8 @@ export function parseEntryPoints(options: Options): EntryPoint[] {
   const isUnknown = all.every(({ address }) => address === undefined);
   for (const scheme of schemes) {
     const usual = customary[scheme];
-    // Options that earlier versions stored may rely on the name alone, as in `web` on port 8080.
+    // Prefer the entry point on the scheme's usual port. Fall back to one with a customary name, such as `web` on port
+    // 8080, because options that earlier versions stored may rely on that.
     const found =
       all.find(({ address = '' }) => publicPortOf(address) === usual.port) ??
       all.find((each) => !each.scheme && usual.names.test(each.name) && publicPortOf(each.address ?? ':1'));
@@ -101,7 +102,10 @@ function parseEntryPoint(name: string, options: Options): EntryPoint {
   };
 }
 
-/** A customary name that the configuration does not define means the entry point on the customary port. */
+/**
+ * Finds an entry point by name. A customary name such as `web` that the configuration does not define stands for the
+ * entry point that serves its scheme.
+ */
 function entryPointNamed(all: readonly EntryPoint[], name: string): EntryPoint | undefined {
   return (
     all.find((each) => each.name === name.toLowerCase()) ??

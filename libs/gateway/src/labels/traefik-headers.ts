@@ -26,7 +26,7 @@ const switchedHeaders: Record<string, [string, string]> = {
 };
 
 const seconds = integer(0, Number.MAX_SAFE_INTEGER);
-/** Compose files often fold a long policy over several lines. */
+/** Joins the lines of a header's value, because Compose files often fold a long policy over several lines. */
 const headerValue = (text: string): string =>
   plainText(
     text
@@ -57,7 +57,7 @@ export function parseHeaders(options: Options): Step[] {
   ];
   const transportSecurity = strictTransportSecurity(options);
   const isForced = options.isOn('forceSTSHeader');
-  // They tell Traefik how to recognize HTTPS behind a proxy, which the gateway learns from its trusted peers.
+  // These options help Traefik recognize HTTPS behind a proxy. The gateway learns that from its trusted peers.
   options.ignore('sslProxyHeaders', 'hostsProxyHeaders');
   const isTemporary = options.isOn('sslTemporaryRedirect');
   const redirect: Step = { kind: 'redirect-scheme', scheme: 'https', isPermanent: !isTemporary };

@@ -85,7 +85,7 @@ export function traefikDeclaration(serviceName: string, labels: Labels, setup: T
     );
     return declaration;
   }
-  // The gateway reaches every task directly, on any network.
+  // These labels are not needed, because the gateway reaches every task directly, on any network.
   all.ignore('docker', 'swarm', 'constraint-label', 'tags');
   const read = <T>(options: Options, parse: () => T): Parsed<T> => {
     const result = attempt(parse);
@@ -192,7 +192,8 @@ function parseRouter(name: string, options: Options, context: RouterContext): De
   if (!/^[\w-]{1,128}$/.test(name))
     throw invalidArgument('a router\'s name may contain only letters, digits, "-" and "_"');
   const { text, match } = ruleOf(options, context);
-  // From here on, a mistake leaves the rule in place, so that a route with a password can be closed instead of dropped.
+  // Collect further mistakes instead of throwing, so that the route keeps its rule. A route with a password can then be
+  // closed instead of dropped.
   const mistakes: string[] = [];
   const lenient = <T>(read: () => T): T | undefined => {
     const { value, error } = attempt(read);

@@ -24,7 +24,7 @@ import { headerName, parseHeaders } from './traefik-headers.js';
 
 /** Unsupported middleware types that a route can do without. They cause a warning instead of closing the route. */
 const skippedTypes = ['circuitbreaker', 'contenttype', 'errors', 'inflightreq', 'retry'];
-/** A higher bcrypt cost would take seconds of CPU for each attempt. */
+/** The accepted hashes. bcrypt's cost is limited to 15, because a higher one takes seconds of CPU for each attempt. */
 const passwordHash =
   /^(?:\$2[abxy]\$(?:0[4-9]|1[0-5])\$[./\w]{53}|\$(?:apr1|1)\$[^$]{0,8}\$[./\w]{22}|\{SHA\}[\w+/]{27}=)$/;
 /** Prefixes of media types. Server-sent events are left out, because compression would delay them. */
@@ -245,7 +245,8 @@ function rateLimit(options: Options): Step | Step[] {
   const client = clientSource(source.below('ipStrategy'));
   if (average === 0) return [];
   const intervalMs = periodMs / average;
-  // The bucket's entry must last one interval longer than this, and HAProxy keeps an entry for 24 days at most.
+  // Limit the time to refill the bucket. Its table entry must last one interval longer than that, and HAProxy keeps an
+  // entry for 24 days at most.
   if (intervalMs * burst > 14 * 86_400_000)
     throw invalidArgument(
       '"burst" * "period" / "average" must be at most 14 days: lower "burst" or "period", or raise "average"',

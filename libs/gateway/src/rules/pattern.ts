@@ -127,7 +127,7 @@ class Translator {
   }
 }
 
-/** HAProxy reads a converter's arguments into a buffer of fixed size. */
+/** Throws if the text is too long for the fixed-size buffer into which HAProxy reads a converter's arguments. */
 function checkedLength(text: string): string {
   if (text.length > lengthMax) throw invalidArgument('the regular expression or its replacement is too long');
   return text;

@@ -93,7 +93,7 @@ function middlewareNamed(name: string, user: Owner, others: Others): { owner: Ow
   const all = user?.middlewares.has(name) ? [user] : others.offering(`middleware ${name}`);
   const near = nearTo(user, all);
   if (near.length > 0) return from(near);
-  // While Traefik's service exists, its labels may be newer than the cluster's copy.
+  // Prefer the labels of Traefik's own service while it exists, because they may be newer than the cluster's copy.
   const live = all.filter((each) => each.name === others.traefik.service?.name);
   const kept = others.traefik.middlewares.get(name);
   const shared = live.length > 0 ? from(live) : kept && { owner: undefined, value: checked(subject, kept) };

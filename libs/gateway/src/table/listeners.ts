@@ -33,7 +33,7 @@ export function changedListeners(current: Declaration, earlier: Declaration): Ga
 
 function listenersOf({ routes, services }: Declaration): Map<string, Listener> {
   const listeners = new Map<string, Listener>();
-  // By rule, because a route's name may contain its port.
+  // Key the listeners by rule, because a route's name may contain its port and so change with it.
   for (const { rules, target } of routes)
     if (typeof target === 'object') for (const { text } of rules) listeners.set(`rule ${text}`, target);
   for (const [name, { value }] of services) if (value !== undefined) listeners.set(`service ${name}`, value);

@@ -117,7 +117,8 @@ function gainsHttps(route: DeclaredRoute, middlewares: Middleware[] | undefined,
   if (wider.some((host) => routesAt(`site ${host}`).some(isSecureGuard))) return false;
   return !keys.flatMap(routesAt).some((other) => {
     const isSameRule = other.rules.some(({ match }) => isDeepStrictEqual(match, route.rules[0]?.match));
-    // No HTTPS if another router already serves it for this route, or if it would bypass a guard on port 80 only.
+    // Do not add HTTPS if another HTTPS router has the same rule, or the same site while this route may redirect. Nor
+    // if the site has a guarded HTTP-only route with a different rule, which HTTPS requests would bypass.
     return other.schemes.includes('https') ? isSameRule || mayRedirect : !isSameRule && mayBeGuarded(other);
   });
 }

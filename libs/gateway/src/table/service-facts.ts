@@ -66,7 +66,7 @@ export function factsOf(service: RoutedService, reading: Reading): ServiceFacts 
     routeClaims,
     limitedMiddlewares: settingsOf(spec).http.limitedMiddlewares,
     holds: canScaleToZero(spec),
-    // Also set by the label alone, so that starting and ending a rollout needs no reload.
+    // The strategy label enables splitting in advance, so that starting and ending a rollout needs no reload.
     splits: traffic !== undefined || serviceLabels.rollout.strategy.isSetOn(spec),
     pauseMs: pauseMsOf(spec),
   });
