@@ -42,7 +42,7 @@ export function send({ body, timeoutMs, headTimeoutMs, ...head }: HttpRequest): 
     const limit = (ms: number | undefined): NodeJS.Timeout | undefined =>
       ms === undefined ? undefined : setTimeout(() => fail(new TimeoutError(ms)), ms);
     const [timer, headTimer] = [limit(timeoutMs), limit(headTimeoutMs)];
-    // Node reports nothing about a request that is still waiting for its agent's connection, not even that it was aborted.
+    // Handle an abort ourselves while the request waits for its agent's connection, because Node emits no event then.
     const abort = (): void => void (head.agent && call.socket === null && fail(head.signal?.reason as Error));
     const cleanUp = (): void => {
       clearTimeout(timer);

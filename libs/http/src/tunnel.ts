@@ -15,8 +15,8 @@ export const authorityOf = ({ host, port }: Server): string =>
   `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
 
 /**
- * Any data that arrives together with the proxy's response, such as a mail server's greeting, is left for the caller to
- * read.
+ * Opens a tunnel through an HTTP or SOCKS proxy. Data that arrives together with the proxy's response, such as a mail
+ * server's greeting, is left for the caller to read.
  */
 export function openTunnel(connection: Socket, proxy: URL, server: Server): Promise<void> {
   const login =
