@@ -25,7 +25,7 @@ const char *__asan_default_options(void) {
 }
 #endif
 
-/* Names in messages come from the archive: control characters would forge log lines. */
+/* Prints a message with control characters replaced, because names from the archive could otherwise forge log lines. */
 static void print_message(const char *format, va_list arguments, const char *reason) {
   char line[1024];
   vsnprintf(line, sizeof line, format, arguments);

@@ -71,7 +71,7 @@ static void visit_folder(struct tree *tree, const struct original *from, int to,
   job.from = enter_folder(from, tree->device, depth);
   if (to >= 0) {
     if (tree->has_reliable_times) job.since_ns = record_visit(from, to, is_new);
-    /* The ctime is read after the visit's time, so that no change falls between the two. */
+    /* Read the ctime after recording the visit's time, so that every change is seen by this pass or the next. */
     struct stat status;
     if (fstat(job.from, &status) < 0) fail_system("cannot read \"%s\"", from->name);
     job.has_changed = has_changed(&job, &status);
@@ -151,7 +151,7 @@ int mirror_trees(int argc, char **argv) {
   if (visits < 0) fail_system("cannot write to \"%s\"", argv[1]);
   int clock = watch_clock();
   for (int command = 'l'; command == 'l' && (command = getchar()) != EOF;) {
-    /* After the clock has been set, the recorded times are unreliable. */
+    /* Discard the recorded visit times if the clock has been set, because they are then unreliable. */
     if (was_clock_set(clock) && ftruncate(visits, 0) < 0) fail_system("cannot write to \"%s\"", argv[1]);
     begin_pass(command);
     for (int at = 2; at < argc; at += 2) visit_tree(argv[at], open_folder(argv[at + 1]), command == 'l');

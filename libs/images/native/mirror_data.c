@@ -18,9 +18,9 @@ enum {
   /* Both buffers stay in a core's cache between the read and the comparison. */
   buffer_bytes = 128 << 10,
   piece_bytes = 4 << 20,
-  /* Writers of the source wait while a range is cloned. */
+  /* Clone in ranges of this size, because writers of the source wait while a range is cloned. */
   clone_bytes = 32 << 20,
-  /* Cloning first writes the source to the disk, which takes longer than comparing a small file. */
+  /* The frozen pass compares files up to this size, because cloning would first write the source to the disk. */
   compared_bytes_max = 1 << 20,
   space_check_bytes = 1 << 20,
   reserved_inodes = 1024,

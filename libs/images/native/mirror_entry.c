@@ -82,7 +82,7 @@ static void mirror_hard_link(const struct original *from, int folder, int links,
   char key[48];
   snprintf(key, sizeof key, "%jx-%jx", (uintmax_t)from->status.st_dev, (uintmax_t)from->status.st_ino);
   struct stat copy;
-  /* A file that has just got its second name need not be copied again. */
+  /* Reuse the existing copy of a file that has just got its second name, instead of copying it again. */
   if (find_entry(folder, from->name, &copy) && S_ISREG(copy.st_mode) && copy.st_nlink == 1 &&
       linkat(folder, from->name, links, key, 0) < 0 && errno != EEXIST)
     fail_system("cannot copy the hard link \"%s\"", from->name);
@@ -94,7 +94,7 @@ static void mirror_hard_link(const struct original *from, int folder, int links,
 void mirror_entry(const struct original *from, int folder, int links, enum flush flush) {
   static pthread_mutex_t links_lock = PTHREAD_MUTEX_INITIALIZER;
   claim_space(from->status.st_blksize);
-  /* A socket is useless without the process that listens on it. */
+  /* Skip sockets, which are useless without the process that listens on them. */
   if (S_ISSOCK(from->status.st_mode)) remove_entry(folder, from->name);
   else if (from->status.st_nlink <= 1) mirror_inode(from, folder, from->name, flush);
   else {

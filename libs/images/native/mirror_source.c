@@ -105,15 +105,16 @@ char *list_xattrs(const char *path, char keys[XATTR_LIST_MAX], const char *name)
 enum flush flush_for(int fd) {
   struct statfs disk;
   if (fstatfs(fd, &disk) < 0) fail_system("cannot read the type of a file system");
-  /* `flush_pages` avoids flushing the disk's cache for each file, but btrfs may defer such writes. */
+  /* Prefer `flush_pages`, which does not flush the disk's cache for each file. Not on btrfs, which may defer it. */
   if (disk.f_type == BTRFS_SUPER_MAGIC) return flush_file;
   /* Some file systems, such as tmpfs, do not update times for writes through mmap. */
   return disk.f_type == EXT4_SUPER_MAGIC || disk.f_type == XFS_SUPER_MAGIC ? flush_pages : flush_none;
 }
 
 /*
- * write() sets the time when it begins, and may then take long. It holds the inode's lock, which ext4 and btrfs take
- * for SEEK_DATA, and XFS for a read. Beyond the end of the file, neither needs the disk.
+ * Waits for writes in progress, which set the file's times before their data is there. A write holds the inode's lock,
+ * so take that lock: with SEEK_DATA on ext4 and btrfs, with a read on XFS. Past the end of the file, neither call
+ * touches the disk.
  */
 bool await_writes(int file) {
   const off_t beyond = 1LL << 62;
@@ -127,7 +128,7 @@ int open_flushed(const struct original *from, enum flush flush) {
   if (flush == flush_none) return file;
   int64_t start = clock_ns(CLOCK_MONOTONIC);
   if (!await_writes(file)) fail_system("cannot read \"%s\"", from->name);
-  /* A write through mmap sets the time only if its page was clean. */
+  /* Write back dirty pages, because a write through mmap updates the file's times only if its page was clean. */
   int wait = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
   if ((flush == flush_pages ? sync_file_range(file, 0, 0, wait) : fdatasync(file)) < 0)
     fail_system("cannot write \"%s\" to the disk", from->name);

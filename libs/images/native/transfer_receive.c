@@ -102,7 +102,7 @@ static void open_file(void) {
   mode_t type = entry_type();
   require(type == 0 || type == S_IFREG);
   if (file >= 0) check(close(file));
-  /* Without O_CREAT for a file that exists: fs.protected_regular would refuse it in a sticky directory. */
+  /* Omit O_CREAT if the file exists, because fs.protected_regular would refuse that flag in a sticky directory. */
   check(file = open(name, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | (type ? 0 : O_CREAT), 0600));
   check(ftruncate(file, (off_t)record.number));
 }

@@ -20,7 +20,7 @@ enum {
   chunk_bytes = payload_bytes_max,
   recent_seconds = 24 * 3600,
   page_hashes_max = 4 << 20,
-  /* File times are coarse: a second write soon after the first may leave them as they are. */
+  /* A ctime is trusted only at this age. File times are coarse, so a second write soon after may not change them. */
   settled_seconds = 3,
   nesting_max = 900,
   /*
@@ -165,7 +165,7 @@ static void send_chunk(struct sent *sent, off_t offset, size_t bytes) {
       block_hash *known = &sent->hashes[((size_t)offset + at) / step];
       before = *known;
       now = hash_of(chunk + at / 8, smaller(step, bytes - at));
-      /* A standby's hashes are in a file, and writing the same value would make the page dirty. */
+      /* Store the hash only if it changed. A standby's hashes are in a mapped file, and any write dirties a page. */
       if (now != before) *known = now;
     }
     size_t length = smaller(page_bytes, bytes - at);
@@ -220,7 +220,7 @@ static bool is_current(const struct sent *sent, const struct stat *status) {
          sent->device == status->st_dev && (!S_ISREG(status->st_mode) || sent->size == status->st_size);
 }
 
-/* Call before reading the inode. */
+/* Records the inode's identity, and its ctime if that is reliable. Call it before reading the inode. */
 static void remember(struct sent *sent, const struct stat *status) {
   /* The last pass flushes nothing, so a later write through mmap might leave the ctime as it is. */
   bool is_settled = flush != flush_none && !is_last_pass && status->st_ctime < time(NULL) - settled_seconds;
@@ -229,7 +229,7 @@ static void remember(struct sent *sent, const struct stat *status) {
   sent->ctime = is_settled ? status->st_ctim : (struct timespec){0};
 }
 
-/* The secret key keeps a container from choosing names that all have the same hash. */
+/* Mixes a value into a table hash. The secret key keeps a container from choosing names that all collide. */
 static uint64_t mix(uint64_t hash, uint64_t value) {
   block_hash product = (block_hash)(hash ^ value ^ key[0]) * (key[1] | 1);
   return (uint64_t)(product >> 64) ^ (uint64_t)product;
@@ -290,7 +290,7 @@ static void replace(struct node *node, mode_t type, uint64_t number) {
   change_count++;
 }
 
-/* A file from the description, which no pass has seen yet, becomes the start of a new numbered file. */
+/* Turns a file that is known only from the standby's description into a numbered file, keeping its hashes. */
 static void adopt(struct node *node, struct numbered_file *file) {
   file->sent = node->sent;
   node->sent = (struct sent){0};
@@ -366,7 +366,7 @@ static void send_entry(struct node *node, int fd, unsigned depth) {
     if (is_changed || change_count != changes_before) send_metadata(handle, ".", &status);
     if (depth) emit(record_leave, "", 0, NULL, 0);
   } else if (is_changed) {
-    /* In a round that is applied again, the name may belong to another file by now. */
+    /* Link the name again, because when a standby replays the round, the name may belong to another file by then. */
     if (file && is_standby) emit(record_link, node->name, number, NULL, 0);
     if (is_special) send_special(fd, node->name, &status);
     else send_content(sent, fd, node->name, &status);
@@ -503,7 +503,7 @@ static void read_description(void) {
     } else {
       node = child_of(folder, next.name);
       require_valid(!node->type && record.number <= INT64_MAX && depth <= nesting_max + 1);
-      /* No socket is ever sent, so an entry of that type is always replaced. */
+      /* Record special entries as sockets. No socket is ever sent, so the types differ and the entry is replaced. */
       node->type = record.kind == record_enter ? S_IFDIR : record.kind == record_open ? S_IFREG : S_IFSOCK;
       if (node->type == S_IFREG) resize(&node->sent, &(struct stat){.st_size = (off_t)record.number});
       if (node->type != S_IFDIR) continue;

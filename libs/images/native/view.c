@@ -36,7 +36,7 @@ int unmount_view(const char *path) {
   return 0;
 }
 
-/* A mount whose server has exited would remain, and fail every request. */
+/* Unmounts all views. Otherwise they would stay mounted after this process exits, and fail every request. */
 static void unmount_all(void) {
   for (int index = 0; index < view_count; index++) umount2(views[index].path, MNT_DETACH | UMOUNT_NOFOLLOW);
 }
@@ -66,7 +66,7 @@ static int compare_names(const void *a, const void *b) {
   return strcmp((*(struct name *const *)a)->text, (*(struct name *const *)b)->text);
 }
 
-/* Sorts and counts after the thaw, so that the pause does not wait for it. */
+/* Sorts and counts a directory's entries. This runs after the writers are thawed, to keep their pause short. */
 static void finish_folder(struct view *view, struct inode *folder, struct totals *totals) {
   for (struct name *name = folder->names; name; name = name->next) folder->name_count++;
   struct name **slot = folder->sorted = allocate((folder->name_count + 1) * sizeof *slot);
@@ -109,7 +109,7 @@ static void give_up_oom_protection(void) {
 }
 
 int view_trees(int argc, char **argv) {
-  /* SELinux would show FUSE's label in place of each file's own, and a restore would set that. */
+  /* Under SELinux every file in a view would have FUSE's label instead of its own, and a restore would apply it. */
   if (access("/sys/fs/selinux/enforce", F_OK) == 0) fail_view("SELinux is enabled");
   give_up_oom_protection();
   crew_init();

@@ -180,7 +180,7 @@ static struct inode *scan_entry(const struct scan_job *job, const char *name) {
   if (from.fd < 0 && errno == ENOENT) return NULL;
   if (from.fd < 0 || fstat(from.fd, &from.status) < 0) fail_system("cannot open \"%s\"", name);
   if (S_ISDIR(from.status.st_mode)) inode = scan_folder(job->view, &from, job->depth + 1, job->exclusions);
-  /* A socket is useless without the process that listens on it. */
+  /* Skip sockets, which are useless without the process that listens on them. */
   else if (S_ISSOCK(from.status.st_mode)) inode = NULL;
   else {
     inode = record_of(&from.status);

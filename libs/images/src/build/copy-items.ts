@@ -17,7 +17,7 @@ export interface CopyItem {
   content(entry: SourceEntry): AsyncIterable<Buffer>;
   /** True for files out of an archive, a stage or an image. */
   keepsOwner: boolean;
-  /** True for files out of an archive: `--chmod` is for what is copied, not for what is unpacked. */
+  /** True for files from an archive, because `--chmod` does not apply to unpacked files. */
   keepsMode?: boolean;
 }
 

@@ -15,7 +15,10 @@ export interface TagChoice {
   overridesRegistry: boolean;
 }
 
-/** Managers first, then the registry, then workers. Undefined when no node has the tag. */
+/**
+ * Chooses a claim. Tags that users set on managers take precedence, then the registry, then other nodes' tags. Returns
+ * undefined if no node has the tag.
+ */
 export function chooseTag({ own, others, architecture }: TagQuestion): TagChoice | undefined {
   // If the managers' claims are unknown, a locally built image must not be replaced by the registry's.
   if (others === undefined) return own && { claim: own, overridesRegistry: !isFromRegistry(own) };

@@ -52,7 +52,8 @@ export class ClusterPulls {
 
   async pull(reference: Reference, options: PullOptions): Promise<ImageId> {
     const { auth, cluster, platform, forTask, signal } = options;
-    // A digest means the same everywhere, and other nodes only have images of their own platform.
+    // Skip tag resolution for a digest, which means the same everywhere, and for an explicit platform, because other
+    // nodes only have images of their own platform.
     if (reference.digest !== undefined || platform !== undefined) {
       return this.#run(reference, options, { peers: await holdersOf(cluster, canonicalString(reference)) });
     }
@@ -85,8 +86,8 @@ export class ClusterPulls {
       if (claim === undefined || isFullDisk(error)) throw error;
       return this.#run(reference, options, { peers });
     }
-    // After a failed pull the task uses the local image, as in Swarm. But an image that a user built on a manager must
-    // not be replaced by an old one.
+    // After a failed pull the task uses the local image, as in Swarm. It fails instead if the tag names an image that a
+    // user built on a manager, because the local image is then outdated.
     if (own === undefined || (claim?.isManager === true && claim.source === 'user')) throw error;
     const words = `cannot update ${familiarString(reference)}; using the version that is already on this node`;
     this.#options.context.log(words, error);

@@ -67,7 +67,9 @@ export class TagResolver {
     this.#probe.close();
   }
 
-  /** Nodes before 0.3.0 do not tell the leader where their tags came from. */
+  /**
+   * Asks nodes before 0.3.0 directly for their claims, because they do not tell the leader where their tags came from.
+   */
   async #askOldNodes(
     reference: Reference,
     peers: readonly PeerSource[],

@@ -109,7 +109,7 @@ export function parseManifest(bytes: Buffer, servedAs?: string): Manifest | Inde
   }
   if (document['schemaVersion'] !== 2) throw invalid('schemaVersion must be 2');
   const isIndex = Array.isArray(document['manifests']);
-  // A document with both can be read as two different images (CVE-2021-41190).
+  // A document that is both an index and a manifest can be read as two different images (CVE-2021-41190).
   if (isIndex && (document['layers'] !== undefined || document['config'] !== undefined)) {
     throw invalid('it has the fields of both an image index and an image manifest');
   }

@@ -28,7 +28,7 @@ export function fitsPlatform(image: Platform, wanted: Platform): boolean {
   return isGeneric(wanted) || isGeneric(image) || variantOf(image) === variantOf(wanted);
 }
 
-/** Some build tools write the kernel's names into images: `x86_64`, `aarch64`. */
+/** Compares system and architecture. Accepts the kernel's names (`x86_64`, `aarch64`), which some build tools write. */
 function isSameMachine(a: Platform, b: Platform): boolean {
   return a.os === b.os && normalArchitecture(a.architecture) === normalArchitecture(b.architecture);
 }

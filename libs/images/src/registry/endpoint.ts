@@ -52,7 +52,7 @@ export interface EndpointDependencies {
 }
 
 const dockerHubHost = 'registry-1.docker.io';
-/** Docker waits forever. The kernel detects a dead server, and this timeout detects one that hangs. */
+/** Docker has no such timeout. The kernel detects a dead server, and this timeout detects one that hangs. */
 const defaultHeadersTimeoutMs = 30 * 60_000;
 const defaultIdleTimeoutMs = 60_000;
 const greetingTimeoutMs = 10_000;

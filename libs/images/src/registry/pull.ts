@@ -243,7 +243,7 @@ class Pull {
       try {
         await this.#fetchLayer(layer, config.diffIds[i] ?? layer.digest, signal);
       } catch (error) {
-        // The other layers fail by this abort: the first error is the one to report.
+        // Abort the other layers with this error, so that the first error is the one that is reported.
         abort.abort(error);
         throw error;
       }
@@ -279,7 +279,7 @@ class Pull {
           },
         );
       } catch (error) {
-        // The other pull may have failed for its credentials or its registry: try with ours.
+        // If another pull started the download, its credentials or registry may be at fault, so retry with ours.
         if (isOurs || signal.aborted || isFullDisk(error)) throw error;
       }
     }

@@ -96,7 +96,7 @@ function shortId(digest: Digest): string {
   return digest.slice(7, 19);
 }
 
-/** Locally built layers are stored uncompressed. They are pushed as gzip, which needs a new manifest. */
+/** Compresses uncompressed layers, such as locally built ones, with gzip. Returns the manifest to push. */
 async function packed(
   { storage }: RegistryContext,
   stored: ManifestRecord,

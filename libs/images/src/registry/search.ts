@@ -11,7 +11,7 @@ import { fromMirrorsFirst } from './mirrors.js';
 import { retriesOf, type RegistryContext } from './context.js';
 
 const answerBytesMax = 4 * 1024 * 1024;
-/** Limit of pages for registries that give only 50 names a page. */
+/** The page limit is high, because some registries return only 50 names per page. */
 const pagesMax = 10_000;
 const namesMax = 1_000_000;
 /** Few attempts, because a user is waiting and should learn quickly that the registry is down. */

@@ -62,7 +62,7 @@ export class SharedWork<Result, Line extends { id?: string; status?: string }> {
       lines.set(line.id ?? line.status ?? '', line);
       for (const listener of listeners) listener(line);
     };
-    // A domain of its own: a fault rejects all callers, not only the one whose request began the work.
+    // Run the work in its own fault domain, so that a fault rejects all callers and not only the one that started it.
     const domain = { kind: this.#kind, name: key, faulted: (error: unknown) => abort.abort(error) };
     const result = this.#faults.contain(domain, () => work(emit, abort.signal));
     const shared = { result, listeners, lines, waiting: 0, abort };

@@ -1,7 +1,7 @@
 /**
- * An epoch is a stretch of time in which an unchanged ctime proves that a file is unchanged. It ends when the clock is
- * set, and when nobody has watched the clock. It also ends after a week, so that a change that no ctime shows, such as
- * one made directly on the disk, does not stay out of the backups for good.
+ * An epoch is a period in which an unchanged ctime proves that a file is unchanged. It ends when the clock is set, or
+ * when the process that watches the clock is gone. It also ends after a week, so that backups eventually pick up a
+ * change that no ctime shows, such as one made directly on the disk.
  */
 import { randomBytes } from 'node:crypto';
 import { CopierProcess } from './copier-process.js';

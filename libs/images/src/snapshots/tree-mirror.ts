@@ -10,7 +10,7 @@ export interface TreeSize {
 }
 
 export interface MirrorPass {
-  /** Empty for a view, which counts when it is opened. */
+  /** Empty for a view, which reports its sizes only when it is opened. */
   trees: TreeSize[];
   /** Without the time for flushing the sources, which a frozen pass does not do. */
   workMs: number;

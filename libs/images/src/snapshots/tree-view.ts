@@ -6,7 +6,7 @@ import { runPass, treeArguments, type MirrorOptions, type MirrorPass, type TreeS
 
 /** Each `copy` is where the view is mounted. `scratch` is needed until `close`. */
 export interface ViewOptions extends MirrorOptions {
-  /** Files that have changed since then are copied, so that a later change cannot make their reads fail. */
+  /** Files that have changed since this time are copied, so that a later change cannot make their reads fail. */
   copySinceMs: number;
   /** The space for those copies. Reflinks, and files that are changing right now, do not count. */
   budgetBytes: number;
@@ -32,7 +32,7 @@ export class TreeView {
     return (await runPass(this.#process, `s${epoch} ${randomBytes(8).toString('hex')}\n`, signal)).trees;
   }
 
-  /** Whether opening or reading has been refused because a file or the clock has changed. A new view will do better. */
+  /** Whether an open or a read was refused because a file or the clock had changed. If so, retry with a new view. */
   async isOutdated(): Promise<boolean> {
     return (await this.#process.ask('?')) === '1';
   }

@@ -253,8 +253,8 @@ export class Catalog {
   }
 
   /**
-   * Old records do not say whether credentials were used, so assume that they were if all the image's names came from a
-   * registry.
+   * Whether the image is private. Old records do not say whether it was pulled with credentials, so assume that it was
+   * if all its names came from a registry.
    */
   #isPrivate({ id, isPrivate }: ImageRecord): boolean {
     if (isPrivate !== undefined) return isPrivate;
@@ -373,7 +373,8 @@ export class Catalog {
     const found = [...this.#entries.values()].filter(
       ({ record }) => record.parent === parent && record.buildKey === buildKey,
     );
-    // Use the newest, because the inputs of an older one may have changed since.
+    // A step that was built again has several results. Use the newest: inputs that the key does not cover, such as
+    // downloads, may have changed.
     return found.sort((a, b) => b.record.addedAtMs - a.record.addedAtMs)[0]?.record.id;
   }
 

@@ -14,7 +14,9 @@ const folder = mkdtempSync(join(process.argv[2]!, 'clock-'));
 const sh = (script: string): unknown => execFileSync('sh', ['-ec', script], { cwd: folder });
 const jump = (): unknown => sh('echo >> jumps');
 
-/** Does what timerfd_create(2) promises when the clock is set, each time that the file `jumps` grows. */
+/**
+ * A C library that fakes timerfd_create(2): it reports that the clock was set each time that the file `jumps` grows.
+ */
 const library = `#include <errno.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
