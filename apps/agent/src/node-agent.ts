@@ -294,7 +294,7 @@ export class NodeAgent {
     const { config, log } = this.#options;
     const changed = followChanges(config, next);
     log('info', 'configuration reloaded', { changed });
-    // These are sent to the leader only at the start of a session.
+    // Reconnect, because labels and generic resources are read for the leader only when the node connects.
     if (changed.includes('labels') || changed.includes('genericResources')) this.#swarm.rejoin();
     if (changed.includes('runtimes')) nameRuntimes(config.runtimes);
     this.#events.notice({
@@ -326,7 +326,7 @@ export class NodeAgent {
       .catch((error: unknown) => log('error', 'cannot drain this node', { error }));
     await this.#stopContainers(Infinity);
     await announced;
-    // The leader declares the node down right away, instead of waiting for its heartbeats.
+    // Tell the leader, so that it marks the node down at once instead of waiting for missed heartbeats.
     await member?.leave();
     await this.#end({ stopContainers: true });
   }

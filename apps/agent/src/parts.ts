@@ -39,7 +39,7 @@ export interface AgentParts {
 export function createAgent(parts: AgentParts): NodeAgent {
   const { config, runtime, plugins, log, faults } = parts;
   useProxies(config.proxies);
-  // The whole node depends on these: a fault in them restarts the agent.
+  // Marks a part that the whole node depends on: a fault in it restarts the agent.
   const shared = <Part extends object>(part: Part): Part => sharedBy(faults, part);
   const fraction = (): number => Math.random();
   const gatewayFolder = new GatewayFolder(config.runDir);

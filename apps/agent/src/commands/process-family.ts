@@ -12,7 +12,7 @@ interface Process {
 }
 
 const pollMs = 1_000;
-/** A process may fork between the listing and the signal. */
+/** SIGKILL is sent in several rounds, because a process may fork between the listing and the signal. */
 const killRoundsMax = 10;
 
 export class ProcessFamily {

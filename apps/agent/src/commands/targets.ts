@@ -32,7 +32,7 @@ export interface Target {
 
 const hangUpGraceMs = 10_000;
 const connectTimeoutMs = 10_000;
-/** A task that has just started or woken up may not listen yet. */
+/** Connections to a task younger than this are retried, because it may not be listening yet. */
 const youngTaskMs = 10_000;
 
 /** The target ends when `clientGone` aborts. */
@@ -92,7 +92,8 @@ async function startRun(
   const exited = cluster.runs.startRun(id, clientGone).then(exitOf);
   const first = await Promise.race([attaching, exited]);
   if ('code' in first) throw new EnxameError('failed-precondition', first.error ?? 'the task did not start');
-  // Closing earlier would end the command's stdin, and the command would treat partial input as complete.
+  // Detach only after both the command and the client have ended. Detaching ends the command's stdin, and the command
+  // would treat partial input as complete.
   void Promise.allSettled([exited, untilAborted(clientGone)]).then(() => first.close());
   return {
     stdin: first.stdin,

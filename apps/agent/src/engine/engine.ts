@@ -208,7 +208,7 @@ export function createEngine(options: EngineOptions): Engine {
   const history = new LogHistory({
     root: join(options.stateDir, 'log-history'),
     runtime,
-    // The log history frees disk space even on a node where image cleanup is off.
+    // Cap the threshold at 95 %, so that old logs are removed even on a node where image cleanup is off.
     bytesToFree: () => bytesOverThreshold(options.stateDir, Math.min(threshold, 95)),
     nowMs,
     log,

@@ -75,7 +75,7 @@ function serverCommands(
       changes.additions.push(`enable server ${server}`);
     }
     for (const name of left) {
-      // Not `drain`, which still takes sticky clients. Requests in flight finish either way.
+      // Use `maint`, because a server in `drain` still takes sticky clients. Requests in flight finish either way.
       changes.removals.push(`set server ${backend}/${name} state maint`);
       retired.add(`${backend}/${name}`);
     }
@@ -88,7 +88,7 @@ function mapCommands(file: string, from: MapEntries | undefined, to: MapEntries)
   if (from === to) return changes;
   for (const [key, value] of to) {
     const present = from?.get(key);
-    // Adding a key again would keep both entries.
+    // Use `set` for an existing key, because `add` would keep both entries.
     if (present !== value)
       changes.additions.push(`${present === undefined ? 'add' : 'set'} map ${file} ${key} ${value}`);
   }

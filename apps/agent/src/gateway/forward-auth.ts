@@ -18,7 +18,9 @@ const ownHeaders = new Set(
   ),
 );
 
-/** The agent runs in the node's network namespace, where these addresses reach programs that no container can. */
+/**
+ * Addresses that an auth server must not have. From the agent, they reach programs on the node that no container can.
+ */
 const nodeOnly = new BlockList();
 nodeOnly.addSubnet('127.0.0.0', 8);
 nodeOnly.addSubnet('0.0.0.0', 8);
@@ -35,7 +37,7 @@ export interface ForwardAuthOptions {
 
 export class ForwardAuthClient {
   readonly #options: ForwardAuthOptions;
-  // Shorter than any server's idle timeout, so that no request is sent on a connection that is being closed.
+  // The timeout is shorter than any server's idle timeout, so that no request goes to a connection that is closing.
   readonly #http = new HttpAgent({ keepAlive: true, timeout: 1_000 });
   readonly #https = createTlsAgent({ usesProxy: false });
   #turn = 0;

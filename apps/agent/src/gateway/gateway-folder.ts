@@ -70,7 +70,7 @@ export class GatewayFolder {
   writeConfiguration({ state, certificates }: Configuration): void {
     const files = filesOf(state);
     const isDefault = ({ id }: CertificateItem): number => Number(id === defaultCertificateId);
-    // The first certificate is for clients that ask for an unknown name.
+    // Put the default certificate first, because HAProxy serves the first one to clients that ask for an unknown name.
     const items = [...certificates.values()].sort((a, b) => isDefault(b) - isDefault(a));
     files.set(certificateList, items.map((item) => `${certificateLine(item)}\n`).join(''));
     for (const item of items) files.set(certificateFile(item), item.pem);

@@ -188,7 +188,7 @@ export class Gateway {
   /** Called when the agent exits. HAProxy keeps serving, unless it was turned off first. */
   async stop(): Promise<void> {
     this.#unwatch?.();
-    // The holds end last, or their requests would get 503 and not wait for the next agent.
+    // Stop the replacements last. Otherwise their held requests would get 503 instead of waiting for the next agent.
     await this.#reconciler.stop();
     this.#save();
     this.#turnOff();
@@ -249,7 +249,8 @@ export class Gateway {
   async #verdictOnHeld(serviceId: ServiceId): Promise<Verdict | undefined> {
     if (this.#replacements.has(serviceId)) return undefined;
     if (this.#canSleep(serviceId)) return (await this.#accepts(serviceId)) ? { isAllowed: true } : undefined;
-    // An agent that was killed may not have saved the start of a hold, so only the leader can say that it is over.
+    // After a restart, keep holding until the leader's first assignment. An agent that was killed may not have saved
+    // that a hold began, so the saved assignment cannot show that it is over.
     if (this.#isRestored) return undefined;
     return this.#endpoints.get(serviceId)?.endpoints.length ? { isAllowed: true } : unavailable;
   }

@@ -18,7 +18,7 @@ import { gatewayUserId, type GatewayFolder } from './gateway-folder.js';
 export const challengeSockets = { http: 'http-challenge.sock', tls: 'tls-challenge.sock' } as const;
 /** Twice HAProxy's limit for a request head. */
 const questionBytesMax = 64 * 1024;
-/** Waking up for every log line would cost more than HAProxy spends on the request. */
+/** The pause between reads of HAProxy's log. Waking up for every line would cost more than the request itself. */
 const logPauseMs = 50;
 /** A read of this size means that more is waiting. */
 const backlogBytesMin = 32 * 1024;

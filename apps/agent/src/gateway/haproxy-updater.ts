@@ -118,7 +118,7 @@ export class HaproxyUpdater {
     const fallback = { ...loaded, state: withServersOf(loaded.state, wanted.state) };
     // The caller reports the first failure, which says more than this one would.
     if (!this.#haproxy.isRunning) return this.#load(fallback).catch(() => undefined);
-    // Server commands are safe to repeat.
+    // Some of these commands may have been sent already, but commands that change servers are safe to repeat.
     await this.#send(planCommands(loaded, fallback, this.#retired));
     this.#loaded = fallback;
   }
@@ -128,7 +128,7 @@ export class HaproxyUpdater {
    * reason to cut connections.
    */
   async #killIfHung(): Promise<void> {
-    // The master may still carry out the reload.
+    // The master may still carry out the unanswered reload, so the worker's configuration is unknown.
     this.#needsReload = true;
     const answers = await this.#haproxy.send(['show version']).catch(() => []);
     this.#silences = answers.length > 0 ? 0 : this.#silences + 1;

@@ -15,12 +15,12 @@ import type { GatewayFolder } from './gateway-folder.js';
 export const haproxyLogFile = 'haproxy.log';
 const masterSocket = 'master.sock';
 const pidFile = 'master.pid';
-/** For reading the configuration: 10,000 routes on a slow machine. */
+/** The time that HAProxy gets to load its configuration. It allows for 10,000 routes on a slow machine. */
 const loadMsMax = 120_000;
 const exitMsMax = 1_000;
 const pollMs = 10;
 const exitPollMs = 50;
-/** HAProxy reads a line of commands into one buffer. */
+/** The longest line of commands, because HAProxy reads each line into one buffer. */
 const lineBytesMax = 12_000;
 
 /** HAProxy has refused its configuration. `alert` is HAProxy's own message. */
@@ -185,7 +185,7 @@ export class Haproxy {
     const answer = await this.#ask(masterSocket, 'reload', { waitMs: loadMsMax });
     if (!answer.startsWith('Success=1')) throw failureOf(answer);
     if (previous === undefined) return;
-    // Until the old worker is stopping, it still sends requests to its old list of tasks.
+    // Wait until the old worker is stopping, because until then it sends requests to its old list of tasks.
     const isStopping = async (): Promise<boolean> => {
       const info = await this.askWorker(previous, 'show info').catch(() => '');
       return info === undefined || /^Stopping: 1$/m.test(info) || !isAlive(previous);

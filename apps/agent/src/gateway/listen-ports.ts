@@ -64,7 +64,7 @@ export class ListenPorts {
     for (const address of this.#addresses) {
       const failure = await bindFailure({ protocol: 'tcp', hostAddress: address, hostPort: port });
       if (failure === undefined) free.push({ address, port });
-      // Any other error means that the machine has no such address, as without IPv6.
+      // Only "in use" counts. Any other error means that the machine has no such address, as without IPv6.
       isBound ||= failure === portInUse;
     }
     // Reuse the known holder's name, because looking it up is slow on a node with many processes.

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const holdMsMaxDefault = 60_000;
 const pollMs = 25;
-/** A longer timer would fire at once. */
+/** The longest delay that `setTimeout` accepts. With a longer one, the timer would fire at once. */
 const timerMsMax = 2 ** 31 - 1;
 
 /** The time between an old task's removal from the gateway and its exit. */
@@ -47,7 +47,10 @@ export class Replacements {
     return this.#held.has(serviceId);
   }
 
-  /** Undefined unless the service's next task waits for the old one. Its requests need not be held, as in a restore. */
+  /**
+   * Undefined unless the service's next task is waiting for the old one to exit. A service can be in that state without
+   * its requests being held, for example during a restore.
+   */
   drainOf(serviceId: ServiceId): OldTaskDrain | undefined {
     const drain = this.#drains.get(serviceId);
     return drain && { elapsedMs: performance.now() - drain.sinceMs, graceMs: drain.graceMs };

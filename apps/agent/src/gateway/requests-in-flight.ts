@@ -147,7 +147,8 @@ export class BusyTasks {
   #update(requests: readonly RequestInFlight[], endpoints: ReadonlyMap<TaskId, ServiceId>): void {
     const before = this.#busy;
     const busy = new Map<TaskId, ServiceId | undefined>();
-    // A request that waits for a password check in an old worker may still choose any task that this worker knew.
+    // The services with a request in an old worker that has no task yet, for example during a password check. Such a
+    // request may still go to any task that the worker knew.
     const undecided = new Set<ServiceId | undefined>();
     for (const { taskId, serviceId, isInOldWorker } of requests) {
       if (taskId !== undefined && !endpoints.has(taskId)) busy.set(taskId, serviceId);

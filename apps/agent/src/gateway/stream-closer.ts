@@ -13,7 +13,9 @@ import type { RequestInFlight } from './requests-in-flight.js';
 const waitMs = {
   /** WebSockets and event streams, whose clients reconnect. */
   stream: 2_000,
-  /** An event stream that is younger than the grace period may be one that ends, such as a report of progress. */
+  /**
+   * Event streams younger than the grace period get longer, because they may end by themselves, like a progress report.
+   */
   youngEventStream: 25_000,
 };
 const unitsMs: Record<string, number> = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 };
@@ -46,7 +48,7 @@ export class StreamCloser {
     const drain = serviceId === undefined ? undefined : this.#options.drainOf(serviceId);
     if (isWaiting || drain === undefined || drain.elapsedMs < waitMs.stream) return;
     const details = (await haproxy.askWorker(worker, `show sess ${id}`)) ?? '';
-    // HAProxy reuses the ID of a request that has ended.
+    // Check that the request still goes to the same task, because HAProxy reuses the ID of a request that has ended.
     if (taskOfServer(/^ +server=(\S+)/m.exec(details)?.[1] ?? '')?.taskId !== taskId) return;
     if (isDue(details, drain)) await haproxy.askWorker(worker, `shutdown session ${id}`);
   }

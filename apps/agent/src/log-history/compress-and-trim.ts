@@ -36,7 +36,7 @@ export async function compressAndTrim(
   nowMs: number,
   bytesToFree: number,
 ): Promise<UpkeepResult> {
-  // Compression needs room.
+  // If the disk is nearly full, remove old files first, because compression needs room.
   if (bytesToFree > 0) trim(root, nowMs, bytesToFree);
   const links = serviceFolders(root)
     .flatMap(filesIn)

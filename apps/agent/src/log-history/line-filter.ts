@@ -49,7 +49,7 @@ function parseRecord(line: string): LogRecord | undefined {
     const { log, stream, time } = JSON.parse(line) as Omit<LogRecord, 'text'> & { log: string };
     return { time, stream, text: log.replace(/\r?\n$/, '') };
   } catch {
-    // A shim that was killed leaves half a record.
+    // Skip an invalid record. A shim that was killed may have written only half of it.
     return undefined;
   }
 }

@@ -31,7 +31,7 @@ export function timeRangeOf(descriptor: number, size: number): TimeRange | undef
   let first: string | undefined;
   for (const bytes of edgeBytes) first ??= timesAt(0, Math.min(size, bytes))[0];
   if (first === undefined) return undefined;
-  // After a power cut, a file may end in any number of zeros.
+  // Search backwards for the last record, because after a power cut a file may end in any number of zeros.
   for (let end = size, bytes = edgeBytes[0]!; end > 0; end -= bytes / 2, bytes = chunkBytes) {
     const last = timesAt(Math.max(0, end - bytes), Math.min(end, bytes)).at(-1);
     if (last !== undefined) return { first, last };

@@ -123,7 +123,7 @@ export class LogHistory {
     });
   }
 
-  /** A hard link takes no time and no space, and outlives the container's directory. */
+  /** Hard-links a container's log files into the history, which costs no time or space and outlives the container. */
   #keep(state: ContainerState, which: 'ended' | 'rotated'): void {
     const { root, nowMs, log } = this.#options;
     const live = liveLogOf(state);
@@ -164,7 +164,7 @@ export class LogHistory {
 function liveLogOf({ config, files }: ContainerState): LiveLog | undefined {
   const label = (name: string): string => config.labels[`com.docker.swarm.${name}`] ?? '';
   const [id, taskId] = [label('service.id'), label('task.id')];
-  // The IDs become file names, and a standalone container can have any labels.
+  // Validate the IDs, because they become file names and a standalone container can set these labels to anything.
   if (![id, taskId].every((each) => /^[a-z\d]+$/.test(each)) || files === undefined || !keepsLog(config))
     return undefined;
   const stack = (config.labels[serviceStackLabel] ?? config.labels[stackLabel]) || undefined;

@@ -32,7 +32,7 @@ interface Segment extends LoggedTask, TimeRange {
   chunks(from: number): Iterable<Buffer> | AsyncIterable<Buffer>;
 }
 
-/** A manager parses each batch in one go. */
+/** Limits the size of a batch, because a manager parses each one in one go. */
 const batchLinesMax = 500;
 
 const keyOf = ({ taskId, first }: Segment): string => `${taskId} ${first}`;

@@ -22,7 +22,7 @@ import type { IdentityOptions } from './identity.js';
 import type { IssuedPems, ObtainedIdentity } from './own-manager.js';
 
 const renewalBackoff = { firstMs: 500, maxMs: 3_600_000 };
-/** The first delay is long because a session, which supplies the trusted root, is usually established sooner. */
+/** The backoff of `findTrust`. Its first delay is long, because a session usually supplies the trusted root sooner. */
 const trustBackoff = { firstMs: 2_000, maxMs: 60_000 };
 
 const notJoining = {
@@ -211,7 +211,8 @@ export class CertificateRenewer {
       const isRefused = isEnxameError(error) && error.code === 'unauthorized';
       // The manager also considers the certificate expired, so this is not just a wrong local clock.
       if (isRefused && this.#identity.notAfterMs <= nowMs()) expired?.();
-      // Retry without backoff, because a manager's clock may be corrected at any moment.
+      // If the certificate is not valid yet, retry without backoff, because a manager's clock may be corrected any
+      // moment.
       else if (this.#identity.notBeforeMs > nowMs() && !this.#stopped) this.#renewal.follow(this.#identity);
       else this.#tryAgain();
     }

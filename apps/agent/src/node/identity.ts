@@ -157,8 +157,8 @@ async function join(
 }
 
 /**
- * A target that answers without TLS, or not at all, is not a manager's cluster port. Certificates are not checked at
- * this stage.
+ * Rewords a `NoAnswerError` to say that the target is not a manager's cluster port. Certificates are not checked at
+ * this stage, so the target either does not speak TLS or does not answer.
  */
 function explained(error: unknown, target: string): unknown {
   if (!(error instanceof NoAnswerError)) return error;

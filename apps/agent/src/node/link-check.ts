@@ -95,7 +95,9 @@ export class LinkCheck {
     );
   }
 
-  /** Never uses a running check, because it may have tested a port before it was closed. */
+  /**
+   * Runs a new check after any running one. A running check may have tested a port just before that port was closed.
+   */
   #probe(): Promise<LinkReport> {
     const { settleMs = settleMsDefault } = this.#options;
     const sinceMs = performance.now() + settleMs;

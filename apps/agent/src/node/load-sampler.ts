@@ -57,7 +57,7 @@ export class LoadSampler {
       const { phase, health, config } = container;
       const request = this.#requests.get(config.labels['com.docker.swarm.service.id'] ?? '');
       const taskId = config.labels['com.docker.swarm.task.id'] as TaskId | undefined;
-      // A program's usage during startup says nothing about the load.
+      // Also skip a task that is still starting, because its usage then says nothing about the load.
       if (
         request === undefined ||
         taskId === undefined ||

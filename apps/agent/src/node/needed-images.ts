@@ -19,7 +19,9 @@ export async function neededAmong(
   return needed && ((image) => cluster.builtImages?.isNeeded(image) === true || needed.has(image.id));
 }
 
-/** Docker's answer to a prune has no place for a warning, so a prune that cannot do its work fails. */
+/**
+ * The error of a prune without a leader. It has to fail, because Docker's prune response has no field for a warning.
+ */
 export const noLeaderError = (what: string): EnxameError =>
   new EnxameError(
     'unavailable',

@@ -135,8 +135,9 @@ async function askUnlockKeys({ managerSocket }: Pick<NodeConfig, 'managerSocket'
 }
 
 /**
- * Resolves when this node's manager has sealed its own file with this key. The manager must go first: its file lists
- * the earlier keys, so the node's identity can still be unsealed whenever the two processes are killed.
+ * Resolves when this node's manager has sealed its key file with this unlock key. The agent must seal the node's
+ * identity only afterwards. The manager's file also lists the earlier keys, so in this order the identity can be
+ * unsealed even if both processes are killed in between.
  */
 export async function untilManagerSeals(
   { config, fraction }: Pick<OwnManagerOptions, 'config' | 'fraction'>,

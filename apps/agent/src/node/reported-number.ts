@@ -33,7 +33,7 @@ export function taskAddressOf(
   return own.address;
 }
 
-/** Errors never quote the answer, because viewers can read them. */
+/** Errors never quote the task's response, because users with the viewer role can read them. */
 export async function fetchNumber({ timeoutMs = 2_000, ...target }: NumberQuestion): Promise<number> {
   const response = await send({ ...target, timeoutMs }).catch((error: NodeJS.ErrnoException) => {
     throw new Error(error.code ?? error.message);

@@ -342,8 +342,8 @@ export class ClusterConnection {
   }
 
   /**
-   * Tells the leader that this node is leaving permanently. The leader replaces its tasks at once, so those that write
-   * data are stopped first.
+   * Tells the leader that this node is leaving the cluster or shutting down. The leader replaces its tasks at once, so
+   * those that write data are stopped first.
    */
   async farewell(): Promise<void> {
     await this.#worker.stopWriters();

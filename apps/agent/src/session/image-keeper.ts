@@ -62,7 +62,7 @@ export class ImageKeeper {
     for (const { reference, keepers } of wanted.values()) {
       try {
         if (signal.aborted || !keepers.includes(nodeId) || images.find(reference) !== undefined) continue;
-        // Without another node that has the image, a pull would go to a registry.
+        // Pull only if another node has the image. Otherwise the pull would go to a registry.
         const located = await cluster.locateImage(reference, { isHeld: false });
         if (located?.peers.length) await images.pull(reference, { cluster, forTask: true, signal });
       } catch (error) {

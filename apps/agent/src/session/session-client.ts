@@ -122,7 +122,10 @@ export class SessionClient implements LeaderSession {
     this.#reconnect = setTimeout(() => this.#connect(), redirectSpreadMs * this.#options.fraction());
   }
 
-  /** Tells the leader that this node is leaving permanently, and waits briefly for the message to be received. */
+  /**
+   * Tells the leader that this node is leaving the cluster or shutting down, so that it is marked down at once. Waits
+   * briefly for the message to be received.
+   */
   farewell(): Promise<void> {
     return this.#endWith({ $case: 'farewell', farewell: {} });
   }

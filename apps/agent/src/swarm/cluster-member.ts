@@ -160,7 +160,7 @@ export class ClusterMember {
     await this.#connection?.evacuate(reason);
   }
 
-  /** Like `stop()`, but first tells the leader that the node is leaving permanently. */
+  /** Like `stop()`, but first tells the leader that the node is leaving the cluster or shutting down. */
   async leave(): Promise<void> {
     await this.#connection?.farewell();
     this.stop();
@@ -232,7 +232,7 @@ export class ClusterMember {
     } else if (wantedTls !== undefined) this.#renewer.follow(wantedTls);
   }
 
-  /** Cancels sealing under an earlier key. */
+  /** Seals the node's private key with this unlock key, or unseals it if that is empty. Cancels any pending sealing. */
   #seal(unlockKey: string): void {
     const renewer = this.#renewer;
     if (unlockKey === this.#toSeal) return;

@@ -398,7 +398,7 @@ export class Swarm {
   async #leave(): Promise<void> {
     const { config, manager, log } = this.#options;
     const member = this.#member;
-    // Once this is saved, a restart finds a node without a cluster, whatever files are left.
+    // Save this state first. After a restart, the node is then in no cluster, whatever files are left.
     const state: SwarmState = {
       membership: { kind: 'none' },
       address: config.address,

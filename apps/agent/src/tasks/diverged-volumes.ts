@@ -46,8 +46,9 @@ export async function setDivergedAside(
 }
 
 /**
- * For a node that was removed from the cluster. Its volumes are renamed only if it joins again. Other tasks keep running,
- * because a restored cluster also refuses the healthy nodes that joined after its backup.
+ * On a node that was removed from the cluster, kills the tasks whose volumes the refusal names as replaced. The volumes
+ * are renamed only if the node joins again. Other tasks keep running, because a restored cluster also refuses the
+ * healthy nodes that joined after its backup.
  */
 export async function killReplacedTasks(
   runtime: DivergedDependencies['runtime'],

@@ -7,7 +7,10 @@ import { Dialogues } from './dialogues.js';
 export interface DrainLimits {
   /** The longest wait for connections. */
   graceMs: number;
-  /** The whole stop grace period, of which the gateways may have used a part. An older message expects no response. */
+  /**
+   * Data that a client sent longer ago than this is assumed to expect no response. It equals the whole stop grace
+   * period, whereas `graceMs` excludes the part that the gateways have used.
+   */
   requestAgeMsMax: number;
   /** How long a proxy that the service's labels configure may keep sending to the task's own address. */
   proxyMs: number;
@@ -31,7 +34,7 @@ export interface Look {
 const quietMs = 200;
 /** The shorter quiet time for a task that has had no connections in the last few minutes. */
 const idleQuietMs = 40;
-/** A connection that arrives later than this did not come through a balancer. */
+/** A connection that arrives this long after the drain began did not come through a balancer. */
 const stragglersMs = 500;
 /** How long to wait for the next connection of a client that may know the task's address, and of one that certainly does. */
 const directClientMs = { possible: 2_000, certain: 5_000 };

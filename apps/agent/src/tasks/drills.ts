@@ -99,7 +99,10 @@ export class Drills {
     return join(this.#directory, `of-${basename(volume)}`);
   }
 
-  /** Nothing runs on the restored files yet, so they cannot change between this check and the mount. */
+  /**
+   * Resolves a subpath, and throws if it is missing or leads outside the volume. Nothing runs on the restored files
+   * yet, so they cannot change between this check and the mount.
+   */
   #pathOf(volume: string, subpath: string): string {
     const root = realpathSync(this.#directoryOf(volume));
     const path = existsSync(join(root, subpath)) ? realpathSync(join(root, subpath)) : '';
@@ -121,7 +124,8 @@ export class Drills {
     const pathOf = (volume: string, subpath: string): string => this.#pathOf(volume, subpath);
     const { body, leftOut } = drillContainerOf(createRequestOf(task), { ...request, health, pathOf });
     const mounts = body.HostConfig?.Mounts ?? [];
-    // A database would initialise an empty directory instead, and look healthy.
+    // Do not start the container unless it mounts every restored volume. A database would initialise an empty directory
+    // instead, and look healthy.
     const unused = request.volumes.find(
       ({ name }) => !mounts.some(({ Source }) => `${Source}/`.startsWith(`${this.#directoryOf(name)}/`)),
     );
@@ -161,7 +165,9 @@ export class Drills {
     }
   }
 
-  /** The output stays out of the error, which viewers can read. */
+  /**
+   * Writes the container's output to the agent's log instead of the error, which users with the viewer role can read.
+   */
   async #logOutput(id: ContainerId, service: string): Promise<void> {
     const { runtime, log } = this.#deps;
     let output = '';

@@ -28,6 +28,6 @@ export function failureOfExit(exit: ContainerExit | undefined): TaskFailure | un
   const { exitCode, lostBy, error, oomKilled } = exit;
   if (lostBy)
     return { kind: lostBy === 'machine restarted' ? 'machine-restart' : 'container-lost', exitCode };
-  // An exit that an earlier version recorded has its cause only in the error.
+  // An earlier version recorded the cause of an exit only in the error text, so such an exit is not classified.
   return error ? undefined : { kind: oomKilled ? 'out-of-memory' : 'exit', exitCode };
 }

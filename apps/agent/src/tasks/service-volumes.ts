@@ -89,7 +89,10 @@ export class ServiceVolumes {
         await volumes.note(name, { replica: { serviceId, slot, target } });
   }
 
-  /** Call once the task is running. A backup records this image, because the service may have no task and a newer image by then. */
+  /**
+   * Notes the task's image on its named volumes. Call it once the task is running. Backups record the image from this
+   * note, because by then the service may have no task, and a newer image.
+   */
   async noteImage(task: TaskItem): Promise<void> {
     const { volumes, runtime, log } = this.#options;
     const config = runtime.get(containerIdOf(task.id))?.config;
@@ -159,7 +162,7 @@ export class ServiceVolumes {
     const isPinned = item?.isMounted ?? false;
     if (isPinned !== (notes?.isPinned ?? false)) await volumes.note(name, { isPinned });
     const move = item?.move;
-    // Record each move only once, because the user may choose the old copy afterwards.
+    // Record each move only once, so that it does not override a user's later choice to use the old copy.
     if (move?.from !== nodeId || move.id === notes?.leftBy) return;
     const note = { leftBy: move.id, movedTo: move.to };
     if (move.sourceCreatedByMs === undefined) await volumes.note(name, note);

@@ -136,7 +136,10 @@ export class TaskController {
     this.kick('assignment');
   }
 
-  /** Also needed for a container that an earlier agent created, or its `db` might resolve to another stack's. */
+  /**
+   * Tells the node's DNS server the container's service and stack, so that a short name such as `db` resolves within
+   * that stack. Containers that an earlier agent created need this too.
+   */
   #tellNameServer(): void {
     const labels = this.#revision?.serviceLabels;
     if (labels)
@@ -241,7 +244,7 @@ export class TaskController {
   }
 
   #mustStop(): boolean {
-    // A run that has started but has no client lost the client when the agent restarted.
+    // Stop an `enxame run` that has started but has no client. It lost its client when the agent restarted.
     if (this.#awaitsClient() && taskStateOrder[this.#status.state] > taskStateOrder.ready) return true;
     const { desiredState } = this.#task;
     return this.#removed || this.#evicted || desiredState === 'shutdown' || desiredState === 'remove';
@@ -407,7 +410,8 @@ export class TaskController {
   async #stop(): Promise<StepOutcome> {
     const container = this.#deps.runtime.get(this.#containerId);
     if (container?.phase === 'running') {
-      // After a restart of the agent, the kernel still has the old rules, which may send connections to this task.
+      // Wait for the new network program. After an agent restart, the old rules may still send connections to this
+      // task.
       if (this.#removed && this.#networkReady)
         await Promise.race([this.#networkReady, sleep(oldRulesMsMax, undefined, { ref: false })]);
       if (!this.#removed && this.#tellClient === undefined) await this.#drain();

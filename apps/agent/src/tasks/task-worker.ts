@@ -60,7 +60,7 @@ export class TaskWorker {
   start(): void {
     const { runtime, plugins, records, volumes } = this.#options;
     for (const { taskId, status } of records.load()) {
-      // Versions before 0.5.0 did not record anonymous volumes.
+      // Fill in `hasAnonymousVolumes`, which versions before 0.5.0 did not record.
       if (status.container && volumes.hasAnonymous(runtime.get(containerIdOf(taskId))))
         status.container.hasAnonymousVolumes = true;
       this.#known.set(taskId, status);

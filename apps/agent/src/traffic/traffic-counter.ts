@@ -115,7 +115,7 @@ export class TrafficCounter {
     if (serviceId === undefined) return;
     const counts = this.#countsOf(serviceId);
     const isError = status >= 500 || status <= 0;
-    // The earlier part of a long request was reported as an open request.
+    // Count at most one period, because the earlier part of a long request was already reported as an open request.
     counts.busyMs += request.count * Math.min(request.durationMs, trafficPeriodsMs.busy);
     count(entryOf(counts.routes, request.route), isError, latencyMs, request.count);
     if (revisionId === undefined) return;

@@ -29,7 +29,7 @@ export interface BuildParts {
 export interface GivenCaches {
   /** `layers` is the number of layers before the step. */
   find(key: Digest, layers: number): Promise<SourceStep | undefined>;
-  /** Returns the cache sources that are images. */
+  /** Returns the names of the imported caches that are plain images, without an inline cache. */
   images(): Promise<readonly string[]>;
 }
 

@@ -52,7 +52,7 @@ export async function textOf(files: SourceTree, path: string): Promise<string | 
   return readBuildText(await buffer(Readable.from(files.content(entry))), path);
 }
 
-/** Throws `invalid-argument` with the line and the rule. */
+/** Parses a Dockerfile into a plan. Throws `invalid-argument`, naming the faulty line and what is wrong with it. */
 export function planOf(
   text: string,
   { dockerfile: name, target, labels }: Pick<BuildRequest, 'dockerfile' | 'target' | 'labels'>,

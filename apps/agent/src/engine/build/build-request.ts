@@ -192,7 +192,7 @@ export function credentialsOf(headers: IncomingHttpHeaders): Map<string, Registr
   try {
     document = JSON.parse(Buffer.from(header, 'base64').toString('utf8'));
   } catch {
-    // The parser's error message could quote a password.
+    // Leave out the parser's error message, because it could quote a password.
     throw invalidArgument('invalid X-Registry-Config header: not base64-encoded JSON');
   }
   for (const [registry, value] of Object.entries(isRecord(document) ? document : {})) {

@@ -90,7 +90,7 @@ async function buildFor(
   { signal, request, response }: RunningBuild,
 ): Promise<void> {
   const files = await readContext(asked, { work, outbound: deps.images.outbound }, request, signal);
-  // Dockerfile errors need their own HTTP status, so they must be detected before the first output.
+  // Plan before the first output, while a Dockerfile error can still be reported with an HTTP error status.
   const plan = await planOfContext(files, asked);
   const stream = response.stream(200, { 'Content-Type': 'application/json' });
   const send = (line: Progress | object): void => void stream.write(`${JSON.stringify(line)}\r\n`);

@@ -185,7 +185,7 @@ export class Build {
   async #buildSources(names: readonly string[]): Promise<void> {
     for (const name of names) {
       if (this.#stageCalled(name)?.left === undefined) continue;
-      // If a client directory replaces the stage, only the needed files are fetched later.
+      // Skip a stage that a client directory replaces. Only the needed files are fetched from that directory, later.
       if ((await this.#folderFrom(name)) === undefined) await this.#knownImage(name);
     }
   }

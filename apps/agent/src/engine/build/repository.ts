@@ -139,7 +139,8 @@ export async function fetchRepository(
       await git('fetch', '--quiet', '--depth', '1', 'origin', ref);
     } catch (error) {
       if (options.signal.aborted || isWithoutGit(error)) throw error;
-      // Plain HTTP servers do not support shallow fetches, and few servers accept an abbreviated commit hash.
+      // Fall back to a full fetch: plain HTTP servers do not support shallow fetches, and few servers accept an
+      // abbreviated commit hash.
       await git('fetch', '--quiet', '--tags', 'origin', '+refs/heads/*:refs/remotes/origin/*');
       await git('fetch', '--quiet', 'origin', ref).catch(() => git('update-ref', 'FETCH_HEAD', ref));
     }

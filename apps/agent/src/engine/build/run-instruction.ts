@@ -84,8 +84,8 @@ export async function prepareRun(deps: BuildDependencies, step: RunInstructionSt
 }
 
 /**
- * Returns the owner of the steps that a build with an API token caches. Only that owner may reuse them, because proxy
- * arguments and `--add-host` let it control what they download. The owner includes the token's stacks, because a
+ * Returns the cache owner for a build with an API token. Only the owner may reuse its cached steps, because proxy
+ * arguments and `--add-host` let it control what they download. The value includes the token's stacks, because a
  * removed token's name can be given to another stack's token.
  */
 function cacheOwnerOf({ token, scope }: BuildConfinement): string {

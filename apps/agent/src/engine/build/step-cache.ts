@@ -60,7 +60,7 @@ export class StepCache {
   }
 
   /**
-   * Cache images are pulled at the first cache miss, except by the classic builder, which uses only local ones. A
+   * Returns the images to use as a cache, and pulls them on the first call. The classic builder uses only local ones. A
    * failed pull only makes that cache unavailable.
    */
   #sources(): Promise<readonly string[]> {

@@ -25,7 +25,7 @@ interface Index {
   files: [path: string, file: KeptFile][];
 }
 
-/** Smaller contexts are sent as quickly as they can be read from disk. */
+/** Smaller contexts are not cached, because the client sends them as quickly as they can be read from disk. */
 export const keptBytesMin = 16 * 1024 * 1024;
 const indexFile = 'index.json';
 const readBytes = 256 * 1024;

@@ -113,7 +113,7 @@ function ulimitsOf(query: URLSearchParams): string {
   return limits.map(({ Name, Soft, Hard }: Record<string, unknown>) => `${Name}=${Soft}:${Hard}`).join(',');
 }
 
-/** Exporter of the only output; a build without outputs tags its image in the node's store. */
+/** Returns the exporter for the build's single output. Without an output, the image goes to the node's store. */
 function exporterOf(query: URLSearchParams): Exporter {
   const outputs = jsonOf(query, 'outputs') ?? [];
   if (!Array.isArray(outputs) || !outputs.every(isRecord))

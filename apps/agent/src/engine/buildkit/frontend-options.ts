@@ -17,7 +17,7 @@ export interface BuildSources {
   named: ReadonlyMap<string, string>;
 }
 
-/** A constant, because the hostname can end up in a build's result. */
+/** The same for every build, because the hostname can end up in a build's result. */
 const defaultHostname = 'buildkitsandbox';
 const buildArgument = 'build-arg:';
 const label = 'label:';

@@ -144,7 +144,7 @@ export class BuildRecord {
   }
 }
 
-/** Options that say nothing about what was built. */
+/** Options that are left out of the provenance, because they say nothing about what was built. */
 const ofTheHost = new Set(['cgroup-parent', 'image-resolve-mode', 'platform', 'cache-imports', 'cache-from']);
 const places = new Set(['context', 'filename', 'contextkey', 'dockerfilekey']);
 

@@ -29,8 +29,8 @@ export function attachRoutes(deps: ContainerRouteDependencies): Route[] {
           config = attachable(deps, request);
         } catch (error) {
           if (!isEnxameError(error)) throw error;
-          // Clients read the response as a raw stream, never as JSON. Without a Content-Length, the chunk sizes would
-          // appear in the message.
+          // Send the error as plain text, because clients read this response as a raw stream, never as JSON. Set
+          // Content-Length, or the sizes of chunked encoding would appear in the message.
           const words = `${error.message}\r\n`;
           const length = String(Buffer.byteLength(words));
           const headers = { 'Content-Type': rawStream, 'Content-Length': length, Connection: 'close' };
@@ -110,7 +110,7 @@ async function attach(
   connection.on('error', () => connection.destroy());
   notify('attach');
   if (queryFlag(query, 'logs')) {
-    // A client that wants only the log can wait longer, which matters on a busy machine.
+    // Use a longer delay if the client wants only the log. On a busy machine, the usual delay may be too short.
     await delayFirstOutput(request, attaching === undefined ? logWaitMs : undefined);
     const state = runtime.get(config.id);
     if (attaching === undefined && state !== undefined) await awaitFirstOutput(deps, state, request.signal);

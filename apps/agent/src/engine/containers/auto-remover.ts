@@ -72,7 +72,7 @@ export class AutoRemover {
       if (mount.type !== 'volume' || volumes.get(mount.name)?.anonymous !== true) continue;
       // Keep an anonymous volume that was mounted by name (`docker run --rm -v ID:/data`): it is another container's.
       if (named.has(mount.name)) continue;
-      // A replica's volume outlives the containers of its tasks.
+      // Keep a replica's volume too, because the replica's next task uses it.
       if (volumes.get(mount.name)?.notes?.replica !== undefined) continue;
       try {
         await volumes.remove(mount.name);

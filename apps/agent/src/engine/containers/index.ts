@@ -54,7 +54,7 @@ export function createContainerEngine(options: Omit<ContainerRouteDependencies, 
         try {
           return findContainer(options.runtime, reference) !== undefined;
         } catch {
-          // The reference is ambiguous. The local route reports that error.
+          // The reference is ambiguous. Treat it as local, so that this node's route reports the error.
           return true;
         }
       },

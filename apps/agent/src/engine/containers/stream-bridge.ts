@@ -35,7 +35,7 @@ export async function bridge(options: BridgeOptions): Promise<'ended' | 'left'> 
     connection.once('close', () => resolve('left'));
     // A connection error just means that the client has left, so the error is not reported.
     connection.on('error', () => resolve('left'));
-    // The connection may have closed while the process was prepared, and emits `close` only once.
+    // If the connection closed while the process was being prepared, its `close` event has already been missed.
     if (connection.destroyed && !connection.writableFinished) resolve('left');
     stops.push(readInput(options, () => resolve('left')));
   });

@@ -21,7 +21,7 @@ export function eventRoutes(deps: EventRouteDependencies): Route[] {
             await proxyTo({ socketPath: deps.config.managerSocket }, exchangeOf(request));
             return;
           } catch (error) {
-            // The manager is restarting: this node's own events are better than none.
+            // If the manager is unavailable, for example while it restarts, fall back to this node's own events.
             if (!isEnxameError(error) || error.code !== 'unavailable') throw error;
           }
         }

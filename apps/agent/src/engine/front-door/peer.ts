@@ -69,14 +69,15 @@ const forManagers = new Set([
 ]);
 
 /**
- * Throws unless the peer may call the path. Workers may only fetch images, and volumes that move to them. Managers may
- * call everything but the private routes (`/_enxame/`), apart from `forManagers` and the manager's Docker API.
+ * Throws unless the peer may call the path. Workers may only fetch images and copies of volumes. Managers may call
+ * every public route, but under `/_enxame/` only those in `forManagers` and the manager's Docker API.
  */
 export function requirePeerAccess(peer: Peer, path: string, { isUpToDate }: KnownRoster): void {
   const isDistribution = path === '/v2' || path.startsWith('/v2/') || path.startsWith(`${volumeCopies}/`);
   const isPrivate = path.startsWith('/_enxame/') && !forManagers.has(path) && !isManagerApi(path);
   if (isDistribution || (peer.asManager === 'current' && !isPrivate)) return;
-  // All managers may have been replaced while this node was down, and the new leader must be able to contact it.
+  // While this node's list of managers may be stale, let an unknown manager announce itself as the leader. All managers
+  // may have been replaced while this node was down.
   if (peer.asManager === 'unknown' && !isUpToDate && path === leaderOfNode) return;
   if (peer.asManager !== undefined && peer.asManager !== 'current') {
     throw new EnxameError('forbidden', `node ${peer.nodeId} is not a manager of this cluster`);

@@ -35,8 +35,8 @@ export function distributionRoutes(deps: DistributionDependencies): Route[] {
 }
 
 /**
- * A certificate outlives its node's membership, so the leader is asked about every caller except a manager. Throws for
- * a removed node. Returns false for a private image that no task of the caller uses.
+ * Returns false for a private image that no task of the calling node uses, and throws if that node has been removed.
+ * The leader is asked about every caller except a manager, because a removed node still has a valid certificate.
  */
 async function mayFetch(
   { cluster }: DistributionDependencies,

@@ -188,7 +188,7 @@ export class ClusterNetworks {
       wanted: address,
       ...(ipv6 === undefined ? {} : { wantedIpv6: ipv6 }),
       taken: noAddresses,
-      // A MAC address that was derived from the IP address changes with it.
+      // Keep the MAC address only if it was not derived from the old IP address. A derived one must change with it.
       ...(macAddress === undefined || macAddress === containerMacAddress(link.address) ? {} : { macAddress }),
     });
     return { ...link, ...made, ...routesBeside(item, address, made.gateway), name, defaultRoute };
@@ -266,7 +266,7 @@ export class ClusterNetworks {
 
   #concernsClaims({ type, id }: RuntimeEvent): boolean {
     if (!concerningEvents.has(type)) return false;
-    // The container may just have left its last network of the cluster.
+    // A change of networks always counts, because the container may just have left its last cluster network.
     if (type === 'networks') return true;
     return this.#options.runtime.get(id)?.config.network.interfaces.some(isOfCluster) ?? false;
   }

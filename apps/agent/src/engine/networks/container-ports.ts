@@ -69,7 +69,7 @@ export class ContainerPorts {
     for (;;) {
       const { ports, chosen } = await this.#chooseFree(id, request, interfaces, busy);
       const open = this.open({ ports: chosen, interfaces: [...interfaces] });
-      // If no interface is reachable yet, check the chosen ports anyway, because one may be connected later.
+      // Check the chosen ports even if no interface can receive them yet, because one may be connected later.
       const obstacles = await this.#find(open.length === 0 ? chosen : open, { isFirstEnough: false });
       const taken = obstacles.filter(({ isTaken }) => isTaken);
       if (taken.length === 0) return ports;

@@ -49,7 +49,7 @@ export async function recordOf(
   const parent = parentAsked(body.Driver, options);
   const hasIpv6 = body.EnableIPv6 ?? asksForIpv6(options);
   const hasIpv4 = body.EnableIPv4 ?? asksForIpv4(options);
-  // On a parent device, containers may obtain addresses themselves.
+  // A network on a parent device may have neither, because its containers can obtain addresses themselves.
   if (!hasIpv4 && !hasIpv6 && parent === undefined)
     throw new EnxameError('invalid-argument', 'IPv4 or IPv6 must be enabled');
   const bridgeOptions = parent === undefined && driver === undefined ? bridgeOptionsOf(options) : undefined;
@@ -100,7 +100,10 @@ export async function recordOf(
   };
 }
 
-/** On a network that spans all nodes, two nodes must not assign the same address. */
+/**
+ * Throws unless this is a cluster network with an IP range or an IPAM plugin. The network spans all nodes, so two nodes
+ * could otherwise assign the same address.
+ */
 function requireOwnRange(driver: string, { IPAM }: LocalNetworkCreateDto, isOfCluster: boolean): void {
   if (!isOfCluster)
     throw new EnxameError(

@@ -63,7 +63,7 @@ export class PluginRunner {
         ? [shared, propagated]
         : ['', root];
     const asked = join(folder, path.slice(mountPoint.length));
-    // A volume's directory exists only while the volume is mounted.
+    // Accept a path that cannot be resolved, because a volume's directory exists only while the volume is mounted.
     const found = await realpath(asked).catch(() => asked);
     if (found === folder || found.startsWith(`${folder}/`)) return found;
     throw new EnxameError(

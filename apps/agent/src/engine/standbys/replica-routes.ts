@@ -24,7 +24,8 @@ export function replicaRoutes(deps: Omit<TransferDependencies, 'log'>): Route[] 
       );
   return [
     slowRoute('GET', '/:name/replica-volumes', async (serviceId) => volumesOf(serviceId)),
-    // Makes the staged copy the replica's volume. One from an earlier stay of the replica is left for a prune.
+    // Makes the staged copy the replica's volume. If the replica left a volume here earlier, that one stays until a
+    // prune.
     slowRoute('POST', '/:name/replica-volume', async (name, request) => {
       const { moveId, digest, labels, serviceId, slot, target } = validateBody(
         ReplicaVolumeDto,

@@ -60,7 +60,10 @@ class TakeOverDto {
   @IsArray() volumes!: Pick<CopiedVolume, 'name' | 'createdAtMs'>[];
 }
 
-/** Neither side sends anything while it reads unchanged files, so only the kernel can notice a cut link. */
+/**
+ * The TCP keep-alive delay. Neither side sends while it reads unchanged files, so only the kernel can notice a cut
+ * link.
+ */
 const keepAliveMs = 10_000;
 
 /** In these paths, `:name` is the standby's ID. */

@@ -136,7 +136,7 @@ export class StandbyStore {
     return this.#inTurn(id, async (folder) => {
       this.#received.delete(id);
       const state = await settle(folder);
-      // Without their labels, the volumes do not look like a stack's own.
+      // Drop the labels, so that these volumes are not mistaken for a stack's own.
       const left = (state.volumes ?? [])
         .filter(({ name }) =>
           [join('_data', name), join('promoted', name, '_data')].some((path) =>

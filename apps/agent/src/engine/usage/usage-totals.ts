@@ -19,7 +19,7 @@ export function usageTotals(lists: UsageLists, isVerbose: boolean): Record<strin
     isActive: (item: Item) => boolean,
     bytesOf: (item: Item) => number,
   ) {
-    // A size that is not known is -1.
+    // An unknown size is -1, and counts as 0.
     const sum = (some: readonly Item[]): number =>
       some.reduce((all, item) => all + Math.max(0, bytesOf(item)), 0);
     return {

@@ -62,7 +62,8 @@ export async function backUp(
   const checkEnded = Promise.allSettled([checked]);
   let uploads: Upload[];
   try {
-    // Reading a whole repository may take hours, in which the scan's copies would only take up space.
+    // If a repository may be damaged, wait for its check before the scan. The check reads the whole repository, which
+    // may take hours, and the scan's copies would take up space all that time.
     if (sources.some(({ isSuspect }) => isSuspect)) await checked;
     uploads =
       job.command === undefined

@@ -7,7 +7,7 @@ import { slowRoute } from '../volumes/slow-route.js';
 import { backUp, type BackupDependencies } from './back-up.js';
 import { drill, stageRestore, type RestoreDependencies } from './restore.js';
 
-/** Any viewer can ask for a list, and each run of restic takes tens of megabytes. */
+/** Limits concurrent listings, because any viewer can ask for one, and each run of restic takes tens of megabytes. */
 const listsAtOnce = 2;
 
 export function backupRoutes(deps: BackupDependencies & RestoreDependencies): Route[] {

@@ -64,8 +64,8 @@ export function chooseLineToWrite(situation: Situation): Succession {
 }
 
 /**
- * Returns whether the volume holds the data of the latest backup. It does after a move, and after a restore of that
- * backup. Any other copy has unrelated data.
+ * Returns whether the volume continues the data of the latest backup. It does if it is the copy that was backed up, was
+ * moved here since, or was restored from that backup. Any other copy has unrelated data.
  */
 function continuesData({ volume, restoredFrom }: Situation, latest: VolumeBackup): boolean {
   if (latest.volumeCreatedAtMs === volume.createdAtMs) return true;

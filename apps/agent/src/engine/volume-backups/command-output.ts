@@ -8,7 +8,9 @@ const script = `if (set -o pipefail) 2>/dev/null; then set -o pipefail
 elif command -v bash >/dev/null; then exec bash -o pipefail -c "$1"; fi
 eval "$1"`;
 const plainWords = /^[\w./=:,@+ -]+$/;
-/** A command that waits for a lock or a password would block all later backups. */
+/**
+ * The longest that a command may print nothing. One that waits for a lock or a password would block all later backups.
+ */
 const silenceMsMax = 3_600_000;
 const stderrLengthMax = 1_000;
 
@@ -22,7 +24,7 @@ export async function withCommandOutput<T>(
   const start = (argv: string[]): Promise<ExecSession> =>
     runtime.exec(id, { argv, env, workdir, user, tty: false, attachStdin: false, privileged: false });
   const session = await start(['/bin/sh', '-c', script, 'sh', command]).catch((error: unknown) => {
-    // The image may have no shell.
+    // The image may have no shell, so run the command directly if it uses no shell syntax.
     if (plainWords.test(command)) return start(command.split(/ +/));
     throw error;
   });

@@ -24,10 +24,7 @@ export type Source = UncheckedSource & {
   unrepaired: string | undefined;
 };
 
-/**
- * A leader with version 0.6.0 sends no writer. Its backups then record none, and continue the line of backups without a
- * writer.
- */
+/** Stands in for the writer that a 0.6.0 leader does not send. All backups that have no writer form one line. */
 export const unnamedWriter: Writer = { id: '', host: '', ancestors: [], sinceMs: 0 };
 
 /**

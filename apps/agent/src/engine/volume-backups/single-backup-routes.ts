@@ -50,7 +50,7 @@ export function singleBackupRoutes(): Route[] {
           await dumped;
           if (!(await sent)) return void output.destroy();
         } catch (error) {
-          // The manager cuts its client's connection, and needs the cause to record damage.
+          // Send the cause in a trailer. The manager then cuts its client's connection, and records any damage.
           const failure = { error: describeError(error), code: errorCodeOf(error) };
           output.addTrailers({ Failure: encodeURIComponent(JSON.stringify(failure)) });
         }

@@ -15,7 +15,7 @@ export function slowRoute(
     path: nodeVolumes + path,
     async handler(request, response) {
       const output = response.stream(200, { 'Content-Type': 'application/json' });
-      // While a request body is being uploaded, its progress serves as the keep-alive.
+      // Send newlines as a keep-alive, except during an upload, whose progress serves the same purpose.
       const keepAlive = setInterval(
         () => (method !== 'PUT' || request.raw.readableEnded) && output.write('\n'),
         keepAliveMs,

@@ -72,8 +72,8 @@ const viewAttemptsMax = 3;
 /** Without a previous view, files that changed within this time are expected to change again. */
 const recentMs = 86_400_000;
 /**
- * Files that changed within this time before the previous view count as changed since. It covers, with a margin, the
- * last second before a view, whose files the backup reads again from the next view.
+ * Files that changed up to this long before the previous view are copied too. The backup reads the files of the last
+ * second before a view again from the next view, and this covers that second with a margin.
  */
 const settlingMs = 2_000;
 const dumpAdvice = 'back up a dump with enxame.backup.command instead';
@@ -213,8 +213,8 @@ export class Snapshots {
   }
 
   /**
-   * Chooses which files to copy. The reader skips files that are unchanged since the last view, so only newer files can
-   * invalidate this view by changing.
+   * Chooses which files to copy: those changed since the last view. The backup does not read the others again, so a
+   * change to them cannot invalidate this view.
    */
   async #chooseCopies(
     work: Work,

@@ -214,7 +214,7 @@ async function prune(
     deleted.push(volume.name);
     reclaimed += bytes;
   }
-  // The labels of standbys are not known here, so any filter by label spares them.
+  // Turn standby copies into volumes. Their labels are not known here, so skip this if there is a label filter.
   if (all && deps.cluster?.isAlone() && !filters.has('label') && !filters.has('label!'))
     await deps.standbys?.keepAll();
   notify({ type: 'volume', action: 'prune', id: '', attributes: { reclaimed: String(reclaimed) } });

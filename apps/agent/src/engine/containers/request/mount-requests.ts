@@ -83,8 +83,8 @@ function cleaned(mount: ContainerMount): ContainerMount {
 }
 
 /**
- * A bind mount that contains the node's state directory, or is inside it, must receive unmounts from the node. A
- * private copy would keep every container's root mounted forever.
+ * Makes a bind mount `rslave` by default if it contains the node's state directory or is inside it. Such a mount must
+ * receive the node's unmounts, or it would keep every container's root mounted forever.
  */
 function withNodeRootPropagation(mount: ContainerMount, nodeRoot: string): ContainerMount {
   if (mount.type !== 'bind') return mount;
