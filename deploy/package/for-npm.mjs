@@ -62,7 +62,7 @@ function build() {
     components.push(...haproxyComponents(haproxy));
     cpSync(haproxy, join(root, 'dist/package/haproxy'), { recursive: true });
   } catch (error) {
-    // Everything else works without it, also on machines without apt.
+    // Only warn, because everything but the gateway works without HAProxy. A machine without apt cannot build it.
     console.error(
       `Warning: cannot build HAProxy, so this package has no HTTP gateway. It needs: apt install debian-archive-keyring patch xz-utils\n${error.message}`,
     );

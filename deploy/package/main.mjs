@@ -46,7 +46,7 @@ for (const name of wanted.length > 0 ? wanted : Object.keys(architectures)) {
   const dockerCli = provideDockerCli(join(output, 'docker-cli'), architecture);
   const restic = provideRestic(architecture);
   const haproxy = buildHaproxy(architecture);
-  // The GPL requires that this is published wherever the package is.
+  // The GPL requires HAProxy's source to be published wherever the package is.
   copyFileSync(join(haproxy, 'source.tar'), join(output, `haproxy-source_${version}_${name}.tar`));
   const files = join(folder, 'files');
   rmSync(files, { recursive: true, force: true });

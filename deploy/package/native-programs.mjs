@@ -53,7 +53,7 @@ function foreignLibraries(folder, { debian, triplet }) {
   if (existsSync(complete)) return folder;
   const [, release] = /^VERSION_CODENAME=(.+)$/m.exec(readFileSync('/etc/os-release', 'utf8')) ?? [];
   unpackPackages(release, ['libisal2', 'libisal-dev', 'libzstd-dev'], folder, debian);
-  // The link points into a package that is absent here; zstd is linked statically.
+  // Remove this symlink, because its target is in a package that was not unpacked. zstd is linked statically anyway.
   rmSync(join(folder, 'usr/lib', triplet, 'libzstd.so'), { force: true });
   writeFileSync(complete, '');
   return folder;

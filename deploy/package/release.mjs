@@ -53,7 +53,7 @@ function releaseNotes(version) {
       .trim();
   const [notes, unreleased] = [under(version), under('Unreleased')];
   if (!notes) throw new Error(`CHANGELOG.md has no notes under "## ${version}"`);
-  // The packages contain the unreleased changes too, so their notes must.
+  // Include the unreleased changes in the notes, because the packages contain them.
   return unreleased
     ? `## Changes since ${version}\n\n${unreleased}\n\n## ${version}\n\n${notes}\n`
     : `${notes}\n`;

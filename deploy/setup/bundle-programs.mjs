@@ -63,12 +63,13 @@ const withoutUnusedCode = {
   name: 'without-unused-code',
   setup(bundle) {
     const modules = join(bundle.initialOptions.absWorkingDir ?? '', 'node_modules');
-    // Only for `@IsPhoneNumber()`, and for gRPC's channelz and ORCA services.
+    // Replace these with empty modules. Only `@IsPhoneNumber()` and gRPC's channelz and ORCA services need them.
     bundle.onResolve({ filter: /^(libphonenumber-js|@grpc\/proto-loader)/ }, ({ path }) => ({
       path,
       namespace: 'empty',
     }));
-    // Unused validators can be dropped from the ESM build, unless Nest imports them all for its `ValidationPipe`.
+    // Use class-validator's ESM build, from which unused validators can be dropped. Nest gets an empty module instead,
+    // because it would import them all for its `ValidationPipe`.
     bundle.onResolve({ filter: /^class-validator$/ }, ({ path, importer }) =>
       importer.includes('/@nestjs/')
         ? { path, namespace: 'empty' }

@@ -41,7 +41,7 @@ export function cachedDirectory(name, inputs, fill) {
   try {
     chmodSync(unfinished, 0o755);
     fill(unfinished);
-    // Otherwise a power cut could leave a result with empty files, which would never be built again.
+    // Sync before the rename. Otherwise a power cut could leave a result with empty files, which is never rebuilt.
     spawnSync('sync', ['-f', unfinished]);
     // Another clone may have finished first.
     if (!existsSync(result)) renameSync(unfinished, result);

@@ -60,7 +60,7 @@ function provideUnpacked() {
   const root = join(tools, 'haproxy');
   rmSync(root, { recursive: true, force: true });
   unpackPackages('trixie', debianPackages, root, ownArchitecture.debian);
-  // `ps` names a process after the file that was executed.
+  // Rename the loader to `haproxy`, because `ps` names a process after the file that was executed.
   renameSync(
     downloadedFile(join(root, 'usr/lib', ownArchitecture.triplet), 'ld-linux'),
     join(root, 'haproxy'),

@@ -26,7 +26,7 @@ export function aptOptionsOf(release, kind, folder, { security = false } = {}) {
     'Dir::Etc::sourceparts=/dev/null',
     `Dir::State::lists=${join(folder, 'lists')}`,
     `Dir::Cache=${join(folder, 'cache')}`,
-    // Container images turn this cache off, and each call would read the lists again.
+    // Turn apt's package cache on. Container images turn it off, and each call would then read the lists again.
     'Dir::Cache::pkgcache=pkgcache.bin',
     'APT::Sandbox::User=root',
   ].flatMap((option) => ['-o', option]);

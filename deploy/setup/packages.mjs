@@ -82,7 +82,8 @@ export const testPackages = [
   {
     name: 'busybox-static',
     commands: ['busybox'],
-    // Many machines have the package busybox, whose program needs libraries and so cannot run in an empty root.
+    // Look for busybox-static itself. Many machines have plain busybox, which needs libraries and fails in an empty
+    // root.
     files: ['/var/lib/dpkg/info/busybox-static.list'],
     why: 'the smallest root file system to test containers with',
   },
@@ -219,7 +220,7 @@ export const slowTestTools = [
     command: 'sshd',
     preferPath: false,
     ownLibraries: true,
-    // Debian 12's sshd is one program. Later ones look for their other parts at fixed paths.
+    // Use Debian 12's sshd, which is a single program. Later versions look for their helper programs at fixed paths.
     otherRelease: {
       name: 'bookworm',
       packages: ['openssh-server/bookworm', 'libwrap0/bookworm', 'libnsl2/bookworm'],

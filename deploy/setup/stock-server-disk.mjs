@@ -85,7 +85,7 @@ const servers = {
   'ubuntu-like': {
     ...debian[13],
     installed: [...debian[13].installed, 'needrestart', 'binutils', 'sudo-rs', 'rust-coreutils'],
-    // Kernels before September 2026 do not stack AppArmor's labels at exec, as 26.04's does.
+    // Get the updated kernel: those before September 2026 do not stack AppArmor's labels at exec, and 26.04's does.
     security: true,
     // Version 3.6, as in 24.04. Later ones ignore programs that run from memory.
     fromBookworm: ['needrestart'],
