@@ -1,4 +1,4 @@
-/** Keeps a dialog from acting on a plan that the cluster has outdated while the dialog was open. */
+/** Keeps a dialog from acting on a plan that became outdated while the dialog was open. */
 interface Plan {
   warnings: readonly string[];
 }

@@ -90,7 +90,7 @@ function QuestionDialog({ asked }: { asked: Question }) {
       const valueOf = (name: string): string => String(form.get(name) ?? '');
       const outcome = await run(valueOf('value'), valueOf);
       if (typeof outcome === 'string') notify(outcome);
-      // A next question with the same title keeps this dialog's state.
+      // Reset the state, because a following question with the same title reuses this component.
       else setState({});
       // The user may have closed this dialog meanwhile.
       if (question.value === asked) question.value = typeof outcome === 'string' ? undefined : outcome;

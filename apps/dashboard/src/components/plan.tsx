@@ -12,7 +12,7 @@ export interface ServerPlan {
   differences?: HistoryEntry['differences'];
 }
 
-/** Returns the part of a dialog that shows the plan. `inputs` follow it. */
+/** Returns the part of a dialog that shows the plan, with `inputs` below the plan. */
 export function shownPlan(
   { effects, warnings, differences = [] }: ServerPlan,
   inputs?: ComponentChildren,

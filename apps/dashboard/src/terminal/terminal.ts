@@ -7,7 +7,7 @@ import type { api } from '../api/session.js';
 export interface ShellOptions {
   element: HTMLElement;
   containerId: string;
-  /** Passed in, so that the page's own code stays in one file. */
+  /** Passed in rather than imported, so that the bundler does not split the page's own code into shared chunks. */
   api: typeof api;
   openChannel: typeof openChannel;
   ended(message: string): void;
