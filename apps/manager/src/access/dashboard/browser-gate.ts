@@ -100,7 +100,9 @@ export class BrowserGate implements OnModuleInit {
   }
 }
 
-/** SameSite does not tell ports or sibling hosts apart; the Origin header does. */
+/**
+ * Throws unless the request comes from this origin. A SameSite cookie is also sent from other ports and sibling hosts.
+ */
 function requireOwnOrigin({ request }: Exchange): void {
   const { origin = '', host } = request.headers;
   if (URL.canParse(origin) && new URL(origin).host === host) return;

@@ -9,7 +9,9 @@ import type { RandomBytes } from '../../api/edge/providers.js';
 
 export const dashboardPath = '/dashboard/';
 const assetPath = /^\/dashboard\/assets\/(\w[\w.-]*)$/;
-/** Next to the manager's bundle. Specs run this file unbundled. */
+/**
+ * The dashboard's files are next to the manager's bundle. The longer path is for tests, which run this file unbundled.
+ */
 const folder = new URL(
   import.meta.url.endsWith('/files.js') ? '../../../../../programs/dashboard/' : 'dashboard/',
   import.meta.url,

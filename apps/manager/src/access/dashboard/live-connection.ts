@@ -117,7 +117,7 @@ export class LiveConnection {
       type === 'watch'
         ? this.#watch({ ...message, type }, channel)
         : this.#stream({ ...message, type }, channel);
-    // A failed request has no status to report: the client sees its channel end.
+    // If the request fails, just end its channel, because there is no HTTP status to report.
     const end = (): void => channel.abort.abort();
     run.then(end, end);
   }
@@ -144,7 +144,8 @@ export class LiveConnection {
       const tookMs = performance.now() - startedAtMs;
       if (body !== sent) await this.#send({ type: 'response', id, status, body });
       sent = body;
-      // These errors are permanent. Each 403 also writes to the audit log, which would trigger another read.
+      // Stop watching: these errors are permanent. Each 403 also writes to the audit log, which would trigger another
+      // read.
       if (status === 400 || status === 401 || status === 403) return;
       await sleep(Math.min(Math.max(restMs.min, 3 * tookMs), restMs.max), undefined, { signal });
       const wake = (): void => due.abort('closed');

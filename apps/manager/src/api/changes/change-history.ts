@@ -69,8 +69,8 @@ export class ChangeHistory implements OnModuleInit, OnModuleDestroy {
   #add({ index, changes: applied }: StoreEvent): void {
     const [before, view] = [this.#view, this.store.view()];
     this.#view = view;
-    // A snapshot from the leader replaces the store without listing its changes. Detect that by the cluster object's
-    // changed identity.
+    // A snapshot from the leader replaces the store without listing its changes. Detect that by comparing the cluster
+    // object by reference, because a snapshot creates a new one.
     const own = applied.find(({ table }) => table === 'clusters');
     if ((own === undefined ? view.cluster : own.before) !== before.cluster) return this.#restart(view);
     const changes = applied.flatMap((change) => describe(change, change.after === undefined ? before : view));

@@ -14,7 +14,8 @@ export class DtoPipe implements PipeTransform {
     if (value instanceof IncomingMessage) refuseOtherTypes(value.headers);
     const body = value === undefined || value === null ? {} : await readJson(value as Readable, undefined);
     const dto = validateBody(Dto, body ?? {}) as object;
-    // Unlike in Docker's API: a misspelled limit, or one that only a newer manager knows, must not be dropped silently.
+    // Reject unknown fields, unlike Docker's API. A limit that is misspelled, or that only a newer manager knows, must
+    // not be dropped silently.
     const unknown = Object.keys(body ?? {}).find(
       (name) => !fieldsOf(Dto).some((field) => field.name === name),
     );

@@ -59,7 +59,7 @@ function open(access: Access, value: unknown, key: string): unknown {
     // A plugin's spec has `env`.
     if (name.toLowerCase() === 'env')
       return mapMembers(member, (line) => String(line).replace(/=.*/s, `=${hidden}`));
-    // The host config label and a log driver's `Config` hold driver options.
+    // Hide the host config label and a log driver's `Config`, because both hold driver options.
     if (name === 'Labels')
       return mapMembers(member, (text, label) => (label === hostConfigLabel ? hidden : text));
     return openedFields.has(name) && key !== 'LogConfig' ? open(access, member, name) : hide(member);

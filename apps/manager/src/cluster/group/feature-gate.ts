@@ -87,8 +87,8 @@ export class FeatureGate implements ReplicatedStore {
   #requireSupport(feature: string): void {
     const behind = managersWithout(this.view(), feature);
     if (behind.length === 0) return;
-    // An old leader does not record the features of newer nodes, so prefer to name the managers that run a different
-    // build.
+    // Prefer to name the managers that run a different build. An old leader does not record the features of newer
+    // nodes, so those may only seem to lack the feature.
     const older = behind.filter(({ description }) => description.engine.version !== this.#engineVersion);
     const names = (older.length > 0 ? older : behind).map(({ description }) => description.hostname).sort();
     const subject = names.length === 1 ? `manager ${names[0]} does` : `managers ${names.join(', ')} do`;

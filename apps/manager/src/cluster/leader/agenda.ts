@@ -106,8 +106,8 @@ export class Agenda {
     };
     let waiting = 0;
     for (const id of services) waiting += sizeOf(id);
-    // Allow at least as much new work as the waiting services add to every pass. Otherwise most of the time would go to
-    // replanning those.
+    // Take at least as many new tasks as the waiting services have. Those services are replanned in every pass, and
+    // would otherwise use most of its time.
     let room = Math.max(tasksMax, waiting);
     // Always include the longest-waiting service, so that tasks that keep failing cannot starve other services.
     const [longest] = this.#changed;

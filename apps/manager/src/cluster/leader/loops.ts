@@ -32,7 +32,9 @@ import { planAutomaticRollback } from '../../objects/services/service-changes.js
 export interface LoopInput {
   view: ClusterView;
   nowMs: number;
-  /** If absent, this leader has written every stored time. */
+  /**
+   * Identifies the stored times that come from an earlier leader's clock. If absent, all count as this leader's own.
+   */
   term?: Term;
   newId: IdSource;
   scope: Scope;
@@ -93,7 +95,9 @@ export const leaderLoops: readonly Planner[] = [
   { name: 'scheduler', plan: planPlacements },
 ];
 
-/** Stopping a task does not help a successor that is pinned to another node. */
+/**
+ * True if stopping the outgoing task makes room for its successor. False if the successor is pinned to another node.
+ */
 const mayTakePlaceOf: typeof fitsInPlaceOf = (view, tasks) => {
   const data = dataPlacementOf(view, tasks.incoming);
   if (data?.wayOut !== undefined && data.nodeIds[0] !== tasks.outgoing.nodeId) return false;

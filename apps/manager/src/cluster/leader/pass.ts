@@ -52,8 +52,8 @@ export function planPass(
 }
 
 /**
- * A task that writes to a volume outlives its removed node for a while, and holds the node's addresses until it is
- * deleted.
+ * True if the change deletes a task of a removed node. A task that writes to a volume outlives its node for a while,
+ * and the node's addresses are freed only once that task is deleted.
  */
 function deletesTaskOfMissingNode(view: ClusterView, change: AppliedChange): boolean {
   if (change.table !== 'tasks' || change.after !== undefined) return false;

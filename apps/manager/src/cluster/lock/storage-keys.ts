@@ -14,7 +14,7 @@ export interface OpenedKeys extends KeyRing {
   unlockKey: string | undefined;
 }
 
-/** The node's own key is sealed with one of these. */
+/** Returns the current and the earlier unlock keys. The node's private key may be sealed with any of them. */
 export function unlockKeysOf({ unlockKey, earlierUnlockKeys }: OpenedKeys): string[] {
   return unlockKey === undefined ? [...earlierUnlockKeys] : [unlockKey, ...earlierUnlockKeys];
 }

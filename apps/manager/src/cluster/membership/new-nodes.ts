@@ -19,10 +19,7 @@ export class NewNodes {
   readonly #log: Log;
   #waiting: Arrival[] = [];
   #isWriting = false;
-  /**
-   * A cached iterator of free indexes. It is valid only while the store has the number of nodes expected after the last
-   * admissions.
-   */
+  /** A cached iterator of free indexes. It is valid only while the store has exactly `nodeCount` nodes. */
   #free: { indexes: Iterator<Node['index'], void>; nodeCount: number } | undefined;
 
   constructor(options: { store: ClusterStore; log: Log }) {

@@ -327,7 +327,8 @@ export function itemsOfTask(
     revisionId: task.revisionId,
     slot: task.slot,
     networks: task.networks,
-    // A node that has no record of the task's end, such as a restored one, would start it again.
+    // Send an ended task as `shutdown`. Otherwise a node with no record of its end, such as a restored one, would rerun
+    // it.
     desiredState: isWanted(task) && isTerminal(task.status.state) ? 'shutdown' : shown(task),
   };
   if (task.reportAfterMs) item.reportAfterMs = task.reportAfterMs;
@@ -338,7 +339,7 @@ export function itemsOfTask(
   const hostPorts = (view.services.get(task.serviceId)?.endpoint?.ports ?? [])
     .filter(({ PublishMode, PublishedPort }) => PublishMode === 'host' && PublishedPort !== 0)
     .map(({ Protocol: protocol, PublishedPort: port }) => ({ protocol, port }));
-  // On the host network the task's own program binds the port.
+  // A task on the host network gets no `hostPorts`, because its own program binds them.
   if (hostPorts.length > 0 && task.networks.length > 0) item.hostPorts = hostPorts;
   const revision = view.revisions.get(task.revisionId);
   return revision === undefined

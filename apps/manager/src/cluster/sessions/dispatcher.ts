@@ -218,7 +218,10 @@ export class Dispatcher {
     return items.set(`${kind}:${id}`, item);
   }
 
-  /** A kept task is back in the load balancers, so its removal starts again when it is no longer kept. */
+  /**
+   * Updates and returns the tasks that `LastEndpoints` keeps in the load balancers. A kept task's removal is cancelled,
+   * and starts again when the task is no longer kept.
+   */
   #keepLastEndpoints(view: ClusterView, serviceId: ServiceId): ReadonlySet<TaskId> | undefined {
     const before = this.#lastEndpoints.keptOf(serviceId);
     this.#lastEndpoints.update(view, serviceId);
@@ -330,12 +333,13 @@ export class Dispatcher {
     }
   }
 
-  /** True if the task keeps running until this node's agent is back. */
+  /** True if stopping the task must wait until this node's agent is back. */
   #isAwaited(nodeId: NodeId, task: Readonly<Task> | undefined, view: ClusterView): boolean {
     const node = view.nodes.get(nodeId);
     if (node?.status.state !== 'disconnected' && !this.#isAgentAway(nodeId)) return false;
     if (this.#hasEndpoints(task)) return true;
-    // Without another endpoint, waiting prolongs the gap. That pays only for a gateway, which can then hold requests.
+    // The service has no other endpoint, so waiting prolongs its outage. Wait only for a gateway, which can hold
+    // requests.
     return node?.description.gateway !== undefined && task !== undefined && this.#routed.has(task.serviceId);
   }
 
@@ -487,7 +491,7 @@ export class Dispatcher {
     return this.#pace.waitMs(performance.now(), this.#leaving.size > 0);
   }
 
-  /** This generation is the first without the leaving tasks. Every node that had them must acknowledge it. */
+  /** Records this generation as the first without the leaving tasks. Every node that had them must acknowledge it. */
   #exclude(): void {
     const services = new Set<ServiceId>();
     for (const taskId of this.#leaving) {

@@ -53,8 +53,8 @@ export class ImageDirectory {
       .managers()
       .filter(({ status }) => status.state !== 'down');
     const managerIds = managers.map(({ id }) => id);
-    // List these managers first. Nodes before 0.3.0 trust the first holder that responds, and must be asked directly
-    // what their tags resolve to.
+    // If the asker or a manager is older than 0.3.0, list that manager first. An old asker trusts the first holder that
+    // responds, and an old manager must be asked directly what its tags resolve to.
     const first = managerIds.filter(
       (id) => !(this.#tags.has(id) && this.#tags.has(asker)) && this.#locations.holds(id, reference),
     );

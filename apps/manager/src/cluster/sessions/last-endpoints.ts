@@ -90,11 +90,11 @@ export class LastEndpoints {
     const nowMs = this.#options.nowMs();
     const tasks = view.services.get(serviceId) === undefined ? [] : view.tasksOfService(serviceId);
     const isServed = tasks.some((task) => isEndpoint(task, view.nodes.get(task.nodeId ?? '')));
-    // A task that waits for another one to stop might be waiting for a kept task.
+    // Leave out successors that wait for another task to stop, because that task might be a kept one.
     const coming = tasks.filter(
       (task) => isWanted(task) && !isTerminal(task.status.state) && task.startGate?.afterTask === undefined,
     );
-    // A successor without a node may need the port or the memory of a kept task.
+    // If no successor has a node, keep tasks only for `placingMs`: a successor may need a kept task's port or memory.
     const isPlaced = coming.some(({ status }) => status.state !== 'pending');
     const kept = new Set<TaskId>();
     for (const [id, candidate] of candidates) {
@@ -115,7 +115,7 @@ export class LastEndpoints {
     else this.#kept.set(serviceId, kept);
   }
 
-  /** Whether the task still serves although it is no endpoint. */
+  /** True if the task's container can still serve requests, although the task no longer counts as an endpoint. */
   #serves(task: Readonly<Task>, { isInherited }: Candidate, isDown: boolean): boolean {
     if (task.status.state !== 'running' || task.nodeId === undefined) return false;
     if (!isInherited && !this.#options.isMachineUp(task.nodeId)) return false;

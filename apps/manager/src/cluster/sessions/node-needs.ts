@@ -76,9 +76,7 @@ export class NodeNeeds {
   readonly #reaches = new Map<ServiceId, Reach>();
   readonly #servicesOn = new Map<NetworkId, Set<ServiceId>>();
   readonly #publishedServices = new Set<ServiceId>();
-  /**
-   * The tasks on the host network. Remembered because a task may be deleted together with the revision that says so.
-   */
+  /** The tasks on the host network. Only a task's revision shows that, and both may be deleted at the same time. */
   readonly #unconfinedTasks = new Set<TaskId>();
   readonly #attachments = new Map<string, NetworkId>();
   readonly #attachmentsOn = new Map<NetworkId, Set<string>>();

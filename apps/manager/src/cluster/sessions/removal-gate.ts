@@ -109,7 +109,7 @@ export class RemovalGate {
     const excluded = this.#excluded.get(taskId);
     if (!excluded) return { open: false, untilMs: Number.POSITIVE_INFINITY };
     const waitingFor = nodeBehind(excluded, nodes);
-    // The limit is for an agent that keeps restarting without ever acknowledging.
+    // Restart the wait while the agent restarts, but only up to a limit: it may keep restarting and never acknowledge.
     if (waitingFor !== undefined && nodes.isRestarting?.(waitingFor))
       excluded.restartAtMs = Math.min(nowMs, excluded.atMs + announcedRestartGraceMs);
     const untilMs = (excluded.restartAtMs ?? excluded.atMs) + this.#waitMsMax();

@@ -426,7 +426,7 @@ export class SessionServer {
 
   #endRemoved(nodeId: NodeId): void {
     const live = this.#sessions.get(nodeId);
-    // Replacements start on other nodes, so this node must stop the tasks that write data.
+    // Tell the removed node to stop the tasks that write data, because their replacements start on other nodes.
     const view = this.#options.store.view();
     for (const task of view.tasksOfNode(nodeId)) if (isWriter(view, task)) this.#forget(nodeId, task.id);
     live?.stream.end(new EnxameError('forbidden', `node ${nodeId} is not part of this cluster`));

@@ -108,8 +108,8 @@ export function valueWarnings(
 }
 
 /**
- * Returns the IDs of the unused images of writers whose last state was just removed, and who therefore cannot remove
- * them. Any other writer without a state may be uploading its first.
+ * Returns the IDs of the unused images of other writers whose last state backup was just removed, because those writers
+ * cannot clean them up. Other writers without a state backup are skipped: they may be uploading their first.
  */
 export function orphanedImages(
   snapshots: readonly Snapshot[],

@@ -73,7 +73,8 @@ export async function checkRepository(
     await updateRepository(store, view, name, {
       checkedAtMs: clock.nowMs(),
       checkError: undefined,
-      // A clean sample must not erase the damage that a restore has met meanwhile.
+      // Write `damage` only if this check changed it, so that a clean sample does not erase what a restore found
+      // meanwhile.
       ...(damage !== known && { damage }),
       ...(found === undefined && lostBackups && { lostBackups: undefined }),
     });

@@ -70,7 +70,7 @@ export async function noteFailedRead(
   error: unknown,
 ): Promise<void> {
   const name = repositoryNameOf(volume);
-  // A drill reads several repositories, and an image.
+  // Check that the error names this repository, because a drill also reads other repositories and an image.
   if (errorCodeOf(error) !== 'data-damaged' || !describeError(error).includes(`/${name}:`)) return;
   const { damage, lostBackups = [] } = repositoryRecordOf(store.view(), name) ?? {};
   if (damage !== undefined || lostBackups.some((start) => backupId.startsWith(start))) return;

@@ -139,7 +139,7 @@ export class StateBackupLoop extends LeaderLoop {
         if (access !== undefined) outcome.prunedAtMs = atMs;
       }
     } catch (error) {
-      // A former leader's lock only postpones the removal of old backups.
+      // A lock error after the upload is no failure: a former leader's lock only postpones the removal of old backups.
       if (signal.aborted || (outcome.last && error instanceof ResticError && error.kind === 'locked'))
         return outcome;
       log('error', "cannot back up the cluster's state", { error });

@@ -163,7 +163,7 @@ export class TargetController {
   }
 }
 
-/** The row is written and deleted together with the target. */
+/** Throws if there is no target. The state backup's row exists whenever a target does. */
 function requireState(view: ClusterView): Readonly<StateBackup> {
   requireTarget(view);
   return stateBackupOf(view)!;

@@ -29,7 +29,7 @@ export class CopyAges {
       const copy = row.copy ?? row.handedOver;
       if (copy === undefined || this.#seen.get(row.id)?.atMs === copy.atMs) continue;
       const ageMs = this.#clock.nowMs() - copy.atMs;
-      // A copy from the future was made during the round that has just ended, or earlier.
+      // If the copy's time is in the future, assume that it was made at the start of a round that has just ended.
       const steadyAtMs = this.#steadyClock.nowMs() - (ageMs < 0 ? Math.max(0, copy.durationMs) : ageMs);
       this.#seen.set(row.id, { atMs: copy.atMs, steadyAtMs });
     }
@@ -43,7 +43,10 @@ export class CopyAges {
     return countedMs < atMs - toleranceMs ? countedMs : atMs;
   }
 
-  /** The leader stores these, so that the status, the alerts and a restarted manager have the right age too. */
+  /**
+   * Returns patches that correct the copies' stored times. The leader stores them, so that the status, the alerts and a
+   * restarted manager have the right age too.
+   */
   corrections(view: ClusterView): Change[] {
     return [...standbys.rows(view).all()].flatMap((row) => {
       const field = row.copy ? 'copy' : 'handedOver';

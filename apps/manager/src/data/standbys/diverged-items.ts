@@ -18,7 +18,7 @@ export const divergedVolumes: ItemKind = {
   },
   onChange(change, view, rebuild) {
     if (change.table === promotions.name) rebuild(change.id);
-    // A machine that rejoins has a new ID.
+    // Also rebuild when a node is added, because it may be an old home that has rejoined under a new ID.
     if (change.table === volumeHomes.name || (change.table === 'nodes' && change.before === undefined))
       for (const id of divergedVolumes.ids(view)) rebuild(id);
   },

@@ -9,7 +9,10 @@ import { newestFirst } from './plan-standbys.js';
 
 type Originals = StandbyCopy['volumes'];
 
-/** Takes each volume from the newest standby that has it, so that a new standby cannot replace the last good one. */
+/**
+ * Returns the creation time of each original volume, as recorded by the newest standby that has a copy of it. A new
+ * standby without a copy thus cannot hide a loss and replace the last good copy.
+ */
 export function originalsOf(view: ClusterView, volumes: readonly string[]): Originals {
   const rows = newestFirst([...standbys.rows(view).all()].filter(({ isDiscarded }) => !isDiscarded));
   return Object.fromEntries(
@@ -20,7 +23,9 @@ export function originalsOf(view: ClusterView, volumes: readonly string[]): Orig
   );
 }
 
-/** Says which volume the home has lost, if any. `recordedLossOf` recognizes these texts by their end. */
+/**
+ * Returns a message if the home node has lost a volume. `recordedLossOf` recognizes these messages by their last words.
+ */
 export async function findLoss(
   nodes: Pick<NodeVolumes, 'facts'>,
   home: NodeReference,

@@ -84,7 +84,7 @@ export function nextRoundAtMs(
 export function mayGoOn(running: Job, wanted: Job | undefined): boolean {
   const isSameKind =
     wanted?.kind === running.kind || (running.kind === 'round' && wanted?.kind === 'handover');
-  // A handover locks its volumes at the start, and would leave behind one that a service has got since.
+  // Stop a handover if its set of volumes has changed. It locks them at the start, and would leave a new one behind.
   if (
     running.kind === 'handover' &&
     wanted?.kind === 'handover' &&
@@ -112,7 +112,8 @@ export function planStandbys(input: Input): StandbyPlan {
   }
   for (const row of left) {
     const { state, home } = sourceOf(view, row.volumes);
-    // No round would notice that the data is back. Discarding the standby asks the home, and keeps the only copy.
+    // A recorded loss does not make the standby needed, because no round runs that could clear the record. Discarding
+    // is safe: it asks the home node again, and keeps the data if this is the only copy.
     const isLossRecorded = state === 'missing' && recordedLossOf(view, row.volumes, home) === row;
     const isNeeded = row.copy !== undefined && state !== 'usable' && state !== 'unclear' && !isLossRecorded;
     if (!isNeeded) plan.changes.push(discard(row, { isLast: true }));
@@ -260,7 +261,7 @@ function planGroup(
       from,
       dueAtMs: afterFailure(active, nowMs),
     });
-  // A standby on an unfit node is better than none.
+  // While the new standby has no node, keep updating an old one: a standby on an unfit node is better than none.
   const updated = active.node === undefined ? others.find((row) => !isNode(view, row.node, home.id)) : active;
   const to = updated && reachable(updated);
   if (to !== undefined && updated !== undefined && updated.handedOver === undefined)

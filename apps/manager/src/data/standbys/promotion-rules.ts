@@ -160,12 +160,12 @@ export function planRequest(
   return [storePromotion(view, request)];
 }
 
-/** The tasks start again on the old node, as after any failed promotion. */
+/** Marks the running promotion as failed, so that the tasks start again on the old node. */
 export function planCancel(view: ClusterView, volume: string): Change[] {
   const promotion = latestPromotionOf(view, volume);
   if (promotion?.state !== 'running')
     throw new EnxameError('not-found', `the standby of volume ${volume} is not being promoted`);
-  // The leader would start it again at once.
+  // A promotion for a drain cannot be cancelled, because the leader would start it again at once.
   if (promotion.cause === 'drain')
     throw new EnxameError(
       'conflict',
@@ -175,7 +175,8 @@ export function planCancel(view: ClusterView, volume: string): Change[] {
 }
 
 export function latestPromotionOf(view: ClusterView, volume: string): Readonly<Promotion> | undefined {
-  // The row of a failover still changes when its old node returns, which may be after later promotions.
+  // Order a failover by the end of its data loss, not by `updatedAtMs`. Its row changes again when the old node
+  // returns, which may be after later promotions.
   const endOf = ({ state, loss, updatedAtMs }: Readonly<Promotion>): number =>
     state === 'running' ? Number.MAX_SAFE_INTEGER : (loss?.untilMs ?? updatedAtMs);
   return [...promotions.rows(view).all()]
@@ -216,8 +217,8 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
   const volumes = lastRound === undefined ? promotion.volumes : Object.keys(lastRound.volumes);
   const next = { id: nextStandbyId, volumes, epoch: row.epoch + 1 };
   const changes = [
-    // Every other copy is older than the promoted one, or has writes that it lacks. But a standby that has not had
-    // a round with these volumes yet may hold the only copy of others.
+    // Discard the standbys of these volumes: their copies are older than the promoted one, or have diverged from it.
+    // Keep a standby whose copy has none of these volumes yet, because it may be the only copy of other volumes.
     ...[...standbys.rows(view).all()]
       .filter((each) => !each.isDiscarded && overlap(each, next))
       .filter(({ copy }) => copy === undefined || volumes.some((name) => Object.hasOwn(copy.volumes, name)))

@@ -54,7 +54,7 @@ const candidatesAskedMax = 8;
 const refusalsShownMax = 3;
 const pollMs = 50;
 const divergedCheckMs = 2_000;
-/** The node may have cleaned up an image that no container uses. */
+/** How often a standby's images are pulled again, because its node may clean up images that no container uses. */
 const imageCheckMs = 3_600_000;
 const imageRetryMs = 60_000;
 const pullMsMax = 600_000;
@@ -113,7 +113,7 @@ export class StandbyJobs {
     // have written more to the source since.
     if (error.endsWith(promotedAlready) && (kind === 'round' || kind === 'handover'))
       return [...changes, discard(row)];
-    // The old volumes are gone or in use, so the first round copies everything.
+    // The old node's volumes are gone or in use, and cannot become the copy. The first round then copies everything.
     if (kind === 'take-over' && code !== 'unavailable')
       return [standbys.patch(row, { handedOver: undefined })];
     const isFull =
@@ -291,7 +291,7 @@ export class StandbyJobs {
     lastRound?: StandbyCopy,
   ): Promise<void> {
     const { store, nodes, clock, ages, newId } = this.#deps;
-    // The operation that held the lock before may have moved or restored the volumes.
+    // Check the source again, because the previous holder of the lock may have moved or restored the volumes.
     const source = sourceOf(store.view(), volumes);
     const isUsable =
       source.state === 'usable' && !promotions.rows(store.view()).get(standbyId)?.isDataMissing;
@@ -332,7 +332,10 @@ export class StandbyJobs {
     await this.#write(job, signal, ({ id }) => [standbys.delete(id)]);
   }
 
-  /** Rounds go on once the lost volume has been restored, or its disk is back. */
+  /**
+   * Checks if the home's lost volume is back, after a restore or with its disk. If so, clears the failure to resume
+   * rounds.
+   */
   async #checkHome(job: NodeJob, signal: AbortSignal): Promise<void> {
     const { store, nodes, clock } = this.#deps;
     const { volumes, failure } = this.#rowOf(job);

@@ -109,7 +109,7 @@ export function sourceOf(view: ClusterView, volumes: readonly string[]): Source 
     return { state: 'busy', home, reason: `node ${home.hostname} is reconnecting` };
   for (const name of volumes) {
     const lock = volumeLocks.rows(view).get(name);
-    // The volumes are replaced one by one, so a round could show some old and some new ones.
+    // Wait for a restore or an import: it replaces volumes one by one, so a round could copy a mix of old and new data.
     if (lock?.stopsTasksOn !== undefined && lock.operation !== 'promotion')
       return { state: 'busy', home, reason: `volume ${name} is being ${volumeOperations[lock.operation]}` };
   }

@@ -81,9 +81,9 @@ export function afterListing(record: Knowledge | undefined, listed: Listed, nowM
 }
 
 /**
- * Judges the cluster's own backups that `afterBackup` has not seen, because the latest of them becomes the measure for
- * the next. A job may have stored its backup just before it failed, was cancelled or lost its leader. All backups are
- * unseen if the target was set again, or if version 0.6.0 made the record.
+ * Looks for a collapse in size among the cluster's own backups that `afterBackup` has not seen, because the next backup
+ * is compared with the latest of them. A job may have stored its backup just before it failed, was cancelled or lost
+ * its leader. All backups are unseen if the target was set again, or if version 0.6.0 made the record.
  */
 function goodBeforeUnseenCollapse(
   record: Knowledge | undefined,
@@ -120,7 +120,8 @@ export function afterBackup(
   { atMs, kind, sizeBytes, sequence }: KnownBackup,
   { nowMs, accepts }: { nowMs: number; accepts: boolean },
 ): Knowledge {
-  // If the target could never be read, the next listing must still compare this backup with the earlier ones.
+  // If no listing has succeeded yet, do not record this backup as seen, so that the next listing compares it with the
+  // earlier ones.
   const isUnread = record?.listing?.error !== undefined && record.listing.latest === undefined;
   const latest = { atMs, kind, sizeBytes, ...(sequence && { sequence }) };
   const fields = {

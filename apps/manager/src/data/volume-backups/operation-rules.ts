@@ -113,8 +113,8 @@ export function planUnswapped(view: ClusterView, before: ClusterView, volumes: r
 }
 
 /**
- * Stored before a volume is swapped. If the node's answer gets lost, an undo must not follow the record of an earlier
- * restore.
+ * Marks the volume's last restore as unconfirmed, before the swap. If the node's answer gets lost, the mark keeps an
+ * undo from using the record of an earlier restore.
  */
 export function planUnconfirmed(
   view: ClusterView,
@@ -194,7 +194,7 @@ export function planEnd(
     );
   }
   if (error === undefined) changes.push(...planRestored(view, operation, outcome, { target, nowMs }));
-  // A swap without an answer may have replaced the data, as when the leader changed at that moment.
+  // Treat an unconfirmed swap as having replaced the data. It may have succeeded just as the leader changed.
   else
     for (const { volume, into } of operation.restore?.backups ?? [])
       if (

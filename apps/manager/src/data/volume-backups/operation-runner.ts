@@ -129,7 +129,8 @@ export class OperationRunner extends LeaderLoop {
     const touched = touchedBy(operation);
     let isQueued = false;
     try {
-      // The service may have run on the restored data since, and a second restore would discard its writes.
+      // Do not repeat an interrupted swap. The service may have run on the restored data since, and would lose its
+      // writes.
       if (restore !== undefined && operation.state === 'swapping') {
         await this.jobs.discard(restore.node, touched);
         throw refusal(

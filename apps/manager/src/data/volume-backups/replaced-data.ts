@@ -1,4 +1,7 @@
-/** What the backups must know when an import, an unconfirmed restore, a stack's undo or a failover has replaced a volume's data. Pure. */
+/**
+ * Updates the backup records after an import, unconfirmed restore, stack undo or failover has replaced a volume's data.
+ * Pure.
+ */
 import type { Change, ClusterView } from '#libs/model';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
 import { changeRecord, recordOf } from './tables.js';

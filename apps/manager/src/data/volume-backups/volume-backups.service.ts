@@ -200,8 +200,8 @@ export class VolumeBackupsService {
   async restore(access: Access, request: RestoreRequestDto): Promise<string> {
     const before = this.store.view();
     const { plan, listed } = await this.#plan(access, request);
-    // The restored backup becomes the measure for the next one. If the cluster has not read the target yet, it must
-    // first notice a loss that the list shows, or retention would remove the good backups.
+    // If the cluster has never listed the target, store this listing first, so that it notices a data loss in the list.
+    // After the restore, backups are compared only with the restored one, and retention could remove the good ones.
     for (const [volume, backups] of request.as ? [] : (listed ?? []))
       if (recordOf(before, volume)?.listing?.latest === undefined)
         await storeListing(this.store, before, volume, listedOf(before, backups), this.clock.nowMs());

@@ -21,7 +21,7 @@ import {
 } from '#libs/orchestrator';
 import { recordedNodesOf } from './move-rules.js';
 
-/** The volume stays pinned if a service mounts it. */
+/** Forgets which node has the volume. The volume stays pinned if a service mounts it. */
 export function planForgetting(view: ClusterView, volume: string): Change[] {
   const locations = locationsOfVolume(view, volume);
   const home = volumeHomes.rows(view).get(volume);
@@ -64,7 +64,7 @@ export function planNewHome(view: ClusterView, volume: string, node: NodeReferen
       'conflict',
       `volume ${volume} is not pinned. First add the label ${serviceLabels.volumes.policy.name}=pinned to a service that mounts it`,
     );
-  // The chosen copy may be far older than the standby, so it gets a new one.
+  // If the old home is given up, end its standbys but keep their data, which may be far newer than the chosen copy.
   const former = home?.node && resolveNode(view, home.node);
   const isAbandoned = former?.id !== node.id || recordedLossOf(view, [volume], node) !== undefined;
   return [

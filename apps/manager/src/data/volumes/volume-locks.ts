@@ -235,7 +235,7 @@ export class VolumeLocks {
     signal.throwIfAborted();
     const { holderId } = volumeLocks.rows(this.store.view()).get(volume)!;
     await write(() => {
-      // The record of a move away from this node would mark the new data as old.
+      // Delete the record of an earlier move away from this node, which would mark the new data as an old copy.
       const last = volumeMoves.rows(this.store.view()).get(volume);
       return last?.from.id === node.id ? [volumeMoves.delete(volume, last.version)] : [];
     });

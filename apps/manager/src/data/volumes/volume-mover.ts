@@ -89,7 +89,7 @@ export class VolumeMover extends LeaderLoop {
       this.log('info', 'volume moved', fields);
     } catch (error) {
       if (!signal.aborted) this.log('warn', 'cannot move a volume', { ...fields, error });
-      // The tasks stay stopped until the failure is stored.
+      // Retry until the failure is stored, because the tasks stay stopped until then.
       while (!signal.aborted) {
         await this.#update(move, { state: 'failed', error: describeError(error) }, signal).catch(() =>
           sleep(retryMs),

@@ -119,7 +119,7 @@ export function obstacleOf(
   task: Readonly<Task>,
 ): Pick<WaitingTaskDto, 'error' | 'needsUser'> {
   const wait = dataWaitOf(view, task, dataPlacementOf(view, task));
-  // The task's own error may still be about the move that has just ended.
+  // Prefer the current explanation, because the task's own error may still be about the move that has just ended.
   if (wait?.needsUser) return { error: wait.explanation, needsUser: true };
   const { error, volumeFault } = task.status;
   return { ...(error && { error }), ...(volumeFault && { needsUser: true }) };

@@ -156,7 +156,8 @@ function containerOf(
     Healthcheck: { Test: ['NONE'] },
     TTY: terminal !== undefined,
     OpenStdin: true,
-    // As process 1, most commands would ignore Ctrl-C and the stop signal. The image's own signal is meant for its server.
+    // Use an init, because as PID 1 most commands would ignore Ctrl-C and the stop signal. A custom command also gets
+    // its own stop signal: the image's is meant for its server.
     Init: true,
     ...(command.length > 0 && { StopSignal: terminal ? 'SIGHUP' : 'SIGTERM' }),
   };

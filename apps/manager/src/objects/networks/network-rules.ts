@@ -209,7 +209,7 @@ const mtuOption = 'com.docker.network.driver.mtu';
 const mtuRange = { first: 68, last: 65_535 };
 
 /**
- * Options of Docker's drivers, each with the values that already describe an overlay network here. Any other value is
+ * Options of Docker's drivers, each with the values that match how overlay networks behave here. Any other value is
  * rejected, because it would have no effect. Options that no driver knows are user-defined, as in Docker.
  */
 const trueOfOverlays: Readonly<Record<string, readonly string[]>> = {

@@ -109,7 +109,8 @@ function checkSwarmSpec(spec: SwarmSpec, cluster: Readonly<Cluster>): void {
     );
   }
   const log = spec.TaskDefaults?.LogDriver;
-  // Wrong options would fail every new task. An unknown name may be a plugin, which only the nodes know.
+  // Validate the log options, because wrong ones would fail every new task. Accept an unknown driver name: it may be a
+  // plugin, which only the nodes know.
   if (log?.Name && !isDeepStrictEqual(log, cluster.spec.TaskDefaults?.LogDriver))
     logLimitsOf(log.Name, log.Options, () => true);
 }

@@ -47,10 +47,7 @@ function labelsOf(view: ClusterView, task: Readonly<Task>): Record<string, strin
   };
 }
 
-/**
- * Uses the rollout's definition: a task is out of date if the rollout would replace it. The CLI's progress bars count
- * the other tasks.
- */
+/** False if the rollout would replace the task. The CLI's progress bars count the tasks for which this is true. */
 function isUpToDate(view: ClusterView, task: Readonly<Task>, templates: TemplateComparison): boolean {
   const service = view.services.get(task.serviceId);
   if (service === undefined) return false;

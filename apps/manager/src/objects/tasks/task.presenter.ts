@@ -53,16 +53,17 @@ function presentStatus(
 ): Record<string, unknown> {
   const { status } = task;
   const note = trialNoteOf(view, task);
-  // `docker service ps` has no other column for a warning.
+  // Show warnings as the task's error, because `docker service ps` has no other column for them.
   const error =
     status.error ?? (isWanted(task) ? (task.waitsFor ?? dataWarningOf(view, task) ?? note) : undefined);
   return {
     Timestamp: rfc3339Nano(status.atMs),
-    // The docker CLI would report success as soon as every slot has a running task of the new version.
+    // Show a task on trial as starting. Otherwise the docker CLI would report success once every slot runs the new
+    // version.
     State: forProgress && note !== undefined ? 'starting' : status.state,
     Message: status.message,
     ...(error === undefined ? {} : { Err: error }),
-    // Ansible reads it from every task that has ended, including one that never got a container.
+    // Ansible reads `ContainerStatus` from every task that has ended, including one that never got a container.
     ...((status.container !== undefined || isTerminal(status.state)) && {
       ContainerStatus: {
         ContainerID: status.container?.id ?? '',

@@ -89,8 +89,8 @@ export class AlertLoop extends LeaderLoop {
 }
 
 /**
- * Rollbacks and scheduled runs are sent from the event history, which also has those that happen between two checks.
- * Jobs without a schedule are not in the history.
+ * True for a problem whose alert is sent from the event history: a rollback or a scheduled run. The history also has
+ * those that happen between two checks. It does not cover jobs without a schedule.
  */
 function isIncident({ isEvent, service: name = '' }: Problem, view: ClusterView): boolean {
   if (!isEvent) return false;

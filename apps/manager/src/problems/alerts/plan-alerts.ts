@@ -153,8 +153,8 @@ class Pass {
       if (lastMs !== undefined) {
         // A manager before 0.7.0 stored no rank.
         const sent = sentRanks[id] ?? (stored?.subject.message === subject.message ? rankOf(worst) : 0);
-        // The last message also covers a rank that had just been reached when it was sent, and has held since. After a
-        // recovery the rank is lowered, so that a relapse is reported again.
+        // A rank counts as sent if the problem had reached it by the last message, and has held it since. The sent rank
+        // drops once the problem has improved, so that a relapse is reported again.
         const known = Math.max(sent, Math.min(rank, trend.lowestSince(lastMs)));
         sentRanks[id] = Math.min(known, trend.highestSince(nowMs - recoveryWaitMs(destination)));
       }

@@ -103,7 +103,7 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     const messages = (times: Record<string, number>, isResolved: boolean): QuorumMessageDto[] =>
       Object.entries(times).map(([destinationId, atMs]) => ({ destinationId, isResolved, atMs }));
     return {
-      // The manager that asks may have noticed the loss first.
+      // Also true while there is no leader, because the asking manager may have noticed the loss before this one.
       isReporting: this.#outage !== undefined || this.leadership.leaderId() === undefined,
       sent: [...messages(this.#resolvedAtMs, true), ...messages(this.#outage?.sentAtMs ?? {}, false)],
     };
@@ -142,7 +142,7 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     for (const message of peers.flatMap(({ sent }) => sent)) {
       const { destinationId: id, atMs, isResolved } = message;
       if (atMs <= this.#lastSentAtMs(outage, id)) continue;
-      // The quorum has probably come back since this check began.
+      // A peer has reported a recovery, so the quorum has probably come back since this check began. Wait a turn.
       if (isResolved && id in outage.sentAtMs)
         this.#notBeforeMs.set(id, Math.max(this.#notBeforeMs.get(id) ?? 0, this.clock.nowMs() + turnMs));
       await this.#noteSent(outage, message);

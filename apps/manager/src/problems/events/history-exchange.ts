@@ -21,7 +21,8 @@ const answerWaitMs = 10_000;
 export class HistoryExchange implements OnModuleInit, OnModuleDestroy {
   readonly #reconciler: Reconciler;
   /**
-   * Copies that were truncated at a limit never become equal, so each digest of a manager's hour is fetched only once.
+   * By manager and hour: the digest that was last fetched. It is not fetched again, because copies that were truncated
+   * at a limit never become equal.
    */
   readonly #fetched = new Map<NodeId, Record<string, string>>();
   /** The managers that have not been notified of this manager's latest records. */

@@ -47,7 +47,7 @@ export function assessService(
   const completed = new Set(finished.filter((slot) => lastOf(slot).status.state === 'complete'));
   for (const slot of abandoned) completed.delete(slot);
   const looping = slots.filter((slot) => willRun(slot) && isCrashLooping(service, slot, nowMs));
-  // A paused start-first update leaves the old task running next to the one that failed.
+  // In a paused update, also check slots that are up: with start-first, the old task runs next to the one that failed.
   const isPaused = service.updateStatus?.state.endsWith('paused') === true;
   const down = slots.filter((slot) => willRun(slot) && (isPaused || !slot.some(isUp)));
   const exit = [...abandoned, ...looping, ...down]

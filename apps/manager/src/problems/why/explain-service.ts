@@ -124,7 +124,8 @@ function rolloutCauses(view: ClusterView, service: Readonly<Service>, hasSuspect
     case 'updating':
       return [cause('rollout', 'An update is in progress.', { details })];
     case 'rollback_started':
-      // Docker's message calls every rollback but a service's own "manually requested", even a stack's automatic undo.
+      // Prefer the rollout's own cause. Docker's message says "manually requested" for every rollback except a
+      // service's automatic one, even for a stack's automatic undo.
       return [
         cause('rollout', 'The last update is being rolled back.', {
           details: [rollouts?.at(-1)?.cause ?? status.message],
@@ -157,7 +158,7 @@ function rolloutCauses(view: ClusterView, service: Readonly<Service>, hasSuspect
   }
 }
 
-/** Another service of the stack may have taken a port of the previous version. Then both have to go back. */
+/** Suggests a rollback, or an undo of the whole stack if another service has taken a port of the previous version. */
 function wayBack(
   view: ClusterView,
   { id, spec, previousSpec }: Readonly<Service>,

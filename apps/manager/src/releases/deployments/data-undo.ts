@@ -116,7 +116,10 @@ export function planDataUndo(
   };
 }
 
-/** Names what a failed deployment may have done to the data, if it is older than `target` and only an undo without data has followed. */
+/**
+ * Describes what failed deployments up to the given one may have done to the data, unless a successful deployment or a
+ * data restore has followed them.
+ */
 export function earlierMigration(
   view: ClusterView,
   { stack, number }: Readonly<Deployment>,
@@ -244,7 +247,10 @@ export function planHolds(
   ];
 }
 
-/** An undo that ends early releases its holds, and the versions that it has not replaced must still not see the old data. */
+/**
+ * Stops the versions that an undo has not replaced. An undo that ends early releases its holds, and those newer
+ * versions must not run on the restored data.
+ */
 function keepNewerStopped(
   view: ClusterView,
   { id, allowsCurrent }: Readonly<HeldService>,

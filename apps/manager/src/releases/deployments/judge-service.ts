@@ -50,7 +50,7 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
       state: 'failed',
       text: `it exited with code 0, and its restart policy leaves it down. Set restart: always, or run "docker service update --force ${service.spec.Name}"`,
     };
-  // A paused rollout stays `failed` when it is rolled back.
+  // A paused rollout stays `failed` when it is rolled back, so check whether the latest rollout undoes it.
   const isTakenBack =
     rollout?.state === 'failed' && !step.isJob && latestRollout(view, service).undoes === rollout.id;
   if (rollout?.state === 'rolled-back' || isTakenBack) return judgeRollback(view, service, rollout);
@@ -58,7 +58,7 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
     case 'running': {
       const withoutNode = judgeWithoutNode(view, service);
       if (withoutNode !== undefined) return withoutNode;
-      // There is no progress to show, and the leader has yet to look at the rollout.
+      // A service with nothing to run has no progress to show. Its rollout is open only until the leader evaluates it.
       const isAtRest =
         isScheduled(view, service) || (!step.hasWritten && liveTasks(view, service).length === 0);
       return isAtRest ? { state: 'running', text: 'checking' } : progressOf(view, service, rollout);

@@ -83,7 +83,10 @@ function mayHaveUpgradedData(
   );
 }
 
-/** A script that exits with 127 also counts as a bad command, but it has run. */
+/**
+ * False if the task's program certainly never started. A script that exits with 127 counts as a bad command, but has
+ * run.
+ */
 function mayHaveRun({ status }: Readonly<Task>): boolean {
   const { state, message, error = '' } = status;
   const hasNoProgram =

@@ -134,7 +134,10 @@ export function planSubmission(
   return { record, changes: transaction.changes };
 }
 
-/** A step waits for a port only if an earlier step releases it. */
+/**
+ * Orders the steps by dependency. A service that gives up a port comes before the one that takes it, because a step
+ * waits for a port only if an earlier step releases it.
+ */
 function orderedSteps(view: ClusterView, stack: string, services: readonly DeployedService[]): Step[] {
   const unordered = services.map((service) => serviceStep(view, stack, service));
   const steps = new Map(inOrder(withSiteOrder(view, unordered, services)).map((step) => [step.name, step]));
@@ -146,7 +149,10 @@ function orderedSteps(view: ClusterView, stack: string, services: readonly Deplo
   );
 }
 
-/** A deployment that replaces one that waits for promotion is the one that releases its changes. */
+/**
+ * Returns the service's changes from an open deployment that waits for promotion. The new deployment replaces that one,
+ * so it releases those changes too.
+ */
 function inheritedChanges(view: ClusterView, stack: string, service: string): ServiceChanges[] {
   const replaced = historyOf(view, stack).find(isOpen);
   const isWaiting = replaced?.steps.some(({ name, state }) => name === service && state === 'waiting');

@@ -100,7 +100,8 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
     ...staleJobs.map(({ id, spec }) => removalStep('service', spec.Name, id, true)),
     ...surplus(withoutJobs.view, stack, content, networkIds, wanted)
       .filter(({ kind, name }) => isCovered(kind, name))
-      // A service that was added since stops for a restore. If the undo failed before pruning, it would start on the old data.
+      // With a data restore, remove surplus services first. If the undo failed before pruning, they would run on the
+      // old data.
       .map(
         (step): Step =>
           dataUndo?.volumes.length && step.kind === 'service' ? { ...step, stage: 'make-way' } : step,
@@ -171,7 +172,10 @@ function requireKeptVolumes(view: ClusterView, steps: readonly Step[]): void {
   }
 }
 
-/** After a release by other means, the user may mean the latest deployment, which the default target skips. */
+/**
+ * Suggests `--to` if services were changed outside a deployment since the latest one. The user may want to return to
+ * that deployment, which the default target skips.
+ */
 function skippedReleaseNotes(view: ClusterView, latest: Readonly<Deployment> | undefined): string[] {
   if (latest?.state !== 'succeeded' || latest.kind === 'undo') return [];
   const changed = latest.content.services.flatMap(({ spec }) => {

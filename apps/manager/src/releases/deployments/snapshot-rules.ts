@@ -204,9 +204,9 @@ export function snapshotFor<T extends Snapshot>(
 }
 
 /**
- * Returns the snapshots from before the failed deployments that have followed the last good one, oldest first. An undo
- * without data succeeds, but leaves what they did to the data. Any service may migrate when it starts, so the first
- * change counts. The first job is the likelier migration, so its snapshot counts too.
+ * Returns up to two snapshots from before the failed deployments since the last good one, oldest first. An undo without
+ * data does not count as good, because it leaves their changes to the data. One snapshot precedes the first changed
+ * service, which may migrate when it starts. The other precedes the first job, the likelier migration.
  */
 export function beforeFailures<T extends Snapshot>(
   history: History,
@@ -232,7 +232,7 @@ export function beforeFailures<T extends Snapshot>(
     const snapshot = candidates.findLast(({ takenBy }) => takenBy! <= row.number)!;
     return { snapshot, number: row.number, jobs: jobsOf(row), written: writtenBy([row]) };
   });
-  // With one snapshot for both, the earlier deployment decides which later ones have its changes.
+  // If both have the same snapshot, keep the earlier deployment, because all later ones have its changes to the data.
   return found.filter(({ snapshot }, index) => snapshot !== found[index - 1]?.snapshot);
 }
 

@@ -192,7 +192,7 @@ export function stopIfGivenUp(
   const service = view.services.get(step.objectId ?? '');
   if (service === undefined || findRollout(view, step.rolloutId ?? '')?.to.revisionId !== service.revisionId)
     return step;
-  // It may have taken the place of another service, or an updated one may use it.
+  // The new service may be needed if it replaced a service of the same name, or if an updated service might use it.
   const mayBeNeeded = steps.some(({ name, hasWritten, isJob, action }) =>
     name === step.name ? action === 'recreate' : hasWritten && !isJob && action !== 'create',
   );

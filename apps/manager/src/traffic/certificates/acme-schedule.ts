@@ -70,7 +70,8 @@ export function isStalled({ retryAtMs = 0, updatedAtMs }: Pick<Order, 'retryAtMs
 }
 
 /**
- * A CDN may return different addresses at every lookup. An order for each of them would use up the CA's rate limits.
+ * True if validation has failed at three or more sets of addresses. A CDN may return different ones at every lookup,
+ * and an order for each would use up the CA's rate limits.
  */
 export const keepsMoving = (failedAddresses: readonly string[] = []): boolean => failedAddresses.length >= 3;
 

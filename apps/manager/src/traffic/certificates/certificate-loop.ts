@@ -52,7 +52,7 @@ const watchedTables = new Set<string>([
 
 function affectsPlan({ table, before, after }: AppliedChange): boolean {
   if (table === 'services') return !isDeepStrictEqual(before?.spec.Labels ?? {}, after?.spec.Labels ?? {});
-  // The upgraded manager may have been the last one without the feature.
+  // Replan when a manager's features change, because it may have been the last one without certificate support.
   if (table === 'nodes')
     return (
       !isDeepStrictEqual(before?.description.features, after?.description.features) &&

@@ -105,7 +105,8 @@ export class CertificatesController {
       .then(
         (termsOfService) => ({ termsOfService, warnings: [] }),
         (error: unknown) => {
-          // The external account's key is not stored, so the leader could not try again.
+          // Do not save the settings: the external account's key is not stored, so the leader could not retry the
+          // registration.
           if (external) throw invalidArgument(`the settings were not saved: ${describeError(error)}`);
           return { warnings: [`the settings are saved, but orders will fail: ${describeError(error)}`] };
         },

@@ -47,7 +47,7 @@ function isSuccessor(task: Readonly<Task>): boolean {
 }
 
 function canStart(view: ClusterView, task: Readonly<Task>): boolean {
-  // A restore or an import can take hours.
+  // A task that is held for a restore or an import does not count, because those can take hours.
   if ((lockHolding(view, task) ?? holdOn(view, task)) !== undefined) return false;
   const { state, error } = task.status;
   if (state !== 'pending') return task.nodeId === undefined || mayBalanceTo(view.nodes.get(task.nodeId));

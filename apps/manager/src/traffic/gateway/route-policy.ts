@@ -40,8 +40,8 @@ export function routeRefusal(view: ClusterView, spec: ServiceSpec, scope?: Route
 }
 
 /**
- * Marks the middlewares that a limited token has added to a service. A check at admission would not be enough, because
- * the name may later resolve to another stack's middleware.
+ * Lists in a label the middlewares that a limited token has added, so that they never resolve to another stack's. A
+ * check at admission would not be enough, because another stack may define the name later.
  */
 export function withLimitedMiddlewares(spec: ServiceSpec, before: Labelled = {}): ServiceSpec {
   const { name } = serviceLabels.http.limitedMiddlewares;
@@ -71,7 +71,7 @@ export function refusalIn(
   if (scope === undefined || wanted.routes.length + wanted.middlewares.size + wanted.services.size === 0)
     return undefined;
   const table = routesIn(view, reading);
-  // For other stacks, Traefik's own middlewares take precedence, so no other service can replace them.
+  // Skip names that Traefik's own middlewares have. Those take precedence for other stacks, so they cannot be replaced.
   const { traefik } = readingOf(view);
   const isKept = (name: string) => traefik?.middlewares.has(name) && traefik.service?.name !== spec.Name;
   const middlewares = new Map([...wanted.middlewares].filter(([name]) => !isKept(name)));

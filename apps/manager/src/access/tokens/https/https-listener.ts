@@ -67,7 +67,7 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
     this.#unwatch = this.store.watch(({ changes }) => {
       if (changes.some(({ table }) => table === tokenTable.name)) open();
     });
-    // Closing waits for the timer, so that the response to removing the last token can still be sent.
+    // Close the port from the timer, not the watcher, so that the response to removing the last token can be sent.
     this.#timer = setInterval(
       () => (this.#isWanted() ? open() : void this.#closeUnwanted()),
       checkIntervalMs,

@@ -78,7 +78,10 @@ export class TokenGate {
   }
 }
 
-/** When `/grpc` is refused, buildx tries to run BuildKit in a container, and the user sees only the error of that pull. */
+/**
+ * True for BuildKit's routes and for a pull of its image. When `/grpc` is refused, buildx tries to run BuildKit in a
+ * container, and the user sees only the error of that pull.
+ */
 function needsBuildkit({ path, query }: Exchange): boolean {
   return path === '/grpc' || path === '/session' || (query.get('fromImage') ?? '').endsWith('moby/buildkit');
 }

@@ -110,7 +110,10 @@ const hostSettings = new Map<string, (value: unknown) => boolean>([
   ['IpcMode', (value) => value === 'private' || value === 'shareable' || value === 'none'],
 ]);
 
-/** Unlike in `fields`, an empty value counts: `"MaskedPaths": []` uncovers the node's /proc. */
+/**
+ * Checks the settings in the host config label. Unlike `fields`, it checks empty values too, because `"MaskedPaths":
+ * []` uncovers the node's /proc.
+ */
 const containerLabels: Rule = (labels, path) => {
   const text = (labels as Record<string, string>)[hostConfigLabel];
   if (text === undefined) return undefined;

@@ -93,7 +93,8 @@ class TokenPolicy implements WritePolicy {
   admitRestore(view: ClusterView, earlier: ServiceSpec, current: ServiceSpec): ServiceSpec {
     const spec = withOwner(earlier, current.Labels?.[tokenStackLabel]);
     this.#checkService(view, spec);
-    // An admin may have removed a mount to revoke access to that volume.
+    // If the rollback brings back a volume, treat it like a newly added one: an admin may have removed the mount to
+    // revoke access.
     const mounted = namedVolumes(current).map(({ Source }) => Source);
     const isMounted = namedVolumes(spec).every(({ Source }) => mounted.includes(Source));
     return this.#limited(isMounted ? spec : withPlainVolumes(spec), current);

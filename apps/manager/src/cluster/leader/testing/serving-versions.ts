@@ -30,8 +30,8 @@ export class ServingVersions {
   }
 
   /**
-   * Only a rollout strategy detects failing requests. Other services follow Swarm, where an interrupted update becomes
-   * the rollback's target.
+   * Waives the guarantee if nothing would roll this update back. Only a rollout strategy detects failing requests.
+   * Other services follow Swarm, where an interrupted update becomes the rollback's target.
    */
   noteUpdate(view: ClusterView, before: Readonly<Service>, after: Readonly<Service>): void {
     const { id, spec } = after;

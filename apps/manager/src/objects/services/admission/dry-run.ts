@@ -50,7 +50,7 @@ export function dryRun(context: WriteContext, request: ServicePlanRequestDto): S
     if (spec === undefined || refusals.length > 0) continue;
     specs.add(spec);
     warnings.push(...ignoredTraefikWarnings(spec, view));
-    // A new secret is empty in the copy, so the routes that read their passwords from it would look broken.
+    // Skip the route warnings if the passwords come from a new secret, which is empty in the copy of the store.
     const { auth } = settingsOf(spec).http;
     if (!secrets.some(({ Name }) => Name === auth)) warnings.push(...routeWarnings(spec, view));
   }
@@ -84,7 +84,7 @@ export function fitOf(context: WriteContext, specs: ServiceSpec[], remove: strin
     const { fits, services } = checkFit(context, specs, remove);
     return { fits, services: services.map(({ labelError: _admitted, ...fit }) => fit) };
   } catch (error) {
-    // The check has a limit on the number of tasks, but the write has none.
+    // Skip the fit check if there are too many tasks for it. The real write has no such limit, so this is no error.
     if (isEnxameError(error) && error.code === 'invalid-argument') return undefined;
     throw error;
   }

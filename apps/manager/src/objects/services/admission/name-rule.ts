@@ -50,7 +50,10 @@ export function* ambiguousNameRule({ view, spec, before }: RuleInput): Objection
   }
 }
 
-/** Lists the names that lead a service to several others, none of which is in its own stack. Each has one such caller. */
+/**
+ * Lists the DNS names that a calling service resolves to several services, none of them in its own stack. Each name is
+ * listed with one such caller.
+ */
 export function ambiguousNames(view: ClusterView): { name: string; caller: string; owners: string[] }[] {
   const specs = Array.from(view.services.all(), ({ spec }) => spec);
   const byName = new Map<string, Map<NetworkId, ServiceSpec[]>>();

@@ -61,7 +61,8 @@ function* openingRefusal(stored: ServiceSpec, spec: ServiceSpec): Objections {
       labels.allow,
       `${labels.allow.name}=${everybody.join()}`,
     );
-  // An allow list that was already there is no evidence that the user meant to remove the address bindings.
+  // Treat removed address bindings as intended only if this update says so. An allow list that was already there does
+  // not.
   const isMeant =
     is.bindings?.size === 0 ||
     (is.allow !== undefined &&

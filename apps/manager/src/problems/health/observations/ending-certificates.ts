@@ -4,7 +4,7 @@ import { about, problem, type Identified } from '#libs/status';
 import { certificateStatus } from '../../../traffic/certificates/certificate-status.js';
 import { certificateTable } from '../../../traffic/certificates/certificate-tables.js';
 
-/** Renewal begins when a third of a certificate's life is left. */
+/** Warn only with a sixth of the certificate's life left, well after its renewal begins with a third left. */
 const shareLeftMin = 1 / 6;
 const warningMsMax = 14 * 24 * 3_600_000;
 
