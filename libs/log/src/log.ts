@@ -9,7 +9,7 @@ import { pino } from 'pino';
 import { readableLine, type Level } from './readable-line.js';
 import { sourcePositions } from './source-positions.js';
 
-/** The function through which a process's components log. The main file decides where the lines go. */
+/** The function through which a process's components log. The process's entry point decides where the lines go. */
 export type Log = (level: Level, message: string, fields?: Record<string, unknown>) => void;
 
 const waitingBytesMax = 256 * 1024;

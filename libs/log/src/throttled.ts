@@ -31,7 +31,7 @@ export function throttled(log: Log, nowMs: () => number = () => performance.now(
       told.lastMs = now;
       return;
     }
-    // After a silence longer than any pause the line counts as new.
+    // A line that has not occurred for the longest pause counts as new, and starts again with the shortest pause.
     const goesOn = told !== undefined && now - told.lastMs < pauseMsMax;
     const pauseMs = goesOn ? Math.min(told.pauseMs * 2, pauseMsMax) : pauseMsMin;
     lines.delete(line);

@@ -41,7 +41,7 @@ export interface TaskItem {
   desiredState: DesiredState;
   /** Set when a task of a service behind the HTTP gateway is told to stop. */
   leftGateway?: {
-    /** How much of its stop grace period the gateways' requests have used. */
+    /** How much of the task's stop grace period was spent waiting for the gateways' requests to finish. */
     drainedMs: number;
     /** No service publishes port 80 or 443, so no other proxy is in front of the task. */
     isOnlyProxy: boolean;
@@ -133,7 +133,7 @@ export interface PeerItem {
   /** WireGuard's public key and UDP port. Absent if the node cannot join encrypted networks. */
   linkKey?: string;
   linkPort?: number;
-  /** The node supports encrypting all traffic to another node. Earlier versions encrypt only per network. */
+  /** True if the node can encrypt all traffic to another node. Earlier versions encrypt only per network. */
   linksNodes?: true;
   /** The TCP port of the node's manager. Absent if the node has no manager. */
   managerPort?: number;
@@ -168,7 +168,10 @@ export interface BalanceItem {
   name: string;
   /** Absent outside stacks, and from a leader before 0.7.0. */
   stack?: string;
-  /** Without the private ports, so that an older node, which could not guard them, does not publish them. See `publishedPortsOf`. */
+  /**
+   * Omits the private ports, because an older node would publish them without restrictions. `publishedPortsOf` returns
+   * both kinds.
+   */
   endpoint: ServiceEndpoint;
   privatePorts?: PrivatePort[];
   /** The ranges that may connect to the private ports. Absent: all. */
@@ -177,7 +180,10 @@ export interface BalanceItem {
   aliases: Record<NetworkId, string[]>;
   /** Sorted by task id. */
   endpoints: EndpointItem[];
-  /** The tasks that are draining and, while there is no endpoint, one that is about to start. Sorted by task id. Absent: none. */
+  /**
+   * The draining tasks, sorted by task id. While the service has no endpoint, the list also has one task that is about
+   * to start. Absent if it would be empty.
+   */
   inactive?: InactiveTask[];
   /** During a canary or blue-green rollout: the share of new connections that goes to the endpoints of the new version. */
   newPercent?: number;
@@ -190,7 +196,7 @@ export interface BalanceItem {
   sleepsAfterMs?: number;
 }
 
-/** The endpoints that get new connections: not those of a version whose share is zero, unless there are no others. */
+/** Returns the endpoints that get new connections. Skips a version with a 0% share, unless no other has endpoints. */
 export function endpointsInUse({ endpoints, newPercent }: BalanceItem): readonly EndpointItem[] {
   if (newPercent !== 0 && newPercent !== 100) return endpoints;
   const chosen = endpoints.filter(({ isNew = false }) => isNew === (newPercent === 100));

@@ -53,5 +53,8 @@ export type LoadReport = Record<TaskId, TaskLoad>;
 
 export const callReportKind = 'waking/calls';
 
-/** Services that may sleep and that containers are calling. `waiting`: the service has no endpoint, and a caller is held. */
+/**
+ * The services that may scale to zero and that containers are calling. `waiting` means that the service has no
+ * endpoint, so the node is holding a caller's connection or DNS lookup.
+ */
 export type CallReport = Record<ServiceId, 'used' | 'waiting'>;

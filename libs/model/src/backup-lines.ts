@@ -12,8 +12,8 @@ import type { VolumeBackup, Writer } from './volume-backups.js';
 export const backupLinesFeature = 'backup-lines';
 
 /**
- * A writer is considered gone if it has stored nothing for this long while a restored copy of it has. The state is
- * backed up daily.
+ * A cluster is considered gone if it has stored no backup for this long, while a cluster restored from it has. A
+ * running cluster backs up its state daily.
  */
 export const writerGoneAfterMs = 8 * 86_400_000;
 
@@ -117,7 +117,8 @@ export function restoreCandidates(
 ): VolumeBackup[] {
   const inTime = (list: readonly VolumeBackup[] = []): VolumeBackup[] => {
     const earlier = list.filter(({ atMs }) => atMs <= limitMs);
-    // A backup's own time selects it, even if a clock that was set back has given later backups earlier times.
+    // If `limitMs` is within a second of a backup's time, that backup is meant, so drop those written after it. They
+    // can have earlier times if the clock was set back.
     const named = earlier.findLastIndex(({ atMs }) => limitMs - atMs < 1_000);
     return named < 0 ? earlier : earlier.slice(0, named + 1);
   };
@@ -133,14 +134,16 @@ export function restoreCandidates(
     // volume. That copy may be on an older node of this cluster, or in another cluster.
     const isUnclear = signed !== undefined && signed.volumeCreatedAtMs !== latest.volumeCreatedAtMs;
     if (isUnclear) return [signed, latest];
-    // It is also unclear if that version made the latest backup after the cluster's recorded line had begun.
+    // The choice is also unclear if 0.6.0 made the latest backup, but in another line than the one that the cluster has
+    // on record.
     const recorded = backups.find((backup) => backup.atMs === recordedAtMs && backup.writer === undefined);
     const known = recorded && own.findLast((backup) => lineOf(backup) === lineOf(recorded));
     return known !== undefined && known !== latest && latest.writer === undefined
       ? [known, latest]
       : [latest];
   }
-  // A cluster that has its own backups does not fall back to another cluster's just because only those are old enough.
+  // No backup of this cluster or its ancestors is old enough. Offer other clusters' backups only if no ancestor has
+  // any, and this cluster's first backup (if there is one) continues an earlier backup.
   if (family.some((id) => groups.has(id) && id !== writer.id)) return [];
   if (ownBackups(backups, writer).some(({ parent }, index) => index === 0 && parent === undefined)) return [];
   return [...groups.values()].flatMap((list) => inTime(list).slice(-1));

@@ -1,7 +1,8 @@
-/** The format version in the header of a cluster backup. */
+/** The format, routes and marker files of cluster backups. */
 import type { ClusterId, NodeId } from './ids.js';
 import type { BackupPlan } from './objects.js';
 
+/** The format version in the header of a cluster backup. */
 export const backupFormat = 1;
 
 /** Routes on a manager's private socket: one returns the backup, and the other receives a report of the outcome. */

@@ -4,7 +4,10 @@ import type { NodeId } from './ids.js';
 
 export const builtImagesKind = 'built-images/service';
 
-/** The built images of one service's current and previous version, or of a deployment that an undo may return to. */
+/**
+ * The built images to keep: those of a service's current and previous version, or those of a deployment that an undo
+ * may restore.
+ */
 export interface BuiltImagesItem extends FeatureItem {
   kind: typeof builtImagesKind;
   images: BuiltImage[];

@@ -7,7 +7,10 @@ export const runLabel = 'com.enxame.run';
 /** On a run's container: the size that its terminal starts with, as `ROWSxCOLUMNS`. */
 export const runTerminalLabel = 'com.enxame.run.terminal';
 
-/** A run's result concerns only its client. It causes no problem report or alert, and is not part of a deployment. */
+/**
+ * True for the temporary job of an `enxame run`. Its result matters only to that command, so it causes no problem
+ * report or alert, and is not part of a deployment.
+ */
 export function isCommandRun(spec: Labelled | undefined): boolean {
   return spec?.Labels?.[runLabel] !== undefined;
 }

@@ -25,7 +25,7 @@ export const errorCatalogue = {
 
 export type ErrorCode = keyof typeof errorCatalogue;
 
-/** Carries the code over HTTP. It is a header because the body is Docker's, and several codes share a status. */
+/** The HTTP header that carries the error code. The body has Docker's format, and several codes share a status. */
 export const errorCodeHeader = 'enxame-error-code';
 
 export const errorCodeOf = (error: unknown): ErrorCode => (isEnxameError(error) ? error.code : 'internal');

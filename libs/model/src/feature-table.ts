@@ -32,8 +32,8 @@ export interface TableDeclaration<T extends Row, Unique extends string, Index ex
   /** Keys to find rows by. Keys are stored with the row, so a key added later exists only in rows written since. */
   indexes?: Record<Index, KeyOf<T>>;
   /**
-   * Makes the rows' creation, update and removal show in `docker events`, with this type and these attributes. `isHistory` leaves out
-   * removals, which only make room for newer rows.
+   * Reports the creation, update and removal of rows in `docker events`, with this type and these attributes. Set
+   * `isHistory` to omit removals, for a table that deletes rows only to make room for newer ones.
    */
   events?: { type: string; isHistory?: true; attributes(row: Readonly<Draft<T>>): Record<string, string> };
 }

@@ -44,7 +44,8 @@ export const features = {
   stats: '0.3.0',
   cron: '0.4.0',
   'cron-control': '0.5.0',
-  // Stores nothing. It tells the leader which nodes take the list of servers that an overlay must not hide.
+  // Stores nothing. It tells the leader which nodes accept the list of external servers that must stay reachable even
+  // if an overlay network uses the same addresses.
   'outside-hosts': '0.7.0',
   placement: '0.4.0',
   // The labels of private ports. It has no table, but an older leader would open the ports to everybody.

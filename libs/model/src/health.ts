@@ -60,8 +60,8 @@ export interface PortConflict {
   /** For example `sshd (pid 612)`. */
   holder: string;
   /**
-   * True if the other program was first and keeps the port. False if it came later, so that its clients reach the
-   * service instead.
+   * True if the other program used the port first, and keeps it. False if the service published the port first, so that
+   * the program's clients reach the service instead.
    */
   isKept: boolean;
 }
@@ -94,7 +94,8 @@ export interface ClusterHealth {
   backup?: BackupPlan;
   targetBackup?: TargetBackupHealth;
   /**
-   * The encryption of traffic between nodes. A manager of an earlier version omits this, and two fields of `nodes` too.
+   * The encryption of traffic between nodes. A manager of an earlier version omits this, and also each node's
+   * `overlayAddress` and `hasWireGuard`.
    */
   encryption?: TrafficEncryption;
   nodes: GatheredHealth[];
@@ -107,7 +108,7 @@ export interface GatheredHealth {
   hostname: string;
   address: string;
   isManager: boolean;
-  /** It has announced a reboot, and is still expected back. */
+  /** The node has announced a reboot, and is still expected back. */
   isRebooting?: true;
   /** Address that its overlay traffic goes to. */
   overlayAddress?: string;
@@ -135,12 +136,12 @@ export interface ScheduleNote {
 /** The health of a service's tasks, beyond the number that are running. */
 export interface ServiceHealth {
   name: string;
-  /** It runs on a schedule, and the other fields describe its last run. */
+  /** The service runs on a schedule, and the other fields describe its last run. */
   isScheduled?: true;
   scheduleNotes?: ScheduleNote[];
   /** Replicas that exited with code 0 and will not be restarted. */
   completed: number;
-  /** Replicas that will not be restarted, although they failed or their service takes requests. */
+  /** Replicas that will not be restarted after they failed, or after they exited in a service that takes requests. */
   abandoned: number;
   /** Some replica has exited several times in the last minutes, although it may be running right now. */
   isCrashLooping: boolean;
@@ -188,7 +189,10 @@ export interface TaskTrouble {
   refusals?: { hostname: string; reason: string }[];
 }
 
-/** Docker's /info has warnings only as text, so these endings identify them. Older nodes send them too: never change one. */
+/**
+ * The endings by which code recognizes warnings in Docker's /info, which has only their text. Never change one, because
+ * older nodes send them too.
+ */
 export const warningEndings = {
   blockedLink: 'see "enxame check"',
   noMemoryLimits: 'memory limits are ignored, and memory use is shown as 0',

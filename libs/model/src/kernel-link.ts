@@ -12,9 +12,7 @@ export interface KernelLink {
   /** Empty with `parent`. */
   hostName: string;
   name: string;
-  /**
-   * IPv4 and IPv6 addresses. A `/length` makes the rest of the subnet on-link, except on a pair that is not switched.
-   */
+  /** IPv4 and IPv6 addresses. A `/length` makes the rest of the subnet on-link only with `parent` or `isSwitched`. */
   addresses: readonly string[];
   /** The MAC address of the container's end, as `aa:bb:cc:dd:ee:ff`. If absent, the kernel chooses one. */
   macAddress?: string;
@@ -33,9 +31,9 @@ export interface KernelLink {
 }
 
 /**
- * Settings under `net/ipv4/conf/DEVICE/` that turn off the kernel's reverse path lookup, for devices whose source
- * addresses the node's own rules check. On a node with custom routing rules, the kernel would still do the lookup for
- * every packet without `accept_local`.
+ * Settings under `net/ipv4/conf/DEVICE/` that turn off the kernel's reverse path lookup, for devices on which the
+ * node's own rules check source addresses. `rp_filter=0` is not enough: on a machine with custom routing rules, the
+ * kernel skips the lookup only if `accept_local` is set too.
  */
 export const anySourceSysctls = { rp_filter: '0', accept_local: '1' } as const;
 
@@ -72,7 +70,8 @@ function pairOf(link: ContainerInterface): KernelLink {
     ...(macAddress === undefined ? {} : { macAddress }),
     mtu,
     ...(bridge === undefined ? {} : { bridge }),
-    // Unlike ARP, neighbour discovery answers only for the device's own addresses.
+    // Put the IPv6 gateway address on the host end: unlike ARP, neighbour discovery answers only for the device's own
+    // addresses.
     ...(ipv6 === undefined || bridge !== undefined ? {} : { hostAddresses: [`${ipv6.gateway}/64`] }),
     routes: [
       // Containers on an internal network can still reach the node itself.

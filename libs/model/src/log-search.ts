@@ -50,7 +50,10 @@ export interface LogBatch {
 
 export const logTimeOf = (ms: number): string => new Date(ms).toISOString().replace('Z', '000000Z');
 
-/** As for tokens, a service without a stack label belongs to the stack that its name starts with. */
+/**
+ * True if the search covers the service. As in token scopes, a service without a stack label belongs to the stack that
+ * its name starts with.
+ */
 export function isSearched({ name, orStack, serviceIds }: LogSearch, service: LoggedService): boolean {
   if (service.name === name || serviceIds.includes(service.id)) return true;
   return (

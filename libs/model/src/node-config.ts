@@ -195,8 +195,9 @@ export function containerTable(markBase: number): number {
 }
 
 /**
- * A reserved index that no node gets. Its mark is for connections that another host or container began through a
- * published port or a virtual address. The `plain` mark of `linkMarks` is derived from it too.
+ * A node index that is never assigned. The firewall mark with this index identifies connections that another host or
+ * container opened through a published port or a virtual address. The `plain` mark of `linkMarks` is derived from it
+ * too.
  */
 export const translatedIndex = 0xfff;
 

@@ -5,7 +5,10 @@ import type { NodeId } from './ids.js';
 /** Root of the routes, on the engine port. Only managers may call them. */
 export const nodeVolumes = '/node-volumes';
 
-/** Root of the route from which the target of a move reads the volume. It needs a ticket that the leader got for that node. */
+/**
+ * Root of the route from which the target of a move reads the volume. The target must present a ticket, which the
+ * leader requests for it.
+ */
 export const volumeCopies = '/volume-copies';
 
 /** A line of the target's response while it reads a volume from the source. */
@@ -36,7 +39,7 @@ export interface NodeVolume {
 
 /** A node as the source or the target of a move. */
 export interface TransferFacts {
-  /** Without the reserve that the node keeps for its services. */
+  /** The free disk space, minus the reserve that the node keeps for its services. */
   freeBytes: number;
   /** Absent if the node has no such volume. */
   volume?: Omit<NodeVolume, 'sizeBytes'> & {

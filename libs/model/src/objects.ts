@@ -174,7 +174,7 @@ export interface Node extends ObjectMeta {
     dataPathMtu?: number;
     /** WireGuard's public key. Absent if the node cannot join encrypted networks. */
     linkKey?: string;
-    /** The node supports encrypting all traffic to another node. Earlier versions encrypt only per network. */
+    /** True if the node can encrypt all traffic to another node. Earlier versions encrypt only per network. */
     linksNodes?: true;
     /** The node's IPv4 address, if its overlay traffic uses IPv6. */
     ipv4Address?: string;
@@ -238,7 +238,8 @@ export interface Service extends ObjectMeta {
   /** Writer: user, and the updater when it rolls back. Both go through `writeSpec`, guarded by the version they read. */
   spec: ServiceSpec;
   /**
-   * The target of a rollback: the stable version while `spec` is not proven, and otherwise the spec that was replaced.
+   * The target of a rollback. Until `spec` is proven to work, this is the last version that was. After that, it is the
+   * spec that `spec` replaced.
    */
   previousSpec?: ServiceSpec;
   /** The revision that holds `spec.TaskTemplate`; written together with `spec`. */
@@ -261,8 +262,8 @@ export interface Service extends ObjectMeta {
   /** Writer: updater. The last version that was proven. Read it with `stableVersion`. */
   stableRevisionId?: RevisionId;
   /**
-   * Writer: a deployment that gives the service up. While this is its revision, no further task starts. A job's running
-   * tasks go on, and those of other services and of cron jobs stop. Any update ends the halt.
+   * Writer: a deployment that abandons the service. No new task starts while this equals `revisionId`. A job's running
+   * tasks continue, but those of other services and of cron jobs are stopped. Any update ends the halt.
    */
   haltedRevisionId?: RevisionId;
   /** Derived from the latest rollout and written with it, for Docker's clients and for managers before 0.7.0. */
@@ -358,7 +359,10 @@ export interface Task extends ObjectMeta {
   startGate?: { notBeforeMs?: number; waited?: Waited; afterTask?: TaskId };
   /** Writer: orchestrator. For a task that never started: how much of the restart delay has passed since it ended. */
   waited?: Waited;
-  /** Writer: orchestrator. The task is from before its service was halted, so its slot starts afresh, however it ended. */
+  /**
+   * Writer: orchestrator. The task was created before its service was halted. Its slot gets a new task when the halt
+   * ends, however this one ended.
+   */
   isHalted?: true;
   /** Writer: orchestrator. Explains a wait for a dependency, or for an earlier writer that is taking unusually long. */
   waitsFor?: string | undefined;
@@ -498,5 +502,5 @@ export function hasVolumeNews(before: Readonly<TaskStatus>, after: Readonly<Task
   );
 }
 
-/** The status message of a node that is down without having said that it stops. */
+/** The status message of a node that went down without announcing a shutdown. */
 export const heartbeatFailure = 'heartbeat failure';

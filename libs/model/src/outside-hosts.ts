@@ -1,4 +1,4 @@
-/** Servers outside the cluster that a node connects to. An overlay with the same addresses must not hide them. */
+/** Servers outside the cluster that a node must still reach if an overlay network uses the same addresses. */
 import type { FeatureItem } from './assignment.js';
 
 export interface OutsideHost {

@@ -6,7 +6,7 @@ export const volumePathsLabel = 'com.enxame.volume-paths';
 /** A secret or config with the target `DIRECTORY/VOLUME/PATH` is not mounted. The node copies it into that volume while the volume is new. */
 export const firstFilesDirectory = '/.enxame-first-files';
 
-/** The cluster gives this warning. `enxame deploy` leaves it out if the project has both writers. */
+/** The manager's warning that two services write to one volume. `enxame deploy` hides it if both are in the project. */
 export function secondWriterWarning({
   volume,
   first,

@@ -13,7 +13,7 @@ export interface PublicApiConfig {
   tls?: { certificate: string; key: string };
 }
 
-/** On a volume mount: the node refuses it if the volume exists there with a plugin or with driver options. */
+/** A label on a volume mount. The node refuses the mount if its existing volume has a plugin or driver options. */
 export const plainVolumeLabel = 'com.enxame.plain-volume';
 
 /** In the query of a deployer's `POST /build`: a `BuildConfinement` as JSON. */

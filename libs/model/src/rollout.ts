@@ -36,7 +36,9 @@ export interface RolloutEnd {
   revisionId: RevisionId;
 }
 
-/** One attempt to bring a service to its spec. Its times are for people and for pacing, and never decide the outcome. */
+/**
+ * One attempt to bring a service to its spec. Its timestamps are for display and pacing, and never decide the outcome.
+ */
 export interface Rollout {
   /** `SERVICE_ID.N` */
   id: string;
@@ -130,7 +132,7 @@ export interface RolloutProgress {
   promotedBy?: string | undefined;
 }
 
-/** True while a step waits beyond its time, because the new version had errors or seems to hang, and there is no verdict. */
+/** True while a step's time is over but it has no verdict yet, because the new version had errors or seems to hang. */
 export function isUndecided({ phase, step, results }: RolloutProgress): boolean {
   return phase === 'waiting' && results.length <= step;
 }

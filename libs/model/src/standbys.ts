@@ -9,7 +9,10 @@ export const standbysFeature = 'volume-standbys';
 /** The error with which a node refuses a round after its standby copy has been promoted. */
 export const promotedAlready = 'the standby has been promoted already';
 
-/** A removed node gets no assignments, so the leader's refusal of it ends with this and the volumes that it must stop writing to. */
+/**
+ * The leader appends this text and a list of volumes to the error with which it refuses a removed node. That tells the
+ * node, which gets no more assignments, to stop writing to those volumes.
+ */
 export const replacedVolumesNotice = '; standbys have replaced its volumes ';
 
 export interface CopiedVolume {
@@ -43,7 +46,7 @@ export interface DivergedItem {
   kind: 'volume-standbys/diverged';
   id: string;
   nodeId: NodeId;
-  /** A volume that the node creates after this time is not the one that was left behind. */
+  /** The item applies only to volumes that were created by this time. A later volume of the same name is left alone. */
   createdByMs: number;
   volumes: { name: string; keptAs: string }[];
 }

@@ -2,7 +2,7 @@
 import type { FeatureItem } from './assignment.js';
 import type { ServiceId, TaskId } from './ids.js';
 
-/** Whole numbers, so that sums stay exact. A list, because a large cluster sends many. */
+/** Whole numbers, so that sums stay exact. It is a tuple to keep the many reports of a large cluster small. */
 export type Usage = [
   cpuMillicores: number,
   memoryBytes: number,

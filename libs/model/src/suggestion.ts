@@ -16,7 +16,7 @@ export function suggestion(
     nearest = each;
     edits = count;
   }
-  // An exact match is no suggestion: then something else is wrong with the word.
+  // Suggest nothing for an exact match, because then the spelling is not the problem.
   return nearest === undefined || edits === 0 ? '' : ` (did you mean ${prefix}${nearest}?)`;
 }
 

@@ -49,7 +49,7 @@ export function isWanted({ desiredState }: { readonly desiredState: DesiredState
   return desiredState === 'ready' || desiredState === 'running' || desiredState === 'complete';
 }
 
-/** True when a task in `state` has a container that will never run again. */
+/** True if a task in `state` has ended and will never run again. */
 export function isTerminal(state: TaskState): boolean {
   return taskStateOrder[state] > taskStateOrder.running;
 }

@@ -37,7 +37,7 @@ export function isPublicAddress(address: string): boolean {
 export interface Linked {
   address: string;
   linkKey?: string;
-  /** The node supports encrypting all traffic to another node. Earlier versions encrypt only per network. */
+  /** True if the node can encrypt all traffic to another node. Earlier versions encrypt only per network. */
   linksNodes?: true;
   /** The address of the NAT router that the node is behind. */
   site?: string;

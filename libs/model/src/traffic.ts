@@ -31,7 +31,10 @@ export interface ServiceTraffic {
   /** The total duration of the finished requests, each counted for one period at most. */
   busyMs?: number;
   revisions: Record<RevisionId, RevisionTraffic>;
-  /** What clients saw, by route name: without tries that were retried, and with requests that reached no task. */
+  /**
+   * The responses that clients got, by route name. Omits attempts that were retried, and includes requests that reached
+   * no task.
+   */
   routes?: Record<string, RevisionTraffic>;
 }
 

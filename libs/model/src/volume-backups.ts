@@ -68,8 +68,8 @@ export interface VolumeBackup {
   /** The volumes that were backed up at the same instant. */
   set?: { id: string; volumes: string[] };
   /**
-   * Another cluster backed this volume up first. The snapshot therefore lacks the tag `complete`, by which plain restic
-   * finds that cluster's data.
+   * Another cluster backed this volume up first. This snapshot therefore lacks the tag `complete`, so that users of
+   * plain restic who filter by that tag get only the other cluster's data.
    */
   isBranch?: true;
   /** The user has accepted this data, so being much smaller than earlier backups does not count as data loss. */

@@ -36,7 +36,7 @@ function paths(text: string): readonly string[] {
 const unlessOff = (text: string): string | undefined =>
   /^(off|never|false)$/i.test(text) ? undefined : text;
 
-/** The schedules stay text here, as for cron. The manager resolves them. */
+/** The schedules are kept as text, like those of the cron labels. The manager parses them. */
 export const backup = {
   title: 'Volume backups',
   page: '../operate/volume-backups.md',

@@ -1,7 +1,7 @@
 import { label, type LabelGroup } from './label.js';
 import { names } from './values.js';
 
-/** `enxame deploy` writes these. They are labels so that changing them replaces no task. */
+/** `enxame deploy` writes these. They are service labels, so changing them does not replace any task. */
 export const compose = {
   title: 'Compose projects',
   page: '../deploy/deploy.md',

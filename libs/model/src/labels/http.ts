@@ -37,7 +37,8 @@ export const http = {
         'app.example.net',
         's3.example.net:9000,console.example.net:9001',
       ],
-      // Older tasks keep the ports in this label. Which host names are routed always follows the current spec.
+      // Tasks of an older revision keep the ports that this label had then. The host names always come from the current
+      // spec.
       scope: 'revision',
       role: 'deployer',
     }),

@@ -11,10 +11,16 @@ export * as labelValues from './values.js';
 /** Docker's label for the stack that a service, network, secret or config belongs to. */
 export const stackLabel = 'com.docker.stack.namespace';
 
-/** On a service that a stack's token created without `stackLabel`. It gives that stack's tokens access, but no deployment prunes the service. */
+/**
+ * Marks a service that a stack's token created without `stackLabel`. That stack's tokens can access the service, but
+ * deployments never prune it.
+ */
 export const tokenStackLabel = 'com.enxame.token-stack';
 
-/** On a service that an undo has stopped for its anonymous volumes. The rest of its spec is gone. */
+/**
+ * Marks a service that an undo has stopped instead of removing it, to keep its anonymous volumes. The rest of its spec
+ * is gone.
+ */
 export const parkedLabel = 'com.enxame.stopped-by-undo';
 
 /** The stack whose tokens may reach a service with these labels. */

@@ -19,7 +19,10 @@ interface Declaration<Value> {
   default?: string;
   /** Valid values for tests and simulations to draw. The manual shows the first. */
   samples: readonly [string, ...string[]];
-  /** A `revision` label describes one version of the program, and `withRevisionLabels` keeps it. A `service` label applies to all tasks at once. */
+  /**
+   * A `revision` label describes one version of the program, so old tasks keep its old value (see
+   * `withRevisionLabels`). A `service` label applies to all tasks at once.
+   */
   scope: 'service' | 'revision';
   /** The lowest role that may set, change or remove the label. */
   role: 'deployer' | 'admin';

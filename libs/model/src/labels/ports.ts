@@ -2,7 +2,7 @@ import type { PortConfig } from '../docker-spec.js';
 import { label, type LabelGroup } from './label.js';
 import { addressRange, expected, names, portNumber, quoted } from './values.js';
 
-/** The nodes' addresses by `bindingKey`. */
+/** For each port, keyed by `bindingKey`: the node addresses on which it is published. */
 export type PortBindings = ReadonlyMap<string, readonly string[]>;
 
 export const ports = {
@@ -52,7 +52,7 @@ export function formatBindings(bindings: PortBindings): string {
     .join(',');
 }
 
-/** nft does not read every spelling of an IPv6 address, and one bad rule would fail the node's whole ruleset. */
+/** Normalizes an IPv6 range. nft rejects some spellings, and one bad rule would fail the node's whole ruleset. */
 function canonicalRange(text: string): string {
   return addressRange(text).replace(/^[^/]*:[^/]*/, (address) =>
     new URL(`http://[${address}]`).hostname.slice(1, -1),

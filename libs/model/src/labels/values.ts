@@ -83,7 +83,7 @@ export function hostName(text: string): string {
 export function addressRange(text: string): string {
   const [, address = '', bits = '0'] = /^([\da-f:.]+)(?:\/(0|[1-9]\d{0,2}))?$/i.exec(text) ?? [];
   const isIpv6 = address.includes(':');
-  // A URL accepts IPv4 addresses such as 10.1 and 010.0.0.1, except at the end of an IPv6 address.
+  // Validate IPv4 as the end of an IPv6 address. As a plain host, the URL parser would accept 10.1 or 010.0.0.1.
   const isValid = /[:.]/.test(address) && URL.canParse(`http://[${isIpv6 ? '' : '::'}${address}]`);
   if (!isValid || Number(bits) > (isIpv6 ? 128 : 32))
     throw invalidArgument(`${quoted(text)} is not an IP address or a range such as 10.0.0.0/8`);
