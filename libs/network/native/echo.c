@@ -34,7 +34,7 @@ static int64_t now_ms(void) {
   return now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-/* The payload is all zeros, so only the header counts. */
+/* Computes the ICMP checksum. The payload is all zeros, so only the header is summed. */
 static uint16_t checksum(void) {
   uint32_t sum = 0;
   for (size_t i = 0; i < sizeof request.icmp / 2; i++) sum += request.words[i];
@@ -42,7 +42,10 @@ static uint16_t checksum(void) {
   return (uint16_t)~sum;
 }
 
-/* A raw socket receives all ICMP from the peer, including its own requests and the replies to other tests. */
+/*
+ * Waits for the reply to our request. The raw socket also receives the peer's own requests and the replies to other
+ * tests, which are skipped.
+ */
 static bool is_answered(int peer, size_t length) {
   static unsigned char packet[IP_MAXPACKET];
   for (int64_t end = now_ms() + WAIT_MS, left = WAIT_MS; left > 0; left = end - now_ms()) {

@@ -79,8 +79,8 @@ static void print_packets(int fd) {
 }
 
 /*
- * The packet's destination is a virtual address, which has no route, so the packet is routed towards its sender
- * instead. The balancer translates the destination on the way out, and the kernel then routes it again. If it is not
+ * Sends a held packet again. Its destination is a virtual address, which has no route, so it is first routed towards
+ * its sender. The balancer translates the destination on the way out, and the kernel then routes it again. If it is not
  * translated, it reaches only the container that sent it.
  */
 static void send_packet(int ipv4, int ipv6, const char *line) {

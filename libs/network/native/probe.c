@@ -165,7 +165,10 @@ static int exceed_memory_limit(long limit_mib) {
     if (block == MAP_FAILED) return refused();
     memset(block, 1, MIB);
   }
-  /* A kernel that does not account for swap enforces the limit by swapping. */
+  /*
+   * Not being killed is fine if memory use stayed low: without swap accounting, the kernel enforces the limit by
+   * swapping.
+   */
   struct rusage usage;
   if (getrusage(RUSAGE_SELF, &usage) < 0) return refused();
   return usage.ru_maxrss < 2 * limit_mib * 1024 ? PASSED : NO_EFFECT;
@@ -173,7 +176,7 @@ static int exceed_memory_limit(long limit_mib) {
 
 int main(int argc, char **argv) {
   if (argc >= 3) {
-    /* Process 1 of a container ignores signals that have no handler. */
+    /* SIGALRM needs a handler, because process 1 of a container ignores signals that have none. */
     signal(SIGALRM, on_alarm);
     alarm((unsigned)atoi(argv[argc - 1]));
   }

@@ -29,7 +29,7 @@ export function addressUsage(subnets: readonly ShownSubnet[], used: readonly str
     const countIn = ({ first, last }: Range): number =>
       taken.filter((one) => one >= first && one <= last).length;
     const free = Number(pool.last - pool.first + 1n) - countIn(pool);
-    // Go reads an unsigned 64-bit integer, and JSON numbers above this are not exact.
+    // Cap the free count: Go clients parse it as a uint64, and JavaScript numbers above the cap are not exact.
     const usage = { IPsInUse: countIn(subnet), DynamicIPsAvailable: Math.min(free, Number.MAX_SAFE_INTEGER) };
     return [[Subnet, usage] as const];
   });

@@ -280,8 +280,8 @@ export interface NodeNetwork {
   /** Sets up links to the managers as one of them reports them, for a node that has not reached the leader yet. */
   learnLinks(links: LearnedLinks): Promise<void>;
   /**
-   * Call when no manager responds. Switches to the node's other key, because the others may already expect its next
-   * one.
+   * Call when no manager responds. During a WireGuard key rotation, switches between the node's old and new key,
+   * because the other nodes may already expect the new one.
    */
   turnToOtherKey(): Promise<void>;
   /** Stops the DNS server and all background work. The kernel's state stays, so it keeps balancing. */
@@ -295,7 +295,7 @@ export interface NodeNetwork {
   apply(program: NetworkProgram): Promise<void>;
   /** Interfaces of a task's container, for `ContainerConfig.network.interfaces`. */
   interfacesFor(options: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[];
-  /** Tells the name server whose task a container is. The cluster lists a task only once it is healthy. */
+  /** Tells the DNS server which service a container belongs to. The program lists a task only once it is healthy. */
   rememberService(containerId: string, serviceId: ServiceId, stack: string | undefined): void;
   /** Like `apply`, for node-local networks. Before the first cluster program, it only stores the program. */
   applyLocal(program: LocalProgram): Promise<void>;
@@ -365,8 +365,8 @@ export interface NodeNetwork {
   /** Updates the machine's firewall to match `gatewayPorts`. */
   updateFirewall(): Promise<void>;
   /**
-   * Calls the listener, after each change of the kernel, with the endpoints that this node's balancer leaves out: dead
-   * tasks, those on unreachable nodes, and its own while it shuts down. Returns a function that stops watching.
+   * Calls the listener after each kernel update with the tasks that this node's balancer leaves out: dead tasks, tasks
+   * on unreachable nodes, and local tasks while the node shuts down. Returns a function that stops watching.
    */
   watchWithdrawn(listener: (taskIds: ReadonlySet<string>) => void): () => void;
   /**
@@ -377,8 +377,9 @@ export interface NodeNetwork {
   /** Returns warnings about overlay networks whose subnets contain an address that the node uses. */
   subnetWarnings(): string[];
   /**
-   * Call before connecting to a server that no setting names, so that an overlay with the same addresses does not
-   * capture the connection. Resolves when the routes are updated, or after a few seconds. Never rejects.
+   * Call before connecting to a server that is not in the node's or the cluster's settings, so that an overlay with the
+   * same addresses does not capture the connection. Resolves when the routes are updated, or after a few seconds. Never
+   * rejects.
    */
   keepReachable(server: OutsideHost): Promise<void>;
   /** Calls the listener while containers use or wait for services that may sleep. Returns a function that stops watching. */

@@ -6,7 +6,10 @@ import type { PeerItem } from '#libs/model';
 import { formatIpv4, parseIpv4 } from './ipv4.js';
 import { ipv6Contains, isIpv6, parseIpv6, parseIpv6Prefix } from './ipv6.js';
 
-/** 169.254.208.0 and the 4,095 addresses after it. They are link-local, because only the nodes ever see them. */
+/**
+ * 169.254.208.0, to which a node's index is added. The result is link-local up to index 12,287, which suits addresses
+ * that only the nodes ever see.
+ */
 const innerBase = 0xa9fed000;
 
 /**

@@ -116,7 +116,8 @@ export function* virtualIpRanges(pool: AddressPool, blocks: ReadonlySet<string>)
     return;
   }
   yield prefixAt(subnet.base, length);
-  // Nodes take blocks from the low end, so this reaches a node's block only when none is free, at about 250 nodes.
+  // Stop at the first block that a node owns. Nodes take blocks from the low end, so virtual addresses land in a node's
+  // block only when no block is free, at about 250 nodes.
   const size = 2 ** (32 - length);
   for (let base = subnet.base + subnet.size - size; base > subnet.base; base -= size) {
     const range: Prefix = { base, length, size };

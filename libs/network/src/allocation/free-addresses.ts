@@ -45,8 +45,8 @@ export class FreeAddresses {
   }
 
   /**
-   * Returns true if the view leaves a free address between the range's ends. Counts in batches, so that a large range
-   * with room is recognized after the first.
+   * Returns true if the stored state has a free address in the range, excluding its first and last. Counts in batches
+   * and stops at the first batch with room, so that a large range is rarely counted in full.
    */
   #hasRoom({ reserved }: AddressPool, { base, size }: Prefix): boolean {
     const end = base + size - 2;

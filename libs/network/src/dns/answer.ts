@@ -12,8 +12,9 @@ const datagramBytesMax = 1232;
 const plainDatagramBytes = 512;
 
 /**
- * Types that are answered for containers' names, as in Docker. An alias may be a public domain, whose TXT, SOA and other records
- * must still come from its own servers. An empty MX answer makes mail programs use the address (RFC 5321, section 5.1).
+ * The record types that are answered locally for containers' names, as in Docker. Other types, such as TXT and SOA, are
+ * forwarded, because an alias may be a public domain. MX gets an empty answer, which makes mail programs use the name's
+ * address (RFC 5321, section 5.1).
  */
 const ownTypes = new Set(['A', 'AAAA', 'MX']);
 /** A compressed name that points at the question's name (RFC 1035, section 4.1.4). */

@@ -2,7 +2,7 @@
 import { isLoopbackAddress, parseResolverConfig, resolvedFile, resolverFile } from '#libs/model';
 import { readFileSync, statSync } from 'node:fs';
 
-/** Name servers change with the network or the DHCP lease, and a check takes only microseconds. */
+/** How often the files are checked. Name servers change with the network or DHCP lease, and a check is cheap. */
 const lookIntervalMs = 1000;
 const serversMax = 3;
 

@@ -46,7 +46,7 @@ export class NameService {
   }
 
   async start(): Promise<void> {
-    // Current containers send their queries through their shims instead, so a failure is just a warning.
+    // Only warn if the server cannot start. Containers started by this version send queries through their shims.
     await this.#server.start().catch((error: unknown) => this.#warn?.(describeError(error)));
     await this.#shimQuestions?.start();
   }
@@ -67,7 +67,7 @@ export class NameService {
     this.#responder.setZone(makeZone);
   }
 
-  /** A container that is about to start may ask before the cluster lists its address. */
+  /** Records a starting container's networks, because it may send queries before the cluster lists its address. */
   remember(address: string, networkIds: readonly string[]): void {
     keep(this.#networksByAddress, address, networkIds);
   }

@@ -91,7 +91,7 @@ export class Responder {
     if (sleepers.length > 0) {
       await Promise.all(sleepers.map((id) => this.#options.wake?.(id)));
       zone = this.#currentZone();
-      // Resolvers ask again after a failure, but take an empty answer as final.
+      // If the service still has no address, answer SERVFAIL. Resolvers retry that, but take an empty answer as final.
       if (zone.lookup(name, networkIds, stack)?.length === 0)
         return encode(query, respond(query, 'serverFailure'), transport);
     }
@@ -128,7 +128,8 @@ export class Responder {
 }
 
 /**
- * With no upstream servers, a single-label name certainly does not exist. Any other name might, but cannot be checked.
+ * Returns the error for a query that no upstream server answered. It is SERVFAIL, because the name might exist. The
+ * exception is a single-label name when there are no upstream servers, which gets NXDOMAIN.
  */
 function failureFor(query: DecodedPacket, upstreams: readonly string[]): 'nameError' | 'serverFailure' {
   const name = query.questions?.[0]?.name.replace(/\.$/, '') ?? '';

@@ -16,7 +16,7 @@ const frameTypes = { asker: 64, question: 65, answer: 66, ask: 67, heard: 68, re
 const frameHeaderBytes = 8;
 const frameBytesMax = 1 << 20;
 const placeBytes = 8;
-/** Keeping an idle connection costs more than reconnecting for the next query. */
+/** How long a shim's connection may stay idle. Keeping it longer costs more than reconnecting for the next query. */
 const idleMs = 30_000;
 /** If a shim stops reading, responses beyond this limit are dropped like datagrams. */
 const unsentBytesMax = 1 << 20;

@@ -122,7 +122,10 @@ export class Zone {
     }
   }
 
-  /** Adds only the names. The attachment's node identifies queries from that address through its local endpoints. */
+  /**
+   * Adds the attachment's forward and reverse records, but not its networks as a client. Its own node gets those from
+   * the local program.
+   */
   #addAttachment({ networkId, address, names }: AttachmentItem): void {
     if (address === undefined) return;
     const both = this.#both(networkId, address);
@@ -261,7 +264,7 @@ export class Zone {
     if (found === undefined) return undefined;
     const network = this.#places.get(found.networkId)?.name ?? '';
     const full = `${found.name}.${network}`;
-    // DNS cannot carry every name that a container or network may have.
+    // Use the first form that is a valid DNS name. Container and network names need not be.
     return [full, found.name].find(isDomainName);
   }
 

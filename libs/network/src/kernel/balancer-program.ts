@@ -148,7 +148,9 @@ function localPort(family: 'ipv4' | 'ipv6', local: LocalPort): PublishedPort | u
   };
 }
 
-/** Not for networks on a parent device, which the balancer does not handle. */
+/**
+ * Describes a local network for the balancer. Do not call it for macvlan or ipvlan networks, which bypass the balancer.
+ */
 function balanced(subnet: string, network: LocalNetworkItem, overlapsHost?: boolean): BalancedNetwork {
   const { internal, isClosed, keepsSource, linkLocalAddresses, bridge } = network;
   return {
@@ -281,7 +283,8 @@ export function balancerProgramOf(
       if (known.has(virtual.networkId)) virtualAddresses.push(holds ? { ...virtual, logGroup } : virtual);
     everywhere.ports.forEach(publishService);
     const here = item.endpoints.filter(({ nodeId }) => nodeId === program.self);
-    // A task can connect back to itself only through a virtual address or a published port.
+    // Skip services without a virtual address or a published port. Their tasks cannot reach themselves through the
+    // balancer, so they need no entry in `localBackends`.
     if (here.length === 0 || item.endpoint.virtualIps.length + publishedPortsOf(item).length === 0) continue;
     publishedPorts({ ...item, endpoints: here }, true).forEach(publishService);
     for (const { networks } of here) for (const { address } of networks) localBackends.add(address);

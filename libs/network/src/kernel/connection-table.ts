@@ -22,8 +22,8 @@ const tableFile = '/proc/self/net/nf_conntrack';
 const listFailed = 'LIST-FAILED';
 
 /**
- * A draining container is polled several times a second. After a longer pause, the address belongs to a different
- * container.
+ * A draining container is polled several times a second. If an address has not been polled for this long, it is assumed
+ * to belong to a different container.
  */
 const pauseMsMax = 10_000;
 
@@ -59,7 +59,8 @@ export class ConnectionTable {
     );
     const { offloaded, ...count } = countConnections(lines, this.#timeouts, query);
     if (offloaded === 0) return count;
-    // A connection that is still in the flow table after a flush has been idle since that flush.
+    // Offloaded connections have no idle time. A flush evicts each one at its next packet, so those that remain have
+    // been idle since the flush. They count as active until the flush is older than `idleMs`.
     return (await this.#sinceEmptiedMs(addresses.join())) > idleMs
       ? count
       : { ...count, active: count.active + offloaded };

@@ -143,7 +143,8 @@ function addNetwork(
   for (const peer of peers) {
     const macAddress = nodeMacAddress(peer.index);
     state.neighbours.set(`${device} ${innerAddress(peer)}`, macAddress);
-    // VXLAN follows the routing table, even if it is bound to a device, unless the forwarding entry names the device.
+    // To encrypt, name the WireGuard device in the forwarding entry. Otherwise VXLAN follows the routing table, even if
+    // it is bound to that device.
     const way =
       network.encrypted || options.linked?.has(peer.id) ? ` via ${encryptedDevice(options.tag)}` : '';
     state.forwarding.set(`${device} ${macAddress}`, `${peer.address}${way}`);
@@ -213,7 +214,7 @@ function addLocalNetwork(
     const macAddress = containerMacAddress(network.gateway);
     state.parents.set(bridge.device, { bridge: { macAddress, addresses: [...own, ...forNeighbours] } });
   }
-  // Routed containers' devices have their own routes to these addresses, but bridge ports do not.
+  // Route the containers' link-local addresses to the bridge. Without a bridge, each container's device has the route.
   if (bridge !== undefined)
     for (const address of network.linkLocalAddresses ?? [])
       state.routes.set(`${containerTable(markBase)} ${address}`, `dev ${bridge.device}`);
@@ -222,7 +223,7 @@ function addLocalNetwork(
     if (bridge !== undefined) state.routes.set(`${table} ${subnet}`, `dev ${bridge.device}`);
     state.routes.set(unreachableKey(subnet, table), unreachableRoute(markBase));
     if (overlapping.has(subnet)) continue;
-    // The route also shows other programs, dockerd for one, that the subnet is taken.
+    // The unreachable route in the main table also shows other programs, such as dockerd, that the subnet is taken.
     state.routes.set(unreachableKey(subnet), unreachableRoute(markBase));
     // Containers can reach the node at the address that Docker calls the gateway.
     state.routes.set(ownAddressKey(gateway), ownAddressRoute(markBase));

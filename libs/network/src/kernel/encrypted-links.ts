@@ -178,7 +178,10 @@ export class EncryptedLinks implements LinkKeys {
     await rm(this.#file, { force: true });
   }
 
-  /** The only reliable test is to create a device, because the module may be built in or loaded on demand. */
+  /**
+   * Tests for WireGuard by creating a device. Nothing else is reliable, because the module may be built in or loaded on
+   * demand.
+   */
   async #hasWireGuard(): Promise<boolean> {
     const works = async (program: string, ...words: string[]): Promise<boolean> =>
       runCommand(program, words).then(

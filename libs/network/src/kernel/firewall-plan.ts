@@ -204,7 +204,7 @@ export function planPassage(base: BaseChain, table: FirewallTable, passage: Pass
   const inChain = table.rules.filter((rule) => rule.chain === name);
   const lastRefusal = catchAllOf(table, [name]);
   const own = ownChain(passage.tag, base.hook);
-  // A chain restored from saved rules is corrected even where it is not needed any more.
+  // If our chain exists, for example from the machine's saved rules, keep it correct even if it is no longer needed.
   if (!isClosing(base, table) && !table.chains.includes(own)) return [];
   const rules = passageRules(base, passage, table);
   const path = `${family} ${base.table}`;

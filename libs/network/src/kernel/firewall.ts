@@ -45,7 +45,8 @@ export function passageOf(
 ): Passage {
   const bridges = namedBridges(tag, networks);
   const devices = [`${containerPrefix(tag)}*`, `${overlayPrefix(tag)}*`, ...bridges];
-  // If the gateway listens only on specific addresses, another program may have the same port on the others.
+  // Open only the ports on which the gateway listens on all addresses. Otherwise another program may have the same port
+  // on the remaining addresses.
   const open = (gatewayPorts?.() ?? [])
     .filter(({ address }) => address === '0.0.0.0')
     .map(({ port }) => port);

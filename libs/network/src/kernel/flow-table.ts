@@ -15,7 +15,7 @@ import type { RuleListings } from './rule-listings.js';
 /** The kernel accepts at most 256 per command. */
 const devicesPerCommandMax = 200;
 const ethernet = 'ether';
-/** The longest time before a rule that someone else adds also applies to established connections. */
+/** How often to check for other programs' firewall rules. Offloaded connections bypass a new rule until then. */
 const lookIntervalMs = 5_000;
 
 interface LinkJson {
@@ -116,7 +116,7 @@ export class FlowTable {
 
   async #look(): Promise<void> {
     const before = this.#use;
-    // If the rules cannot be read, assume that there are some, so that the balancer is not held up.
+    // If the rules cannot be read, turn offloading off instead of failing, so that the balancer is not held up.
     this.#use = (await hasOtherRules(this.#rules).catch(() => true)) ? 'closed' : 'open';
     if (before !== undefined && before !== this.#use) this.#changed();
   }

@@ -79,9 +79,9 @@ export function isFreeOnHost(subnet: string, { prefixes }: HostRoutes): boolean 
 }
 
 /**
- * Also checks addresses behind the default route. An overlay's subnet was chosen elsewhere, so here it may belong to
- * other subnets of a cloud or company network. `site` lists those ranges, and defaults to the private range that the
- * node's uplink is in.
+ * Like `isFreeOnHost`, but the subnet must not overlap the site's ranges behind the default route either. An overlay's
+ * subnet is chosen cluster-wide, so it may clash with this node's cloud or company network. `site` lists those ranges,
+ * and defaults to the private range that the node's uplink is in.
  */
 export function isFreeOnSite(subnet: string, host: HostRoutes, site?: readonly string[]): boolean {
   const asked = parsePrefix(subnet);

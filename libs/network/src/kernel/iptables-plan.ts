@@ -74,7 +74,7 @@ export function planIptablesPassage(table: IptablesTable, passage: Passage): str
   const rules = table.listing.split('\n');
   const lines = Object.entries(hooks).flatMap(([chain, hook]) => {
     const own = ownChain(passage.tag, hook);
-    // A chain restored from saved rules is corrected even where it is not needed any more.
+    // If our chain exists, for example from the machine's saved rules, keep it correct even if it is no longer needed.
     if (!deniesByDefault(rules, chain) && !rules.includes(`-N ${own}`)) return [];
     const wanted = rulesOf(table, hook, passage).map((rule) => `-A ${own} ${rule}`);
     const present = rules.filter((rule) => rule.startsWith(`-A ${own} `));

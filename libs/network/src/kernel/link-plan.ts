@@ -63,8 +63,8 @@ export function needsLinks(program: NetworkProgram): boolean {
 }
 
 /**
- * `reached` holds the public keys of nodes with a recent handshake. Their current endpoint is kept, because behind NAT
- * it differs from the address that they report.
+ * Returns the `wg` configuration. `reached` holds the public keys of nodes with a recent handshake. Their current
+ * endpoint is kept, because behind NAT it differs from the address that they report.
  */
 export function linkConfiguration(
   program: NetworkProgram,
@@ -82,7 +82,8 @@ export function linkConfiguration(
     if (!(isForAll || linked.has(id)) || relayed.includes(peer)) return [];
     // Peers are told apart by the addresses that their packets come from.
     const from = [peer, ...(id === program.settings.relay ? relayed : [])].flatMap(addressesOf);
-    // A peer behind a NAT router must initiate the connection, because its private address means a different host here.
+    // Set no endpoint for a peer behind another NAT router: its private address means a different host here, so the
+    // peer must initiate the connection.
     const isKnown = reached.has(linkKey) || (peer.site !== undefined && peer.site !== own?.site);
     return [
       '[Peer]',

@@ -113,8 +113,8 @@ export async function findLocalSubnet(
   for (const { type, dst = '', dev = '' } of JSON.parse(text || '[]') as RouteJson[]) {
     if (dev.startsWith(containers)) continue;
     const prefix = dst.includes('/') ? parsePrefix(dst) : hostPrefix(dst);
-    // An unreachable route is another cluster's claim. The machine could route the subnet to only one cluster's
-    // containers.
+    // An unreachable route is another cluster's claim on the subnet. Even a requested subnet must not overlap it,
+    // because the machine can route a subnet to only one cluster's containers.
     if (prefix && prefix.length > 0) (type === 'unreachable' ? used : avoided).push(prefix);
   }
   if (wanted === undefined) {
@@ -255,7 +255,7 @@ export class LocalNetwork {
 
   /** Returns false if something else has taken the subnet since the routes were read. */
   async #take(subnet: Prefix): Promise<boolean> {
-    // systemd-networkd removes foreign routes, except those with protocol `kernel`.
+    // Use protocol `kernel`, because systemd-networkd removes all other routes that it did not create.
     const route = [...this.#route(formatPrefix(subnet)), 'protocol', 'kernel'];
     const { code } = await runCommand('ip', ['route', 'add', ...route]);
     if (code !== 0) return false;

@@ -49,6 +49,6 @@ function belongsToOther(blocks: Record<string, string[]>, address: string, nodeI
     const prefix = parsePrefix(block);
     return prefix !== undefined && contains(prefix, value);
   };
-  // Nearly always the lost node still has the block, and the others need not be searched.
+  // Check the lost node's blocks first. It nearly always still has the block, which saves searching the others.
   return !blocks[nodeId]?.some(holds) && Object.values(blocks).some((owned) => owned.some(holds));
 }

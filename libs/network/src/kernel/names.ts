@@ -87,9 +87,9 @@ export function commonMark(markBase: number): { mark: number; mask: number } {
 }
 
 /**
- * Returns the marks for connections between the nodes' own programs, with and without an encrypted link. `link` is also
- * the number of the routing table for the links. `plain` also marks connections from outside clients whose address is
- * in a container network. No peer has these indexes.
+ * Returns the firewall marks for connections between the nodes' own programs: `link` with encryption, and `plain`
+ * without. `link` is also the number of the links' routing table. `plain` also marks connections from outside clients
+ * whose address is in a container network. Both use reserved node indexes, so they never equal a peer's mark.
  */
 export function linkMarks(markBase: number): { link: number; plain: number } {
   return { link: encryptedTable(markBase), plain: encryptedTable(markBase | translatedIndex) };

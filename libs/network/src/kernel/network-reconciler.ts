@@ -277,7 +277,8 @@ export class NetworkReconciler {
 
   /**
    * Repairs what other programs silently undo: a firewall restart flushes every table, systemd-networkd removes rules,
-   * and sysctl re-enables filters. If the machine has gained a route meanwhile, that route takes its addresses back.
+   * and sysctl re-enables filters. If the machine has gained a route that overlaps a container subnet, that route gets
+   * precedence.
    */
   async #audit(): Promise<void> {
     const { node, wanted } = this.#options;
@@ -317,7 +318,8 @@ export class NetworkReconciler {
   async #reconcileOnce(): Promise<void> {
     const { node, wanted, local, links, withdrawals, sharedPorts } = this.#options;
     const { tag, markBase } = node;
-    // A newer program may arrive meanwhile, and the relay, its guard and the balancer must follow the same one.
+    // Read the desired state once. A newer program may arrive during this run, and the IPv6 relay, its filter and the
+    // balancer must all use the same one.
     const { program: whole, address, publishedPorts } = wanted;
     if (!whole) return;
     const program = this.#refused.withoutClashes(whole);
@@ -403,7 +405,8 @@ export class NetworkReconciler {
     this.#unreachable = unreachable;
     this.#staleFlows.ipv4.follow(balancer, change);
     this.#staleFlows.ipv6.follow(ipv6, change);
-    // Connections in the flow table would bypass the rule that resets them.
+    // Flush the flow table when a backend is lost, because offloaded connections would bypass the rule that resets
+    // them.
     const lostBefore = new Set(this.#balancer?.program.lostBackends);
     if (flowTable === 'open' && balancer.lostBackends.some((address) => !lostBefore.has(address)))
       await emptyFlowTable().catch(() => undefined);

@@ -180,7 +180,10 @@ class KernelNodeNetwork implements NodeNetwork {
     void this.#outside.refresh().then(() => this.#followServers());
   }
 
-  /** If this fails, the next audit tries again. */
+  /**
+   * Reprograms the kernel if the machine's routes or the outside servers' addresses require it. The next audit retries
+   * a failure.
+   */
   async #followServers(): Promise<void> {
     if (this.#reconciler.isSiteChanged)
       await this.#reconciler.reconcile({ isUrgent: true }).catch(() => undefined);
@@ -252,7 +255,7 @@ class KernelNodeNetwork implements NodeNetwork {
   learnLinks({ self, settings, peers }: LearnedLinks): Promise<void> {
     const { program } = this.#wanted;
     const { peers: present = [] } = program ?? {};
-    // A leader change brings no new peers, and is a bad time to reprogram the kernel.
+    // Do nothing if all peers are known, as after a leader change, which is a bad time to reprogram the kernel.
     if (peers.every((peer) => present.some((one) => isDeepStrictEqual(one, peer)))) return Promise.resolve();
     const known = present.filter(({ id }) => !peers.some((peer) => peer.id === id));
     const rest = { generation: 0, networks: [], balance: [], ...program };

@@ -4,7 +4,7 @@ import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 
 const lookupIntervalMs = 5 * 60_000;
-/** A server that no setting names is forgotten a day after its last use, which is longer than any download. */
+/** A server that is not in the settings is forgotten a day after its last use, which is longer than any download. */
 const contactMs = 24 * 3_600_000;
 const contactsMax = 100;
 

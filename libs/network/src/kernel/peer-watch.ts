@@ -104,7 +104,7 @@ export class PeerWatch {
     const suspects = [...new Set(addresses.flatMap((address) => this.#byAddress.get(address) ?? []))].filter(
       ({ result, isBeingChecked }) => result === 'answered' && !isBeingChecked,
     );
-    // The client has waited a second already, so these probes follow each other faster.
+    // Send these probes at shorter intervals, because the client has already waited a second.
     for (const peer of suspects.slice(0, checksPerRoundMax)) void this.#check(peer, this.#roundMs / 5);
   }
 
@@ -137,7 +137,7 @@ export class PeerWatch {
       peer.addresses.push(addresses[0]);
       for (const address of addresses) this.#byAddress.set(address, peer);
     }
-    // With all endpoints on one node there is nothing to choose from.
+    // Probe nobody if all endpoints are on one node, because the balancer has no other node to switch to.
     if (this.#peers.size < 2) this.#peers.clear();
     this.#publish();
   }
@@ -176,7 +176,8 @@ export class PeerWatch {
     if (!this.#isOn) return;
     const { self, peers = [] } = this.#indexed ?? {};
     const failing = [...this.#peers.values()].filter(({ result }) => result !== 'answered');
-    // This node's own tasks are probed as a control: if nobody at all answers, its firewall probably drops the probes.
+    // This node's own tasks are probed as a control. If neither they nor any peer answer, the local firewall probably
+    // drops the probes, so no node is declared unreachable.
     const isControlSilent = failing.some(({ id, result }) => id === self && result === 'silent');
     const unreachable = new Set(
       isControlSilent && failing.length === this.#peers.size

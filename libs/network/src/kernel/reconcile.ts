@@ -60,14 +60,14 @@ function parentLines(name: string, { vlan, bridge }: MadeDevice): string[] {
     const ends = [name, far].map((end) => `name ${end} address ${hostMacAddress(end)}`);
     return [`link add ${ends[0]} type veth peer ${ends[1]}`, `link set ${far} up`, up];
   }
-  // Without snooping, multicast reaches every port, whether or not a container acts as a querier.
+  // Turn snooping off, so that multicast reaches every port even if no container acts as an IGMP querier.
   return [
     `link add ${name} address ${bridge.macAddress} type bridge mcast_snooping 0`,
     ...bridgeSettings(name, bridge),
   ];
 }
 
-/** systemd-networkd removes foreign routes and rules, except those with protocol `kernel`. */
+/** Added to our routes and rules, because systemd-networkd removes foreign ones with any other protocol. */
 const kept = 'protocol kernel';
 
 /**

@@ -8,8 +8,8 @@ import { commonMark, linkMarks, peerMark, rulePriorities } from './names.js';
 const rowLength = 64;
 
 /**
- * Jumps need a whole range of 65,536 marks and priorities. With an unaligned base, another cluster on this machine may
- * own part of it.
+ * True if `goto` rules can be used. They need a whole range of 65,536 marks and priorities, and with an unaligned base
+ * another cluster on this machine may own part of that range.
  */
 function hasRoomForJumps(markBase: number): boolean {
   return markBase % 0x10000 === 0;
@@ -56,8 +56,8 @@ export function ownPacketsRule(priority: number, subnet: string, table: number):
 }
 
 /**
- * Returns the fallback for when the machine has no route at all. The first packet of a reply needs a route before it
- * can be marked.
+ * Returns the last-resort rule, for a machine that has no route to a client. The first packet of a reply needs some
+ * route before it can be marked and rerouted.
  */
 export function lastRule(priority: number, table: number): string {
   return `${priority} iif lo lookup ${table}`;

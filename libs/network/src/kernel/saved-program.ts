@@ -13,9 +13,12 @@ const saveDelayMs = 300;
  * of a second.
  */
 const restPerWrite = 20;
-/** The multiple that applies when a task cannot stop until the copy is written. */
+/** Replaces `restPerWrite` when a task cannot stop until the program is saved. See `removalsWritten`. */
 const restPerUrgentWrite = 3;
-/** An older program is good enough after a power cut, because the node soon hears from the leader. */
+/**
+ * The fsync can wait this long. An older program is good enough after a power cut, because the leader soon sends a new
+ * one.
+ */
 const syncDelayMs = 5_000;
 
 export class SavedProgram {
@@ -44,7 +47,8 @@ export class SavedProgram {
     );
     if (limits === this.#portLimits) return;
     this.#portLimits = limits;
-    // If the write fails, remove the older copy: at the next start it would open ports that are now private.
+    // Save changes to private ports at once. If the write fails, remove the older copy, because at the next start it
+    // would open ports that are now private.
     (this.#write() ? this.#copies.settled() : this.remove()).catch(() => undefined);
   }
 

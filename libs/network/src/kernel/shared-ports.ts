@@ -1,9 +1,9 @@
 /**
- * Ports that a service publishes while a program or a container of this node uses them. The balancer holds no socket, so the kernel
- * reports no conflict: without this, publishing port 22 would cut off sshd.
+ * Handles ports that a service publishes while a program or a container of this node uses them. The balancer holds no
+ * socket, so the kernel reports no conflict: without this, publishing port 22 would cut off sshd.
  *
- * Whoever was first keeps the port. A port that was in use when it was published is reserved: the service has it only while nobody
- * else does. Reservations are stored, because after a reboot the agent may start before the program.
+ * Whoever was first keeps the port. A port that was in use when it was published is reserved: the service gets it only
+ * while nobody else uses it. Reservations are stored, because after a reboot the agent may start before the program.
  */
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -53,7 +53,10 @@ export class SharedPorts {
     this.#file = join(options.stateDir, 'reserved-ports');
   }
 
-  /** `ports` were published before this agent started: a program that uses one without a reservation came later. */
+  /**
+   * Loads the stored reservations. `ports` were published before this agent started. Those without a reservation stay
+   * with their service, because any program that uses one came later.
+   */
   restore(ports: readonly ServicePort[]): void {
     try {
       this.#reserved = new Set(readFileSync(this.#file, 'utf8').split('\n').filter(Boolean));

@@ -78,7 +78,10 @@ export async function forwardingOf(stateDir: string, family: Family): Promise<Fo
   return (await saved(join(stateDir, savedFiles[family])))[name] === '0' ? 'by the node' : 'by the machine';
 }
 
-/** After a reboot the kernel has the machine's own settings again, which may have changed since. */
+/**
+ * Deletes the saved values. Call after a reboot, when the kernel has the machine's own settings again and the saved
+ * ones may be stale.
+ */
 export async function forgetSavedSysctls(stateDir: string): Promise<void> {
   for (const file of Object.values(savedFiles)) await rm(join(stateDir, file), { force: true });
 }

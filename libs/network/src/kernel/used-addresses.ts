@@ -45,8 +45,8 @@ export function usedAddressIn(subnet: string, used: readonly ParsedAddress[]): U
 }
 
 /**
- * The node can still reach such an IPv4 address, but the network's own containers cannot. IPv6 routes are in the
- * machine's main table, so there the node loses the address too.
+ * Warns of overlay subnets that contain an address that the node depends on. With IPv4, only the network's containers
+ * cannot reach that address. With IPv6 the node may lose it too, because IPv6 routes are in the main table.
  */
 export function hiddenAddressWarnings(
   networks: readonly NetworkItem[],

@@ -48,7 +48,7 @@ export class PacketLog {
   async #start(): Promise<number | undefined> {
     const { ports, markBase } = this.#node;
     if (ports === undefined) return undefined;
-    // A rule that the kernel lacks a module for would make the balancer's whole transaction fail.
+    // Check that the kernel supports the log rule. A missing module would fail the balancer's whole transaction.
     await mustRun('nft', [
       '--check',
       `table ip enxame_check { chain check { limit rate 1/second log group ${this.#group}; }; }`,

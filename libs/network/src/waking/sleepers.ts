@@ -43,8 +43,8 @@ export class Sleepers {
   }
 
   /**
-   * The service that another container uses through this connection. Gateways and the autoscaler keep connections of their own, and
-   * replicas may talk to each other; none of those must keep a service awake.
+   * Returns the service that another container uses through this connection. Ignores connections from gateways, the
+   * autoscaler and the service's own replicas, because they must not keep it awake.
    */
   usedBy({ client, server }: Connection): ServiceId | undefined {
     const id = this.#byTaskAddress.get(server.address);
@@ -54,7 +54,7 @@ export class Sleepers {
       this.#nodeAddresses.has(client.address)
     )
       return undefined;
-    // Only containers reach tasks over IPv6.
+    // Count only clients that are containers. Every IPv6 client is one.
     const value = parseIpv4(client.address);
     return value === undefined || this.#subnets.some((subnet) => contains(subnet, value)) ? id : undefined;
   }

@@ -1,4 +1,4 @@
-/** Finds in the kernel's connection table which of this node's tasks that may sleep are in use. */
+/** Samples the kernel's connection table to find which scale-to-zero services are in use on this node. */
 import type { ServiceId } from '#libs/model';
 import { isIpv6 } from '../ipv6.js';
 import type { ConnectionTable } from '../kernel/connection-table.js';
