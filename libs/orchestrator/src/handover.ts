@@ -15,7 +15,10 @@ import { ownTime } from './term.js';
 
 /** After this time a task leaves a drained node even if its successor has not started. SwarmKit waits equally long. */
 export const movePatienceMs = 60_000;
-/** A node whose agent was killed is down after 10 s or more, and the agent gets a minute in all to come back. */
+/**
+ * How long to wait for the gateway of a node that is down. A node whose agent was killed is declared down after 10 s or
+ * more, so the agent gets about a minute in all to come back.
+ */
 const downGatewayPatienceMs = 50_000;
 
 export function planHandovers(board: ServiceBoard): void {
@@ -40,8 +43,8 @@ export function planHandovers(board: ServiceBoard): void {
 }
 
 /**
- * True if the task is the only one behind a route, and a gateway cannot be told to hold its requests at the moment. That
- * gateway would keep sending them to the stopped task.
+ * True if this is the only running task of a service with an HTTP route, and a gateway's node is briefly disconnected.
+ * That gateway cannot be told to hold requests, so it would keep sending them to the stopped task.
  */
 function isGatewayAway(board: ServiceBoard, task: Readonly<Task>): boolean {
   const labels = Object.keys(board.service.spec.Labels ?? {});
@@ -55,7 +58,7 @@ function isGatewayAway(board: ServiceBoard, task: Readonly<Task>): boolean {
 
 function isExpectedBack(board: ServiceBoard, { status, updatedAtMs }: Readonly<Node>): boolean {
   if (status.state !== 'down') return status.state === 'disconnected' || status.state === 'unknown';
-  // With any other message, the node has said that it stops, so its gateway has ended too.
+  // Any other message means that the node announced its shutdown, so its gateway has stopped too.
   if (status.message !== heartbeatFailure) return false;
   const { nowMs } = board.input;
   const endMs = updatedAtMs + downGatewayPatienceMs;
@@ -91,8 +94,8 @@ function mayStop(
 }
 
 /**
- * True if a node whose agent is reconnecting might take the successor, or one has just returned and the scheduler has
- * not looked at it yet. A machine that shuts down does not wait for that.
+ * True if the successor may get a node soon: a node is reconnecting, or has just returned and the scheduler has not
+ * considered it yet. Always false if the old task's machine is shutting down.
  */
 function maySoonBePlaced(
   { input }: ServiceBoard,

@@ -3,7 +3,7 @@ import type { Change, ClusterView, EnxameError, IdSource, Service, ServiceId, Ta
 import type { Failure } from './rollouts/record.js';
 import type { StoppingWriters } from './stopping-writers.js';
 
-/** One manager's time as the leader. See `term.ts`. */
+/** The period during which one manager is the leader. See `term.ts`. */
 export interface Term {
   /** When this manager became the leader. */
   sinceMs: number;
@@ -21,7 +21,7 @@ export interface PlanningInput {
   /** If undefined, this leader has written every stored time. */
   term?: Term;
   newId: IdSource;
-  /** The stopping writers of `view`. If undefined, they are computed from the view. */
+  /** The tasks in `view` that are stopping and have a writable mount. Computed from the view if undefined. */
   stoppingWriters?: StoppingWriters;
   /**
    * Asks the scheduler whether `incoming` could run on the node of `outgoing` once `outgoing` has stopped. Only then

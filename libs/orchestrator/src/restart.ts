@@ -29,8 +29,8 @@ function planSlot(board: ServiceBoard, slot: Slot): void {
     for (const task of out) if (task !== last) retire(board, task);
     return;
   }
-  // Add the successor to the plan before its predecessor's shutdown, so that nothing is repeated if the plan is split
-  // in two.
+  // Add the successor to the plan before its predecessor's shutdown. A plan may be split into several transactions, and
+  // in this order no work is repeated if only the first is applied.
   if (!survivors.some((task) => board.mayStay(slot, task)) && mayRunHere(board, last)) {
     replace(board, slot, last, survivors);
   }
@@ -105,7 +105,8 @@ function replace(
   board.create({
     slot: last.slot,
     ...(board.isGlobal && last.nodeId !== undefined ? { nodeId: last.nodeId } : {}),
-    // A rollout does not watch restarts, but must watch the successor of a task that went down with its machine.
+    // Use the cause `drain` if the task went down with its machine. A rollout must judge that successor, and it ignores
+    // tasks with the cause `restart`.
     cause: lost || isInterruptedRollout ? 'drain' : 'restart',
     revisionId: board.targetRevision(slot),
     ...(startGate === undefined ? {} : { startGate }),

@@ -70,7 +70,10 @@ export class ServiceBoard {
   readonly run: RunOfBoard | undefined;
   /** On a service's own board: the boards of its runs. */
   readonly runs: ServiceBoard[] = [];
-  /** Also set while the service waits for a node that has none of its tasks. It is then planned in every pass. */
+  /**
+   * Set while the service waits for another service, or for a node that has none of its tasks. The service is then
+   * planned in every pass.
+   */
   waitsForOtherService = false;
   readonly #taskChanges: Change[] = [];
   readonly #templates: TemplateComparison;
@@ -261,7 +264,9 @@ export class ServiceBoard {
     return tasks.findLast((task) => this.isCurrent(task)) ?? newest;
   }
 
-  /** True when the slot's last task ended by itself and was not to be replaced: the slot is done, not empty. */
+  /**
+   * True if the slot's last task ended by itself and will not be restarted. Such a slot is done, and is not refilled.
+   */
   isFinished(slot: Slot): boolean {
     const newest = this.lastTask(slot);
     return (
@@ -282,7 +287,7 @@ export class ServiceBoard {
   isSingleWriter(task: Pick<Task, 'id' | 'revisionId' | 'slot' | 'nodeId'>): boolean {
     const { view } = this.input;
     const revision = view.revisions.get(task.revisionId);
-    // A revision that is restored in this pass cannot be read yet.
+    // The revision is undefined if this pass recreates it. The service's template is then checked for mounts instead.
     if (revision !== undefined && !mayHaveData(revision)) return false;
     const { spec, updateStatus } = this.#service;
     const isRollback = updateStatus?.state === 'rollback_started';

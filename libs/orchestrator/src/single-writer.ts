@@ -21,7 +21,7 @@ import { ownTime } from './term.js';
 /** Time for a removed node to learn of its removal, and for SIGKILL to take effect. */
 const removalMarginMs = 5_000;
 
-/** A stopping writer. */
+/** A task with a writable mount that was told to stop, but has not exited yet. */
 export interface Departure {
   task: Readonly<Task>;
   /** Returns all tasks of the writer's slot. */
@@ -63,8 +63,8 @@ export function findPredecessor(
   departures: () => readonly Departure[],
 ): Readonly<Task> | undefined {
   const { view } = board.input;
-  // A task that holds the replica's anonymous volumes counts only if it is stopping. For one that is still running, the
-  // update order decides.
+  // Wait for a task that holds the replica's anonymous volumes only if it was told to stop. While it is still wanted,
+  // the update order decides whether the two overlap.
   const holder = slot.tasks.find(
     (other) =>
       !isWanted(other) &&
@@ -101,7 +101,8 @@ function mayWrite(board: ServiceBoard, other: Readonly<Task>, successor: Readonl
   if (!isAssigned(other) || other.nodeId === undefined) return isLive(other);
   switch (nodeAvailability(view, other.nodeId)) {
     case 'down':
-      // The node may be back, with the old task still running, by the time the successor has found a node.
+      // Count the old task as a writer until the successor is placed, because its node may come back before then with
+      // the task still running.
       return !isAssigned(successor);
     case 'gone': {
       const untilMs = mayWriteUntilMs(board.input, other);

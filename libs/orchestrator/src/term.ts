@@ -1,6 +1,6 @@
 /**
- * Keeps a leader from comparing its clock with an earlier leader's. A stored time that the leader has inherited counts
- * as the start of its term, so a wait begins again. Long waits save their progress, so that they end even if the leader
+ * Keeps a leader from comparing its clock with an earlier leader's. A time that an earlier leader stored is read as the
+ * start of the current term, so waits begin again. Long waits save their progress, so that they end even if the leader
  * changes often.
  */
 import type { ClusterView, Waited } from '#libs/model';

@@ -10,8 +10,8 @@ export interface Calendar {
   /** Sunday is 0. */
   weekdays: ReadonlySet<number>;
   /**
-   * Set if matching one day field is enough here, while crontab would require both because one of them starts with a
-   * star.
+   * Set if a day needs to match only one of the two day fields here, but crontab would require both, because one of
+   * them starts with a star.
    */
   differsFromCrontab?: true;
   /** Neither day field is a star, so a day matches if one of them does. */

@@ -77,7 +77,10 @@ export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[
   return true;
 }
 
-/** True if an undo with data has replaced the run's version. The run would otherwise go on when the undo ends. */
+/**
+ * True if a stack's undo has restored the data and replaced the version that this run uses. The run must then be ended,
+ * or it would resume when the undo finishes.
+ */
 function isLeftBehind(board: ServiceBoard): boolean {
   return board.tasks().some((task) => !isDone(task) && holdOn(board.input.view, task)?.allowsCurrent);
 }
@@ -111,7 +114,10 @@ export function nextRunAtMs(view: ClusterView, service: Readonly<Service>, job: 
   );
 }
 
-/** A new schedule counts from when it was written, even if no leader saw it then. */
+/**
+ * Returns the time from which the schedule applies, and the change that stores it. For a new schedule that is when it
+ * was written, even if no leader saw it then.
+ */
 function startOf(
   view: ClusterView,
   service: Readonly<Service>,
@@ -167,7 +173,7 @@ function startDueRun(
 }
 
 function continueRun(history: RunHistory, run: Readonly<CronRun>, board: ServiceBoard): void {
-  // A task that has failed permanently makes room for the job's next task.
+  // Plan restarts first, so that a task that has failed permanently makes room for the job's next task.
   planRestarts(board);
   planJob(board);
   if (board.tasks().some((task) => isWanted(task) && !isDone(task))) return;

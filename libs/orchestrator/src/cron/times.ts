@@ -24,7 +24,7 @@ export function nextTime(schedule: CronSchedule, afterMs: number): number {
   ];
   let wallMs = afterMs + Math.min(...offsetsNear(afterMs));
   let bestMs = Infinity;
-  // Near a change, a later wall time can be an earlier instant.
+  // Look beyond the first match, because around a clock change a later wall time can be an earlier instant.
   do {
     wallMs = nextWallTime(calendar, wallMs)!;
     for (const atMs of instantsOf(zone, calendar, wallMs))

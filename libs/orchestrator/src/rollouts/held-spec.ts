@@ -7,7 +7,7 @@ import { isJob, type Service, type ServiceSpec } from '#libs/model';
 export function heldSpecOf(service: Readonly<Service>): ServiceSpec | undefined {
   const { previousSpec, updateStatus, revisionId } = service;
   const latest = service.rollouts?.at(-1);
-  // The leader sets the status a moment after the update is stored.
+  // Covers the moment after an update is stored, before the leader has set `updateStatus`.
   const isNew =
     latest?.state === 'running' &&
     latest.to.revisionId === revisionId &&

@@ -56,14 +56,18 @@ function beginReplacing(board: ServiceBoard): void {
       board.patchService(amended(service, replacing));
     return;
   }
-  // Nodes that were paused or away during the rollout of a global service get their turn when they are back.
+  // The rollout has ended. Start a retry for slots that it left out, such as a global service's nodes that were paused
+  // or down at the time.
   const wasLeftOut = ({ tasks }: Slot) => !tasks.some(({ revisionId }) => revisionId === to.revisionId);
   if (!dirty.some((slot) => stage === 'watching' || wasLeftOut(slot))) return;
   const rest = { kind: 'retry', to, author: 'enxame', startedAtMs: input.nowMs } as const;
   board.patchService(appended(service, { ...rest, ...replacing }));
 }
 
-/** A retry is evaluated like the first attempt, even if that attempt has already replaced every task. */
+/**
+ * True if the latest rollout retries a failed update. It is then judged like that update, even if all tasks have
+ * already been replaced.
+ */
 function repeatsFailedUpdate({ service }: ServiceBoard): boolean {
   const before = service.rollouts!.at(-2);
   const hadFailed = before?.state === 'failed' && before.replacingSinceMs !== undefined;
@@ -75,7 +79,7 @@ function planReplacing(board: ServiceBoard): void {
   adoptTasks(board);
   const rules = rolloutRules(board.service);
   const evidence = gatherEvidence(board);
-  // Only the rollout's own tasks can stop it. A replica that had died earlier makes it fail only at the end.
+  // Only failures of the rollout's own tasks stop it early. A replica that died before it makes it fail at the end.
   const crashed = evidence.failed.filter((task) => hasFailedEarly(board, task, proofMsOf(rules)));
   const total = evidence.proven + evidence.waiting + evidence.failed.length;
   const stops = rules.failureAction !== 'continue' && crashed.length / total > rules.maxFailureRatio;
@@ -122,7 +126,10 @@ function planWatching(board: ServiceBoard): void {
   else if (evidence.waiting === 0 && hasNoNode(board)) end(board, endingWithoutNode(service));
 }
 
-/** A halted job creates no more tasks, so its slots do not show what is missing. */
+/**
+ * True if enough tasks of the job's run have completed. Compares with the spec, because a halted job creates no more
+ * tasks, so the missing ones have no slots.
+ */
 function hasCompletedRun({ input, service }: ServiceBoard, { proven }: Evidence): boolean {
   const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } = service.spec.Mode?.ReplicatedJob ?? {};
   return (

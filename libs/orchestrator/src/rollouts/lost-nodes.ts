@@ -1,4 +1,7 @@
-/** Gateways send requests to a dead node until the leader declares it down. Those errors say nothing about the version that ran there. */
+/**
+ * Detects that a node with the new version was lost. Gateways send requests to a dead node until the leader declares it
+ * down, and those errors must not count against the version.
+ */
 import { isWanted, type ClusterView, type NodeId, type Service, type Task } from '#libs/model';
 import { hasEnded, isLost, wasInterrupted } from '../task-predicates.js';
 

@@ -64,7 +64,8 @@ function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Sl
   if (slot.tasks.some((task) => isOfRollout(board, task) && endedByItself(task))) return 'proven';
   const wanted = wantedTasks(board, slot);
   if (hasProvenTask(board, wanted, proofMs)) return 'proven';
-  // A replica that the cluster has no room for says nothing about the version, unless the rollout itself needs the room.
+  // Ignore a task that cannot be placed if scaling added it, or if a rollback did not create it. Lack of room then says
+  // nothing about the version.
   const isRollback = latestOf(board.service).kind === 'rollback';
   const isSurplus = (task: Readonly<Task>): boolean =>
     isUnplaceable(task) && (task.cause === 'scale' || (isRollback && !isOfRollout(board, task)));

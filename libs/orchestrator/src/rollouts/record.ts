@@ -9,7 +9,7 @@ import { dockerStatusOf } from './status.js';
 
 export const recordsFeature = 'rollout-records';
 
-/** Reached only while older records cannot be archived. */
+/** The most records that a service's row holds. The limit is reached only while older records cannot be archived. */
 const recordsMax = 30;
 
 export type RecordFields = Pick<Service, 'rollouts' | 'updateStatus' | 'stableRevisionId'>;
@@ -64,8 +64,8 @@ export function rolloutRules(service: Readonly<Service>): UpdateRules {
   // The delay is the time between two replacements, so it does not apply if nothing is replaced.
   if (replacingSinceMs === undefined) config.Delay = 0;
   const rules = updateRules(config);
-  // Pausing relies on the old tasks. A service that is scaled to zero has none, and would wake with the version that
-  // failed.
+  // Roll back instead of pausing if the service can scale to zero. Pausing relies on the old tasks, and without them
+  // the service would wake with the version that failed.
   const cannotPause = rules.failureAction === 'pause' && canScaleToZero(spec);
   return rolloutSettings(spec).strategy !== undefined || cannotPause
     ? { ...rules, failureAction: 'rollback' }

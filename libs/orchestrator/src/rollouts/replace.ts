@@ -14,7 +14,7 @@ import { mayHaveSlept } from './sleeping.js';
 import { hasRunFor, startedAtMsOf } from './uptime.js';
 
 export function dirtySlots(board: ServiceBoard): Slot[] {
-  // A sleeping service keeps ended tasks for their logs. They are no replica, so there is nothing to replace.
+  // A service that is scaled to zero has nothing to replace. It keeps its ended tasks only for their logs.
   if (wantedReplicas(board.service) === 0) return [];
   return board.sortedSlots().filter((slot) => isDirty(board, slot));
 }

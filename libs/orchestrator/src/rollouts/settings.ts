@@ -59,7 +59,10 @@ export function sideBySideRefusal(spec: Readonly<ServiceSpec>): string | undefin
   return undefined;
 }
 
-/** Checks the tasks as well as the spec, because only a task's node knows about its image's `VOLUME`. */
+/**
+ * Returns why the exclusive label forbids running two versions side by side, if it does. Checks the tasks as well as
+ * the spec, because only a task's node knows about its image's `VOLUME`.
+ */
 export function exclusiveRefusal(
   spec: Readonly<ServiceSpec>,
   tasks: readonly Readonly<Task>[],

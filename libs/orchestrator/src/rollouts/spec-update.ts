@@ -55,7 +55,8 @@ export function specUpdate(view: ClusterView, stored: Readonly<Service>, change:
   if (![revisionId, previous.previousRevisionId].includes(records.stableRevisionId))
     records.stableRevisionId = undefined;
   const fields = { spec, revisionId, release: history.release, ...previous, ...records };
-  // The leader may split its plan into several transactions, so its own writes archive nothing.
+  // An automatic rollback archives no records. Archiving must be atomic, and the leader may split its plan into several
+  // transactions.
   const { changes, rolloutId } = patchOf(view, service, fields, { archives: !rollback?.isAutomatic });
   return { changes: [...changes, ...history.rows], rolloutId };
 }
@@ -171,7 +172,8 @@ function isPreviousBetter(
   const { state, kind } = latestOf(service);
   if (kind === 'rollback' || state === 'untried') return false;
   if (state === 'failed' || nextRevisionId === revisionId) return true;
-  // An update that is cut short has shown no more than the version before it, unless that one has crashed or never ran.
+  // The replaced version is unproven too. Keep the version before it if some of its tasks are still wanted, or if the
+  // update is unfinished and that version ran without crashing.
   const earlier = view.tasksOfService(id).filter((task) => task.revisionId === previousRevisionId);
   const ranWell =
     earlier.some(({ status }) => status.state === 'running' || status.upMs) && !earlier.some(endedByItself);

@@ -107,7 +107,10 @@ function begin(board: ServiceBoard): RolloutProgress | undefined {
   return board.service.rollout;
 }
 
-/** Also true if all the old tasks have ended, because the update must still be tried. */
+/**
+ * True if the service has tasks and all are of older versions. Ended tasks count, because the update must still be
+ * tried.
+ */
 function hasOnlyOldTasks(board: ServiceBoard): boolean {
   const tasks = board.tasks().filter(({ desiredState, isHalted }) => desiredState !== 'remove' && !isHalted);
   const templates = new TemplateComparison(board.input.view);
@@ -130,13 +133,13 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
     board.patchService({
       traffic: { revisionId: rollout.revisionId, percent: rollout.steps[rollout.step]! },
     });
-    // A new window would forget the errors that came while the step's tasks started.
+    // Keep the counting window if the result is in doubt, so that errors from the step's start are not forgotten.
     const windowMs = isInDoubt(board, result) ? rollout.windowMs : nowMs;
     return enter(board, { ...rollout, phase: 'testing', windowMs });
   }
   if (isUndecided(rollout)) {
-    // Only the stricter test in `planTrial` may fail the step now. If this test were repeated often, it would fail good
-    // versions by chance.
+    // While undecided, the end-of-step test is repeated and may only pass the step, because repeating it would fail
+    // good versions by chance. Only the stricter test in `planTrial` may fail the step.
     if (!isInDoubt(board, judgeStep(board, 'end'))) finishStep(board, rollout);
     return;
   }

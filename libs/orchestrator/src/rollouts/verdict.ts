@@ -23,8 +23,9 @@ interface Sample {
 }
 
 /**
- * `evidence` is the G statistic needed. During a step the test is repeated every second, so it needs four standard deviations. At the
- * end of a step it runs once, at the 0.5% level. Slow requests get more room at first, while the new version warms up.
+ * `evidence` is the G statistic needed to fail a version. During a step the test is repeated every second, so it needs
+ * four standard deviations. At the end of a step it runs once, at the 0.5% level. `slowMargin` is larger during a step,
+ * while the new version warms up.
  */
 const rules = {
   during: { evidence: 16, slowMargin: 0.5 },
@@ -65,7 +66,7 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
     `${countOf(test.new, ' requests')} ${test.verb} on the new version, ${countOf(test.old)} on the old`;
   const { requests, errors } = traffic.new;
   const onlyFails = errors === requests;
-  // A version without a single success needs no comparison, unless the old one fails too.
+  // Fail without a statistical test if every request to the new version failed, and the old one had no errors.
   const failed =
     onlyFails && errors >= badMin.errors && traffic.old.errors === 0
       ? tests[0]

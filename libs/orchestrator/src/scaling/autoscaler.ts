@@ -134,7 +134,8 @@ export class Autoscaler {
 
   #loadOf(task: Readonly<Task>, warmUpMs: number, nowMs: number): Tasks['loads'][number] {
     const { load, atMs = nowMs } = this.#loads.get(task.id) ?? {};
-    // A sample covers the period before it. A running task was last written when it started, by the managers' clock.
+    // The task's age when the sample's period began. A running task's `updatedAtMs` is its start, by the managers'
+    // clock.
     const ageMs = atMs - loadPeriodMs - task.updatedAtMs;
     return { ...load, isWarmingUp: warmUpMs > 0 && ageMs < warmUpMs };
   }
@@ -163,7 +164,10 @@ function scaleTo(service: Readonly<Service>, to: number, reason: string, atMs: n
   return { op: 'patch', table: 'services', id: service.id, fields, ifVersion: service.version };
 }
 
-/** A count taken once a second misses short requests, so the time that finished requests took counts too (Little's law). */
+/**
+ * Sums each service's open requests over the gateways. Sampling once a second misses short requests, so the average
+ * concurrency (total request time / period, Little's law) is used if it is higher.
+ */
 function openRequestsOf(reports: readonly TrafficReport[]): Map<string, number> {
   const sums = new Map<string, number>();
   for (const { periodMs, services } of reports)

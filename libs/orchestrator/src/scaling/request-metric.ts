@@ -5,7 +5,9 @@
 import { rounded, roundedUp, type Reading } from './task-metrics.js';
 
 const stableWindowMsMax = 60_000;
-/** Knative's panic window is 6 s. Half of that adds tasks within 3 s of a jump, including the time that reports take. */
+/**
+ * Half of Knative's 6 s panic window, so that tasks are added within 3 s of a jump in load, including reporting time.
+ */
 const burstWindowMs = 3_000;
 /** A burst begins when the short window calls for this many times the running tasks. */
 const burstFactor = 2;
@@ -22,7 +24,7 @@ export class RequestMetric {
     this.#samples.push({ atMs: nowMs, open });
     while (this.#samples[0]!.atMs <= nowMs - stableWindowMs) this.#samples.shift();
     const stable = this.#meanAfter(-Infinity);
-    // Half a second less, so that a timer that fires early does not add a sample.
+    // Shorten the window by half a second, so that a timer that fires early does not add a sample to it.
     const burst = this.#meanAfter(nowMs - burstWindowMs + 500);
     if (roundedUp(burst / target) >= burstFactor * Math.max(1, running))
       this.#burstUntilMs = nowMs + stableWindowMs;

@@ -38,8 +38,8 @@ const stepMin = 4;
 export class ServiceScaler {
   #requests = new RequestMetric();
   /**
-   * The counts that were needed within `down-after` and not exceeded since. The oldest, which is also the highest,
-   * comes first.
+   * The replica counts that were needed within the last `down-after`, without those that a later count has exceeded.
+   * The oldest, which is therefore the highest, comes first.
    */
   #needs: { atMs: number; replicas: number }[] = [];
   #replicas: number | undefined;

@@ -16,8 +16,8 @@ export function carriesAnonymousVolumes(view: ClusterView, task: Readonly<Task>)
 }
 
 /**
- * Asks the service's live containers, if it has any. The `replicaNodes` rows are not enough, because they are kept for
- * a rollback after an update drops the volumes.
+ * True if the service's replicas have anonymous volumes. Its live containers decide, if it has any. The `replicaNodes`
+ * rows are not enough, because they are kept for a rollback after an update drops the volumes.
  */
 export function usesAnonymousVolumes(view: ClusterView, serviceId: ServiceId): boolean {
   if (replicaNodes.rows(view).startingWith(`${serviceId}/`).length === 0) return false;
@@ -56,7 +56,7 @@ export function planReplicaNodes(view: ClusterView, services: Iterable<ServiceId
   return changes.length > 0 && hasHomes(view) ? changes : [];
 }
 
-/** The node to try first. */
+/** Returns the node with the replica's anonymous volumes, which the scheduler tries first. */
 export function anonymousVolumesNodeOf(view: ClusterView, task: Readonly<Task>): Readonly<Node> | undefined {
   const rows = replicaNodes.rows(view);
   if (rows.size === 0 || task.slot === 0 || !carriesAnonymousVolumes(view, task)) return undefined;

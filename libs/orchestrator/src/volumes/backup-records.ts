@@ -53,9 +53,9 @@ export interface BackupRecord extends ObjectMeta {
     node: NodeReference;
     replacedVolume?: string;
     formerNode?: NodeReference;
-    /** It restored the latest backup, so the volume needs no new one. */
+    /** The latest backup was restored, so the volume needs no new one. */
     isOfLatest?: true;
-    /** The same for all volumes whose data from before the restore is from the same instant. */
+    /** An ID that volumes share if their replaced data is from the same instant. */
     moment?: string;
     /** A swap has begun, and the node has not confirmed it. The other fields may describe the restore before. */
     isUnconfirmed?: true;

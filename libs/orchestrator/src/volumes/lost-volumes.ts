@@ -11,9 +11,12 @@ export interface LostVolume extends ObjectMeta {
   backupAt?: string;
   /** The ID of that backup. Version 0.6.0 stored only the time. */
   backupId?: string;
-  /** Set instead by an undo of several volumes. `backupId` then names the volume that it brings back. */
+  /**
+   * Set in place of `backupAt` by an undo of several volumes. `backupId` then holds the name of the set-aside volume to
+   * bring back.
+   */
   isUndo?: true;
-  /** Set instead by the undo of a stack: the command that finishes it. */
+  /** Set in place of `backupAt` by the undo of a stack: the command that finishes that undo. */
   command?: string;
   /**
    * The ID of the restore or undo that stopped the volume's tasks. A later operation that finishes the work keeps this

@@ -42,14 +42,17 @@ export function needsSeveralNodes(spec: Readonly<ServiceSpec>): boolean {
   return isGlobalSpec(spec) || replicasMaxOf(spec) > (spec.TaskTemplate.Placement?.MaxReplicas || Infinity);
 }
 
-/** A service that needs several nodes cannot have one home. With the label, each of its replicas still waits for its own directory. */
+/**
+ * True if the service's volumes get a home node. A service that needs several nodes cannot have one, but with the label
+ * each replica still waits for the node that has its own directory.
+ */
 export function pinsVolumes(spec: Readonly<ServiceSpec>): boolean {
   return hasPinLabel(spec) && !needsSeveralNodes(spec);
 }
 
 /**
- * `docker stack deploy` removes the labels that `enxame deploy` has added, so in a stack a missing label does not unpin
- * the volumes.
+ * True if volumes that the service pinned earlier stay pinned. In a stack, a missing label does not unpin them, because
+ * `docker stack deploy` removes the labels that `enxame deploy` has added.
  */
 export function keepsEarlierPins(spec: Readonly<ServiceSpec>): boolean {
   return hasPinLabel(spec) || (spec.Labels?.[stackLabel] !== undefined && !isPerNode(spec));

@@ -41,7 +41,7 @@ export function planVolumeLocations(view: ClusterView, services: Iterable<Servic
       for (const volume of localVolumesOf(view, task)) {
         const { key, own, location, home } = volume;
         if (key.slot === 0) continue;
-        // A record away from the home would split a pinned volume.
+        // Record a pinned volume only at its home, because a record of another node would split the volume.
         if (home !== undefined && (!hasUsedHome(task, home) || isAwayFromHome(view, task, volume))) continue;
         const id = locationId(key);
         const isHome = location === undefined || isNode(view, location.node, node.id);

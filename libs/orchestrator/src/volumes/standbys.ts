@@ -34,19 +34,25 @@ export interface Standby extends ObjectMeta {
   node?: NodeReference | undefined;
   /** Absent until the node has committed a complete round. The node's copy is never older than this. */
   copy?: StandbyCopy | undefined;
-  /** `node` has handed these volumes over, and is yet to make them the first copy. */
+  /**
+   * Set after a promotion, when `node` is the former home. Its old volumes have yet to become this standby's first
+   * copy.
+   */
   handedOver?: StandbyCopy | undefined;
   /** Set until an attempt succeeds. `isFull`: the standby's node has no room. */
   failure?: { atMs: number; error: string; code?: ErrorCode; isFull?: true } | undefined;
   /** Why the node lacks an image of the services. */
   imageError?: string | undefined;
-  /** The standby would take over if the home were drained, so the tasks keep running until it does. */
+  /** The standby would be promoted if the home node were drained, so a drain leaves the tasks running until then. */
   takesOver?: true | undefined;
   /** The row stays until the node has deleted the copy. */
   isDiscarded?: true | undefined;
   /** The copy may be the only one, so the node makes ordinary volumes of it instead of deleting it. */
   isKept?: true;
-  /** No newer copy replaces this one, so it is kept too unless the home still has the volumes. */
+  /**
+   * The standby is discarded without a replacement. Its copy is kept, as with `isKept`, unless the home still has the
+   * volumes.
+   */
   isLast?: true;
 }
 

@@ -14,14 +14,16 @@ export const volumesFeature = 'volume-locations';
 
 export const homesFeature = 'volume-homes';
 
-/** False while a manager is too old to read the tables of homes. Until then the label ties only its own service to a node. */
+/**
+ * False while a manager is too old to read the tables of homes. Meanwhile the pin label ties only its own service to a
+ * node.
+ */
 export function hasHomes(view: ClusterView): boolean {
   return managersWithout(view, homesFeature).length === 0;
 }
 
 /**
- * The hostname outlives the node object, so it identifies a machine that has left the cluster and rejoined with a new
- * ID.
+ * Refers to a node. The hostname still identifies the machine after it has left the cluster and rejoined with a new ID.
  */
 export interface NodeReference {
   id: NodeId;
@@ -125,7 +127,7 @@ export const moveStates = ['stopping', 'copying', 'verifying', 'done', 'failed']
 export interface VolumeMove extends ObjectMeta {
   /** The volume's name. */
   id: string;
-  /** Marks the copy on the target. It stays the same when a failed move is repeated. */
+  /** Identifies the copy on the target node. It stays the same when a failed move is repeated. */
   moveId: string;
   from: NodeReference;
   to: NodeReference;

@@ -175,7 +175,8 @@ export function mustFollowVolume(view: ClusterView, task: Readonly<Task>): boole
     if (guard === undefined || (fault.movedTo === undefined && !guard.mustExist)) return true;
   }
   if (volumeHomes.rows(view).size === 0) return false;
-  // A global service's prepared tasks stay. They may be older than the pin, and there is no record to tell.
+  // A global service's prepared tasks stay. They may predate the pin, and global tasks have no location record to
+  // check.
   return localVolumesOf(view, task).some(
     (volume) => (volume.key.slot > 0 || !wasPrepared(task)) && isAwayFromHome(view, task, volume),
   );
