@@ -21,13 +21,16 @@ export interface KeyAndCertificate {
 
 const dayMs = 24 * 3_600_000;
 const serverLifeMs = 30 * dayMs;
-/** The cluster decides when a token expires, not its certificate. */
+/**
+ * The life of a token's certificate. It is long because the cluster, not the certificate, decides when the token
+ * expires.
+ */
 const tokenLifeMs = 20 * 365 * dayMs;
 const tokenScheme = 'enxame-token:';
 
 /**
- * The certificate is valid only for servers and does not identify a node, so it grants no access to the cluster's
- * internal ports.
+ * Issues a manager's HTTPS certificate. It is valid only for servers and does not identify a node, so it grants no
+ * access to the cluster's internal ports.
  */
 export async function issueApiCertificate(options: {
   ca: RootCa;
@@ -66,9 +69,9 @@ export async function issueApiCertificate(options: {
 }
 
 /**
- * A Docker context cannot hold a header, and `HttpHeaders` in the CLI's configuration would send the token to every
- * daemon that the user talks to. A context can hold a client certificate, so the token travels in a self-signed one,
- * which TLS 1.3 encrypts. Its signature proves nothing: the certificate is as secret as the token.
+ * Wraps an API token in a self-signed client certificate, which TLS 1.3 sends encrypted. A Docker context can hold a
+ * certificate but no header, and `HttpHeaders` in the CLI's configuration would send the token to every daemon. The
+ * signature proves nothing, and the certificate is as secret as the token.
  */
 export async function createTokenCertificate(token: string, nowMs: number): Promise<KeyAndCertificate> {
   const x509 = await loadX509();

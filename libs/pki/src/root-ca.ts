@@ -25,8 +25,8 @@ export const rootCaLifeMsMin = 365 * 24 * 3_600_000;
 export const backdateMs = 3_600_000;
 
 /**
- * A CA's certificate cannot be renewed, and the clock may be far ahead when it is created. So it starts at a date before this
- * software existed; a clock that shows an even earlier one is certainly wrong.
+ * Returns the start of a CA's validity: a date before this software existed. The clock may be far ahead when the CA is
+ * created, and its certificate cannot be renewed. A clock that shows an even earlier date is certainly wrong.
  */
 function caStartOf(nowMs: number): Date {
   return new Date(Math.min(nowMs - backdateMs, Date.UTC(2025, 0, 1)));

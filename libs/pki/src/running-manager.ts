@@ -42,8 +42,8 @@ export async function findNodeAt(address: string): Promise<CertifiedIdentity | u
 }
 
 /**
- * The certificate is not verified, because the cluster may have rotated its root. A false match only makes the caller
- * more cautious: a restore then needs `--take-over`, for example.
+ * Returns the identity in the certificate that the address presents. It is not verified, because the cluster may have
+ * rotated its root. A false match only makes the caller more cautious: a restore then needs `--take-over`, for example.
  */
 function holderAt(address: string): Promise<CertifiedIdentity | undefined> {
   return new Promise((resolve, reject) => {
