@@ -40,14 +40,11 @@ export type PeerCall =
 export type PeerMessage =
   | Message
   /**
-   * Proposals that a follower forwards to the leader, in their envelopes. There is no response: the follower sees them
-   * when it applies them.
+   * Proposals that a follower forwards to the leader, each with its session header. There is no response: the follower
+   * learns the outcome when it applies the entry.
    */
   | { kind: 'forward'; proposals: readonly Uint8Array[] }
-  /**
-   * The receiver's forwarded proposals with these sequence numbers, which belong to its own session, were refused and
-   * had no effect.
-   */
+  /** Tells a follower that the proposals it forwarded with these sequence numbers were refused, and had no effect. */
   | { kind: 'forward-refused'; sequences: readonly number[]; reason: 'not-leader' | 'overloaded' }
   | { kind: 'call'; ref: number; call: PeerCall }
   | { kind: 'answer'; ref: number; error?: { code: EnxameError['code']; message: string } }
@@ -150,7 +147,7 @@ export interface RaftLimits {
   snapshotBytes: number;
   /** The number of entries before a snapshot that are kept for members that lag slightly. */
   keptEntries: number;
-  /** For a member that responds but lags further, up to this many bytes of entries are kept. */
+  /** If a responsive member lags by more than `keptEntries`, up to this many bytes of entries are kept for it. */
   keptBytes: number;
   /** The number of snapshots kept in addition to the newest. */
   keptSnapshots: number;

@@ -40,7 +40,7 @@ export function suspectLeader(state: CoreState, peer: MemberId): void {
   state.ticksSinceLeader = Math.max(state.ticksSinceLeader, state.electionTicks);
 }
 
-/** The leader asks this member to take over, so the election may bypass the protection of a live leader. */
+/** Handles the leader's request to take over. In that election, members vote even though the leader is still live. */
 export function onTimeoutNow(state: CoreState): void {
   if (state.role === 'leader' || !state.isVoter) return;
   state.takeoverTerm = state.term;
@@ -59,8 +59,8 @@ export function takeOverWhenDue(state: CoreState): void {
 /** A sole voter does not need to wait for a timeout, because no other member could win or object. */
 export function leadAloneWhenDue(state: CoreState): void {
   if (!state.isSoleVoter || state.role === 'leader' || state.role === 'candidate') return;
-  // The leader of the previous membership may not know yet that it is no longer a voter, and may still rely on its
-  // lease.
+  // Wait for the lease to expire: the leader of the previous membership may not know yet that it is no longer a voter,
+  // and may still serve reads.
   if (state.config.readLease !== undefined && state.hasLiveLeader) return;
   if (mayCampaign(state)) campaign(state, { force: false });
 }
@@ -163,7 +163,7 @@ function decide(state: CoreState): void {
   if (result === 'pending') return;
   if (result === 'lost') state.becomeFollower(state.term, undefined);
   else if (state.role === 'candidate') becomeLeader(state);
-  // A membership change may have been committed, but not applied, while the pre-votes came in.
+  // Check again: a membership change may have been committed, but not applied, while the pre-votes came in.
   else if (mayCampaign(state)) campaign(state, { force: false });
   else state.becomeFollower(state.term, undefined);
 }
@@ -177,7 +177,8 @@ function becomeLeader(state: CoreState): void {
   state.resetElectionTimeout();
   trackMembers(state, leadership);
   state.announceRole();
-  // Only by committing an entry of its own term does a leader learn the commit index (paper, 5.4.2 and 8).
+  // Append a no-op, because a leader learns the commit index only by committing an entry of its own term (paper, 5.4.2
+  // and 8).
   const index = state.log.lastIndex + 1;
   appendAsLeader(state, leadership, [{ index, term: state.term, kind: 'noop', data: new Uint8Array(0) }]);
   maybeCommit(state);

@@ -32,8 +32,8 @@ export function propose(state: CoreState, proposals: readonly { ref: number; dat
 }
 
 /**
- * A change is validated against the current membership. That is the one it will apply to, because no other change is
- * pending.
+ * Proposes a membership change. Only one may be pending at a time, so it can be validated against the current
+ * membership.
  */
 export function proposeMembership(state: CoreState, ref: number, entry: MembershipEntry): void {
   const { leadership } = state;
@@ -54,7 +54,7 @@ export function proposeMembership(state: CoreState, ref: number, entry: Membersh
   appendMembership(state, leadership, entry);
 }
 
-/** Ends a joint phase that has `autoLeave` set. Whichever member is the leader once the phase has begun does this. */
+/** On the leader, proposes the end of a joint phase that has `autoLeave` set, even if an earlier leader began it. */
 export function leaveJointWhenDue(state: CoreState): void {
   const { leadership, membership, log, applying } = state;
   if (leadership === undefined || leadership.transfer !== undefined) return;

@@ -252,8 +252,8 @@ export class RaftCore {
         state.becomeFollower(message.term, undefined);
         return false;
       case 'vote-request':
-        // A candidate that asks while the leader is live was cut off, and would only disrupt (thesis, 4.2.3). The
-        // exception is an election that the leader requested.
+        // Ignore the request while the leader is live, unless the leader asked for this election. The candidate was cut
+        // off, and would only disrupt the group (thesis, 4.2.3).
         if (state.hasLiveLeader && !message.force) return false;
         state.becomeFollower(message.term, undefined);
         return true;

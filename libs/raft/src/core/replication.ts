@@ -84,8 +84,8 @@ function sendSnapshot(state: CoreState, peer: MemberId, progress: Progress): voi
 }
 
 /**
- * Commits the entries that a quorum has on disk. The leader counts only for what is on its own disk. Returns true if
- * the commit index advanced.
+ * Commits the entries that a quorum has on disk. The leader counts towards the quorum only for entries that its own
+ * disk has. Returns true if the commit index advanced.
  */
 export function maybeCommit(state: CoreState): boolean {
   const { leadership, rules } = state;
@@ -114,7 +114,7 @@ export function onAppendResponse(state: CoreState, from: MemberId, { result }: O
   const isNews = progress.accept(result.match);
   settleState(state, progress, isNews || result.match === progress.match);
   if (isNews) maybeCommit(state);
-  // While its window was full, the member was sent neither entries nor the commit index.
+  // Send the commit index if the member missed it while its in-flight window was full.
   if (wasPaused && progress.sentCommit < Math.min(state.commit, progress.next - 1)) {
     sendAppend(state, from, progress);
   }
@@ -152,8 +152,8 @@ export function onHeartbeatResponse(
 }
 
 /**
- * Append requests may have been lost. One more request, continuing from `next - 1`, reveals that: it is either accepted
- * or rejected with a hint.
+ * Detects lost append requests by sending one more, which continues from `next - 1`. The member either accepts it or
+ * rejects it with a hint.
  */
 function findLosses(state: CoreState, peer: MemberId, progress: Progress): void {
   progress.isPaused = false;

@@ -23,7 +23,9 @@ export interface Rules {
   isUpToDate(log: CoreLog, lastIndex: number, lastTerm: number): boolean;
   /** Members refuse their vote while a majority may still hear the leader (thesis, 4.2.3 and 6.4.1). */
   protectsLeader(ticksSinceLeader: number, electionTicks: number): boolean;
-  /** After a restart, a member must assume that it has just granted a lease. */
+  /**
+   * Whether a restarted member assumes that it granted the leader a lease just before it stopped. Safety requires it.
+   */
   remembersPromise(): boolean;
   /** "Reply false if log doesn't contain an entry at prevLogIndex whose term matches prevLogTerm" (Figure 2). */
   logMatches(log: CoreLog, prevIndex: number, prevTerm: number): boolean;
@@ -39,12 +41,9 @@ export interface Rules {
    * RPCs").
    */
   durableHardState(hardState: HardState): HardState;
-  /** The write that must complete before a vote or an acknowledgement is sent. */
+  /** Returns the sequence number of the write that must complete before a vote or an acknowledgement is sent. */
   promiseAfter(persistSequence: number): number;
-  /**
-   * The last index that still counts as durable when the log is truncated after `keptThrough`, regardless of pending
-   * writes.
-   */
+  /** Returns the last index that still counts as durable after the log is truncated to end at `keptThrough`. */
   durableAfterCut(durableIndex: number, keptThrough: number): number;
   /** A member must apply every committed change of membership that it knows of before it asks for votes. */
   mayCampaign(hasUnappliedMembership: boolean): boolean;
@@ -61,7 +60,10 @@ export interface Rules {
   keepsLease(hasAskedForTakeover: boolean): boolean;
   /** The length of a lease in the leader's ticks, allowing for followers whose clocks run faster. */
   leaseTicks(electionTicks: number, clockDriftMax: number): number;
-  /** Responses to reads from before a restart must not be mistaken for responses to later reads. */
+  /**
+   * Picks the first id for forwarded reads. It is random, so that a response from before a restart matches no later
+   * read.
+   */
   firstReadContext(random: () => number): number;
 }
 

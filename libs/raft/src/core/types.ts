@@ -24,8 +24,8 @@ export interface HardState {
   term: number;
   votedFor?: MemberId;
   /**
-   * May lag, but is never older than the entries that are written with it. If a member's log shows that a membership
-   * change was committed, the member must still know that after a restart.
+   * May lag behind the commit index in memory, but is always saved together with new entries. If a member's log shows
+   * that a membership change was committed, the member must still know that after a restart.
    */
   commit: number;
 }
@@ -132,8 +132,8 @@ export type AppendResult =
   | { accepted: false; rejectedPrev: number; hintIndex: number; hintTerm: number };
 
 /**
- * `ref` identifies a request in the commands that answer it. A proposal and a read may have the same ref. Refusing one
- * then only makes the driver repeat the other, which is safe.
+ * `ref` identifies a request in the commands that answer it. A proposal and a read may have the same ref: if one is
+ * refused, the driver also retries the other, which is safe.
  */
 export type Input =
   | { kind: 'start' }

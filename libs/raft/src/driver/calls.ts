@@ -67,7 +67,7 @@ export class Calls {
   async transferLeadership(to?: MemberId): Promise<void> {
     await this.#untilDone({ kind: 'transfer-leadership', ...(to === undefined ? {} : { to }) });
     const deadline = this.#tickCount + this.#dependencies.limits.callTimeoutTicks;
-    // The old leader has stepped down, but this member may not have heard from the new one yet.
+    // The old leader has stepped down. Wait until this member has heard from the new one.
     while (this.#dependencies.leader() === undefined && this.#tickCount < deadline) await this.#nextTick();
   }
 
@@ -218,7 +218,7 @@ export class Calls {
       const ref = this.#nextRef++;
       this.#remote.set(ref, resolve);
       this.#dependencies.send(leader, { kind: 'call', ref, call });
-      // Either the request or its response may be lost.
+      // Stop waiting after `callRetryTicks`, because the request or its response may be lost.
       const giveUpAt = this.#tickCount + this.#dependencies.limits.callRetryTicks;
       const watch = (): void => {
         if (!this.#remote.has(ref)) return;
@@ -275,8 +275,8 @@ export class Calls {
 }
 
 /**
- * If no particular leader is wanted, any leader other than the original one will do. Asking again would cause a
- * needless second transfer.
+ * Whether the leadership transfer is complete. If no particular leader is wanted, any leader other than `first` will
+ * do, because asking again would cause a needless second transfer.
  */
 function isHandedOver(
   wanted: MemberId | undefined,
@@ -295,8 +295,8 @@ function errorOf(outcome: 'again' | 'unknown' | EnxameError): { code: ErrorCode;
 }
 
 /**
- * Turns the refusal of a retry into an unknown outcome, because the first attempt may have succeeded, and even have
- * been undone since.
+ * Reports a refused retry as an unknown outcome. The unconfirmed first attempt may have succeeded, even if the change
+ * has been undone since.
  */
 function overtaken(call: PeerCall, refusal: EnxameError): EnxameError {
   if (refusal.code !== 'failed-precondition') return refusal;

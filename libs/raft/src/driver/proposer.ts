@@ -294,7 +294,7 @@ export class Proposer {
   }
 
   forwardRefused(sequences: readonly number[]): void {
-    // An earlier copy may still be in flight, so it is only safe to retry, not to reject.
+    // Retry these proposals instead of rejecting them, because an earlier copy may still be in flight and be applied.
     for (const sequence of sequences) {
       const pending = this.#pending.get(sequence);
       if (pending !== undefined) pending.retryAtTick = this.#tickCount + 1 + transferTicks(pending);

@@ -164,7 +164,7 @@ class Driver implements RaftNode {
     if (forceNewCluster === true) return true;
     const { voters } = this.#core?.status().membership ?? emptyMembership;
     if (voters.length > 0) return voters.length === 1 && voters[0] === id;
-    // A new cluster's first entry is still on its way to the disk.
+    // No membership is applied yet. In a new cluster, its entry is still being written, so use the bootstrap list.
     return origin.kind === 'bootstrap' && origin.members.length === 1 && this.#recoveredIndex === 0;
   }
 
@@ -218,7 +218,7 @@ class Driver implements RaftNode {
   #receive(from: MemberId, message: PeerMessage): void {
     if (this.#core === undefined) return;
     if (this.#replica.isRemoved(from)) {
-      // A removed member may never have learned of its removal, because it no longer receives the log.
+      // Tell a removed member of its removal. It may never have learned of it, because it no longer receives the log.
       if (message.kind !== 'removed') this.#options.transport?.send(from, { kind: 'removed' });
       return;
     }
@@ -399,7 +399,7 @@ class Driver implements RaftNode {
       }
       if (this.#ticker?.isIdle) this.#setTickRate();
     } catch (cause) {
-      // An invariant is broken, so continuing could only make things worse.
+      // An invariant is broken, so drop the queued inputs and stop the node.
       this.#inputs.length = 0;
       this.#fail(new EnxameError('internal', `raft: ${describeError(cause)}`, { cause }));
     } finally {

@@ -148,7 +148,8 @@ export class Replica {
     while (this.#at < entries.length && this.#at - from < entriesMax && bytes < bytesMax) {
       const entry = entries[this.#at] as Entry;
       this.#at++;
-      // The entry may already be covered by a snapshot that was newer than the one requested.
+      // Skip entries that are already applied. The snapshot that was loaded may be newer than the one the core asked
+      // for.
       if (entry.index <= this.lastApplied.index) continue;
       this.#applyEntry(entry);
       bytes += entry.data.length;

@@ -34,7 +34,9 @@ export class Snapshots implements SnapshotIntake {
   readonly #sending = new Map<MemberId, Promise<void>>();
   #incoming: Incoming | undefined;
   #isStopped = false;
-  /** The total of applied bytes at each earlier snapshot, which shows how much log has followed it. */
+  /**
+   * The index and `appliedBytes` at each earlier snapshot, used to work out how many bytes of log follow that snapshot.
+   */
   #marks: { index: number; bytes: number }[] = [];
   error: EnxameError | undefined;
   readonly #dependencies: SnapshotsDependencies;
@@ -54,8 +56,8 @@ export class Snapshots implements SnapshotIntake {
     const bytes = replica.appliedBytes - this.#bytesAtLast;
     if (storage === undefined || this.#taking !== undefined || index < this.#notBefore) return;
     if (index - this.#index < limits.snapshotEntries && bytes < limits.snapshotBytes) return;
-    // A snapshot's cost grows with the state. Waiting until the log has grown as large keeps the cost per change
-    // constant.
+    // Wait until the new entries are as large as the last snapshot. A snapshot's cost grows with the state, so this
+    // keeps the cost per change constant.
     if (bytes < this.#size) return;
     this.#bytesAtLast = replica.appliedBytes;
     // The state is captured here, before anything else is applied. Its chunks are produced as they are written.

@@ -290,7 +290,10 @@ class Transport implements GrpcTransport {
     return { member: from, nodeId: caller.nodeId, validFrom };
   }
 
-  /** A removed member keeps its stream: that is how it learns of its removal. */
+  /**
+   * Throws if the caller is no longer accepted. A removed member keeps its stream, so that it can be told of its
+   * removal.
+   */
   #checkStream(caller: Caller): void {
     if (this.#receiver?.isRemoved?.(caller.member) !== true) this.#checkInForce(caller);
   }

@@ -49,8 +49,8 @@ export class PeerConnection {
   #failures = 0;
   #isClosed = false;
   /**
-   * The address from the manager's store. It is applied only when it changes, because the peer's hello may have a more
-   * recent one.
+   * The last address from the manager's store. It overwrites `address` only when it changes, because the peer's hello
+   * may have given a more recent one.
    */
   #toldAddress: string | undefined;
   address: string | undefined;

@@ -110,8 +110,8 @@ export class PeerStream {
   }
 
   /**
-   * Whether a message can be held back. A request without entries only announces a commit or probes the log. Sent
-   * alone, it would cost both processes an extra wakeup per write, while it is free if sent with the next entries.
+   * Whether a message can be held back. An append request without entries only announces a commit or probes the log.
+   * Sending it alone costs both processes an extra wakeup per write, so it waits for the next entries.
    */
   #mayWait(message: PeerMessage): boolean {
     if (message.kind !== 'append-request' || message.entries.length > 0) return false;
@@ -143,8 +143,8 @@ export class PeerStream {
   }
 
   /**
-   * Sends a held-back commit index when its delay is over. If the one that started the timer was already sent with
-   * entries, a later one gets its own full delay.
+   * Sends a held-back commit index when its delay is over. If the index that started the timer has been sent since, and
+   * a newer one is waiting, restarts the timer for the rest of the newer one's delay.
    */
   #sendNews(): void {
     this.#newsTimer = undefined;

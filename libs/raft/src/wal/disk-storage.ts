@@ -185,7 +185,7 @@ export class DiskStorage {
   }
 }
 
-/** Only reads, so it needs no open storage. */
+/** Returns the newest snapshot on disk. It writes nothing, so the storage does not have to be open. */
 export function readNewestSnapshot(disk: Disk, options: StorageOptions): StoredSnapshot | undefined {
   return newestSnapshot(disk, snapshotFolder(options), ownerOf(options));
 }

@@ -27,8 +27,8 @@ export interface EntryRange {
 const stretchBytes = 64 * 1024;
 
 /**
- * A sparse index with one frame per stretch of the log. Each place covers the entries from its `first` up to the next
- * place's `first`. Those entries are consecutive on disk, and none of them has been replaced.
+ * A sparse index that records the position of about one frame per `stretchBytes`. Each record covers the entries from
+ * its `first` up to the next record's `first`. Those entries are consecutive on disk, and none has been replaced.
  */
 export class EntryIndex {
   #places: (FramePlace & { first: number })[] = [];

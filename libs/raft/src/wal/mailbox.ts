@@ -96,7 +96,7 @@ interface Fetched {
   reply: StorageReply;
 }
 
-/** The driver's end. */
+/** The driver's side of the mailbox. */
 export class Mailbox {
   readonly workerEnd: MailboxEnd;
   readonly #memory: Memory;
@@ -180,7 +180,7 @@ export class Mailbox {
   }
 }
 
-/** The storage thread's end. Handles requests one at a time until `handle` returns `isLast`. */
+/** The storage thread's side of the mailbox. Handles requests one at a time until `handle` returns `isLast`. */
 export function serveMailbox(
   end: MailboxEnd,
   handle: (request: StorageRequest) => { reply: StorageReply; isLast: boolean },

@@ -61,7 +61,7 @@ class NodeFile implements DiskFile {
     return filled;
   }
 
-  /** A single write can be short without failing, for example on a nearly full disk. */
+  /** Loops until all bytes are written, because one write can be short without failing, as on a nearly full disk. */
   write(bytes: Uint8Array, position: number): void {
     let written = 0;
     while (written < bytes.length) {

@@ -1,5 +1,5 @@
 /**
- * The driver's end of the storage. Merges the batches that arrive during a write (group commit), and passes snapshots
+ * The driver's side of the storage. Merges the batches that arrive during a write (group commit), and passes snapshots
  * on in pieces.
  */
 import { EnxameError } from '#libs/model';
@@ -90,7 +90,7 @@ export class QueuedStorage implements RaftStorage {
       for (const chunk of chunks) {
         gathered.push(chunk);
         gatheredBytes += chunk.length;
-        // Each wait also yields to the event loop.
+        // Waiting for `handOver` also lets the event loop run during a large snapshot.
         if (gatheredBytes >= handOverBytes) await handOver();
       }
       await handOver();
@@ -201,7 +201,8 @@ export class QueuedStorage implements RaftStorage {
   }
 
   /**
-   * Ignores its own failure, which would hide the error that caused the abort. The next start removes unfinished files.
+   * Aborts a snapshot write. Errors are ignored, because they would hide the error that caused the abort. The next
+   * start removes unfinished files.
    */
   async #abortSnapshot(handle: number): Promise<void> {
     if (this.#failure !== undefined) return;

@@ -15,8 +15,8 @@ export function joinSnapshot(
   meta: SnapshotMeta | undefined,
 ): WalBatch | undefined {
   if (meta === undefined || log.snapshot?.index === meta.index) return undefined;
-  // After this member's own snapshot, the entries that it covers may already be gone from the log. The rest follow it
-  // correctly.
+  // No marker is needed if the log starts after the snapshot. The snapshot is then this member's own, and the entries
+  // that it covers were released.
   if (log.outline !== undefined && log.outline.first > meta.index) return undefined;
   if (log.termAtSnapshot === meta.term) return undefined;
   return {

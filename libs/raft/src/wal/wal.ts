@@ -20,7 +20,8 @@ export interface WalOptions {
 }
 
 /**
- * The file is preallocated with zeros in steps of this size, so that most syncs have no new length or block to record.
+ * The file is preallocated with zeros in steps of this size, so that most syncs need not update the file's length or
+ * block map.
  */
 const setAsideBytes = 256 * 1024;
 
@@ -119,7 +120,7 @@ export class Wal {
       this.#file.write(Buffer.concat([frame], size - offset), offset);
       this.#size = size;
     } catch (error) {
-      // A disk without room for the zeros may still have room for the frame.
+      // If the disk has no room to preallocate, write just the frame, which may still fit.
       if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
       this.#file.truncate(offset);
       this.#size = offset;
@@ -216,8 +217,8 @@ function settle(disk: Disk, last: Segment | undefined, cutAt: number | undefined
 }
 
 /**
- * The file gets its final name only when its header is complete, so a segment without a header means corruption, never
- * a crash.
+ * Creates a segment file. It gets its final name only when its header is complete, so a segment without a header means
+ * corruption, never a crash.
  */
 function createSegment(
   disk: Disk,

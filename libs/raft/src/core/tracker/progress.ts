@@ -73,8 +73,8 @@ export class Progress {
       this.next += count;
       this.inflights.add(this.next - 1, bytes);
     }
-    // A full window blocks even empty requests. The next response frees it, or a heartbeat response lets one request
-    // through.
+    // Pause while the in-flight window is full, even for empty requests. An acknowledgement frees room, and a heartbeat
+    // response lets one request through.
     this.isPaused = this.inflights.isFull;
   }
 
@@ -116,8 +116,8 @@ export class Progress {
     if (this.state !== 'snapshot') return;
     if (outcome === 'failed') this.pendingSnapshot = 0;
     this.becomeProbe();
-    // Either the member's response to the snapshot is on its way, or the member has a problem. The next heartbeat
-    // response will show which.
+    // Pause until the member responds. Its acknowledgement of the snapshot may be on its way, and otherwise its next
+    // heartbeat response resumes replication.
     this.isPaused = true;
   }
 }
