@@ -22,7 +22,10 @@ export interface StateSnapshot {
   id: string;
   atMs: number;
   clusterId: string;
-  /** All states of one writer form one line. Version 0.6.0 recorded none, so its states count as the original cluster's. */
+  /**
+   * The cluster instance that wrote the state. One writer's states form one line of backups. Version 0.6.0 recorded no
+   * writer, so its states count as the original cluster's.
+   */
   writer: string;
   /** The writers that this one was restored from. */
   ancestors: string[];

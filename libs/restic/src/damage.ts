@@ -18,7 +18,7 @@ export interface Damage {
   hasCorruptSnapshot?: true;
 }
 
-/** The cache may have a good copy of a file that is corrupt at the target. */
+/** Options that bypass restic's cache, which may have a good copy of a file that is corrupt at the target. */
 const uncached = { cacheDirectory: undefined };
 
 interface CheckSummary {
@@ -35,10 +35,12 @@ interface CheckSummary {
 export async function findDamage(repository: Repository, readBytesMax = 0): Promise<Damage | undefined> {
   const damage = await check(repository, readBytesMax);
   if (damage === undefined || damage.brokenPacks.length > 0) return damage;
-  // A prune by another cluster removes files during the check. Real damage is still there a moment later.
+  // Check again, because files can seem to be missing while another cluster prunes the repository. Real damage
+  // persists.
   const lasting = await check(repository, 0, readBytesMax === 0 ? {} : uncached);
   if (lasting !== undefined || readBytesMax === 0) return lasting;
-  // All files are listed, so a download has failed. Read everything, because another sample could miss that file.
+  // No file is missing, so the first check failed on a download. Read everything, because another sample could miss
+  // that file.
   const unread = await check(repository, Infinity);
   if (unread === undefined || unread.brokenPacks.length > 0) return unread;
   throw new ResticError(
@@ -91,8 +93,8 @@ async function check(
 }
 
 /**
- * Takes what is missing or broken out of the index. Until then, restic believes that the target has it, and does not upload it again.
- * Returns a description of the damage that only the user can repair, if any. A new backup must then pass `requireWhole`.
+ * Removes missing and broken data from the index, so that restic uploads it again. If some damage can only be repaired
+ * by the user, returns a description of it. A new backup must then pass `requireWhole`.
  */
 export async function prepareReupload(repository: Repository, damage: Damage): Promise<string | undefined> {
   try {
@@ -108,7 +110,9 @@ export async function prepareReupload(repository: Repository, damage: Damage): P
   }
 }
 
-/** Throws unless a new snapshot in a repository that could not be repaired can be read completely. */
+/**
+ * Throws unless the snapshot can be read completely. Used for a new backup in a repository that could not be repaired.
+ */
 export async function requireWhole(
   repository: Repository,
   snapshot: string,
@@ -127,7 +131,7 @@ export async function requireWhole(
 async function repair(repository: Repository, { brokenPacks }: Damage): Promise<void> {
   await repository.run(['repair', 'index', '--quiet', waitForLock], uncached);
   if (brokenPacks.length === 0) return;
-  // restic saves a copy of each broken file in its working directory.
+  // Run in a temporary directory, because restic saves a copy of each broken file in its working directory.
   const cwd = await mkdtemp(join(tmpdir(), 'enxame-repair-'));
   await repository
     .run(['repair', 'packs', '--quiet', waitForLock, ...brokenPacks], { cwd })
@@ -167,7 +171,7 @@ export async function explainFailedRead(repository: Repository, error: unknown):
   if (!(error instanceof ResticError && error.kind === 'failed')) return error;
   const isDamaged =
     wrongContents.test(error.message) || (await findDamage(repository).catch(() => undefined)) !== undefined;
-  // The reader may be outside the cluster, which then does not know of the damage.
+  // Tell the user to run a check. This read may have run outside the cluster, which then does not know of the damage.
   const volume = /\/volumes\/([^/]+)$/.exec(repository.location)?.[1];
   const advice = `An older backup may be whole. To upload the damaged data again, run "enxame backup check --all${volume ? ` ${volume}` : ''}" in the cluster that makes the backups, and then back up`;
   return isDamaged

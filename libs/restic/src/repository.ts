@@ -16,7 +16,7 @@ export interface Snapshot {
 }
 
 export type BackupSource = ({ directory: string } | { stdin: Readable; filename: string }) & {
-  /** restic splits tags at commas. */
+  /** Tags must not contain commas, because restic splits them there. */
   tags?: readonly string[];
   atMs?: number;
   /** Reads every file, even if an earlier snapshot seems to have it. */
@@ -34,7 +34,9 @@ interface Summary {
 
 type BackupMessage = Summary & { message_type?: string; snapshot_id?: string; bytes_done?: number };
 
-/** Another cluster may be using the repository. The wait is shorter than the time for which restic may stay silent. */
+/**
+ * Waits for a lock that another cluster may hold. The wait must be shorter than the silence limit that kills restic.
+ */
 export const waitForLock = '--retry-lock=20s';
 
 export class Repository {
@@ -89,7 +91,7 @@ export class Repository {
           onLine,
         });
     } catch (error) {
-      // restic stores a snapshot even if it could not read some files.
+      // Remove the partial snapshot, which restic stores even if it could not read some files.
       if (summary.snapshot_id !== undefined && !source.keepsPartial)
         await this.forget([summary.snapshot_id]).catch(() => undefined);
       throw error;
@@ -112,9 +114,13 @@ export class Repository {
       .sort((a, b) => a.atMs - b.atMs);
   }
 
-  /** Reading takes no lock, so that it works on a full target and after a node died with the lock. `snapshot` is `ID` or `ID:/PATH`. */
+  /**
+   * Restores `snapshot`, which is `ID` or `ID:/PATH`. Takes no lock, so that it works on a full target, and after a
+   * node has died while holding a lock.
+   */
   async restore(snapshot: string, directory: string): Promise<void> {
-    // restic goes on after a damaged file, so its last lines name only the consequences.
+    // Search all of stderr for signs of damage. restic continues after a damaged file, so its last lines name only the
+    // consequences.
     let tail = '';
     let symptom: string | undefined;
     const onStderr = (chunk: string): void => {
@@ -152,8 +158,9 @@ export class Repository {
   }
 
   /**
-   * restic stores the snapshot again under a new ID, and deletes the old one. Only a listing shows whether that worked:
-   * restic can exit with 0 without changing anything, and can fail when only the deletion was denied.
+   * Replaces a snapshot's tags. restic stores it again under a new ID, and deletes the old one. Only a listing shows
+   * whether that worked: restic can exit with 0 without changing anything, and can fail when only the deletion was
+   * denied.
    */
   async setTags(id: string, tags: readonly string[]): Promise<void> {
     await this.run(['tag', waitForLock, `--set=${tags.join()}`, id]).catch(async (error: unknown) => {
@@ -181,7 +188,7 @@ export class Repository {
     await this.run(['unlock', '--remove-all']);
   }
 
-  /** Whether each lock is exclusive, as that of a prune is. */
+  /** Lists the repository's locks, and whether each is exclusive, as a prune's lock is. */
   async locks(): Promise<{ isExclusive: boolean }[]> {
     const list = async (): Promise<string[]> =>
       (await this.run(['list', 'locks', '--no-lock'])).split('\n').filter((id) => id !== '');

@@ -21,7 +21,7 @@ export class ResticError extends EnxameError {
   readonly kind: ResticFailure;
 
   constructor(kind: ResticFailure, location: string, detail = '') {
-    // Not `unavailable`, which clients take for a manager that is down.
+    // Avoid the code `unavailable`, because clients would conclude that the manager is down.
     const code = kind === 'damaged' ? 'data-damaged' : 'failed-precondition';
     super(code, `${summaries[kind]} ${location}${detail && `: ${detail}`}`);
     this.kind = kind;
@@ -38,7 +38,7 @@ const exitCodes: Readonly<Record<number, ResticFailure>> = {
 };
 
 const symptoms: readonly [ResticFailure, RegExp][] = [
-  // `init` creates the bucket.
+  // A missing bucket counts as a missing repository, because `restic init` creates the bucket.
   ['no-repository', /bucket does not exist/],
   ['full', /no space left|quota exceeded|insufficient storage/i],
   ['denied', /access denied|permission denied|access key|signature we calculated|read-only file system/i],

@@ -65,7 +65,7 @@ export function expiredBackups<T extends Dated>(
   if (retentions.length === 0) return [];
   const newestFirst = backups
     .filter(({ kind, atMs, isKept }) => kind === made.kind && atMs <= made.atMs && !isKept)
-    // Of two with the same time, the later one must come first.
+    // Reverse before the stable sort, so that of two backups with the same time, the one written later comes first.
     .reverse()
     .sort((a, b) => b.atMs - a.atMs);
   const kept = new Set(retentions.flatMap((retention) => keptBy(retention, newestFirst, made.atMs)));
@@ -73,7 +73,8 @@ export function expiredBackups<T extends Dated>(
 }
 
 function keptBy<T extends Dated>(retention: Retention, newestFirst: readonly T[], nowMs: number): T[] {
-  // Users back up manually before a risky change. The next backup in that hour must not replace the manual one.
+  // Unless `last` is set, keep manual backups for a day. Users make them before a risky change, so the next backup in
+  // the same hour must not replace them.
   const kept = retention.last
     ? []
     : newestFirst.filter(({ isManual, atMs }) => isManual && nowMs - atMs < dayMs);

@@ -21,7 +21,10 @@ export interface RepositoryAccess {
   /** The repository's path below the target. */
   name: string;
   password: string;
-  /** A file in a directory target. A node that lacks it has not mounted the directory, and would back up to its own disk. */
+  /**
+   * A file that must exist in a directory target. If a node cannot see it, the directory is not mounted there, and the
+   * node would back up to its own disk.
+   */
   marker?: string;
 }
 
@@ -40,7 +43,7 @@ export interface RunOptions extends ResticOptions {
   cwd?: string;
   /** If this stream fails, restic is killed before it sees the end, so it stores no snapshot. */
   stdin?: Readable;
-  /** These two receive the output, which is then not returned. */
+  /** `stdout` and `onLine` receive restic's output, which is then not returned. */
   stdout?: Writable;
   onLine?(line: string): void;
   /** Receives what restic printed as warnings, if it exits with 0. */
@@ -54,7 +57,7 @@ export interface RunOptions extends ResticOptions {
  * among them, because a user is waiting for it.
  */
 const backgroundCommands = ['backup', 'prune', 'check', 'repair'];
-/** By itself restic retries for 15 minutes, which is worth it only in the middle of a transfer. */
+/** Only these commands get restic's full 15 minutes of retries, which are worth it only in the middle of a transfer. */
 const transferCommands = [...backgroundCommands, 'restore', 'dump'];
 const limits = {
   transfer: { silenceMs: 180_000, retries: Infinity },
@@ -86,7 +89,7 @@ export async function runRestic(
     );
   } catch (error) {
     options.stdin?.destroy();
-    // restic often exits before it has passed on why ssh failed.
+    // Log in with ssh to get its error message, because restic often exits before it has passed that message on.
     if (target.ssh !== undefined && error instanceof ResticError && error.kind === 'failed')
       await logIn(target, await sharedConnectionTo(target));
     throw error;
@@ -170,7 +173,8 @@ async function run(
   } finally {
     endWatch();
     signal?.removeEventListener('abort', onAbort);
-    // The caller may delete restic's files next. The wait is limited, because a dead network mount can delay even SIGKILL.
+    // Wait for restic to exit, because the caller may delete its files next. The wait is limited, because a dead
+    // network mount can delay even SIGKILL.
     if (child.kill('SIGKILL'))
       await once(child, 'exit', { signal: AbortSignal.timeout(5_000) }).catch(() => undefined);
     child.stdout.destroy();
@@ -178,8 +182,8 @@ async function run(
 }
 
 /**
- * Each wrapper execs the next program, so there is only one process. `choom` keeps restic from inheriting the agent's
- * protection from the OOM killer.
+ * Returns the command line that starts restic. Each wrapper execs the next program, so there is only one process.
+ * `choom` keeps restic from inheriting the agent's protection from the OOM killer.
  */
 function commandOf(isBackground: boolean): string[] {
   const program = findRestic();

@@ -5,7 +5,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
 const samples = 10;
-/** More than an idle Go program reads between two samples to wake itself. */
+/**
+ * Reading less than this between two samples counts as silence. Even an idle Go program reads a little to wake itself.
+ */
 const readBytesMin = 16_384;
 
 /**

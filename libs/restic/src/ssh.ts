@@ -76,7 +76,10 @@ export async function sharingConnections<T>(work: () => Promise<T>): Promise<T> 
   }
 }
 
-/** Options for ssh. If the shared connection could not be opened or has ended, ssh makes its own, and reports why that fails. */
+/**
+ * Returns the ssh options for using the job's shared connection. If that could not be opened or has ended, ssh opens
+ * its own connection, and reports any error itself.
+ */
 export function sharedConnectionTo(target: Target): Promise<string[]> {
   const job = currentJob.getStore();
   if (job === undefined || job.ended.signal.aborted) return Promise.resolve([]);

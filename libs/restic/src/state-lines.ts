@@ -33,7 +33,7 @@ export function stateCandidates(
     ({ clusterId, writer, atMs }) =>
       clusterId.startsWith(cluster) && writer === (line ?? writer) && atMs <= limitMs,
   );
-  // A cluster that was attached only to look at the target has never had a service.
+  // Skip clusters that never had a service, unless there are no others. They were attached only to look at the target.
   const used = new Set(matching.flatMap(({ clusterId, services }) => (services > 0 ? clusterId : [])));
   const latest = latestOfEachLine(matching.filter(({ clusterId }) => used.size === 0 || used.has(clusterId)));
   return latest.filter((old) => !latest.some((copy) => hasOutlived(copy, old, matching)));

@@ -1,4 +1,7 @@
-/** What the cluster stores about its backup target. A restore rewrites both rows before any manager runs. */
+/**
+ * What the cluster stores about its backup target. A restore rewrites the `StoredTarget` and `StateBackup` rows before
+ * any manager runs.
+ */
 import {
   FeatureTable,
   historyOf,
@@ -30,13 +33,16 @@ export const backupTargets = new FeatureTable<StoredTarget>({ name: 'backup-targ
 /** The status of the backups of the cluster's state to the target. */
 export interface StateBackup extends ObjectMeta {
   id: string;
-  /** Counts the requests for a backup. A backup is due while `answered` is lower. */
+  /** Counts the requests for a backup. A backup is due while `answered` is lower than `requested`. */
   requested: number;
   answered: number;
   /** The last complete backup. `fingerprint` identifies what was deployed at that time. */
   last?: { atMs: number; fingerprint: string } | undefined;
   failure?: { atMs: number; error: string } | undefined;
-  /** `enxame restore --from` has not finished. A backup now would become the newest, and lack what is still missing. */
+  /**
+   * Set until `enxame restore --from` has finished. A backup made meanwhile would become the newest one, but would lack
+   * the data that is not restored yet.
+   */
   isRestoring?: true | undefined;
   restoreEndedAtMs?: number;
   prunedAtMs?: number | undefined;

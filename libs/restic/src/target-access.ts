@@ -12,7 +12,7 @@ const kindOf = (error: unknown): string | undefined =>
 
 /** Undefined if another operation has locked the repository. Throws if the key is wrong, or if backups could not work. */
 export async function probeAccess(repository: Repository): Promise<TargetAccess | undefined> {
-  // A target that forbids deleting keeps the first probe, which is then reused.
+  // Reuse the test snapshot of an earlier probe, which is still there if the target forbids deleting.
   let probes = (await repository.snapshots([probeTag])).map(({ id }) => id);
   let warnings = '';
   try {

@@ -10,7 +10,10 @@ export interface Target {
 }
 
 const requiredVariables = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'];
-/** Other variables, such as RESTIC_PASSWORD_COMMAND or LD_PRELOAD, would run programs as root on every node. */
+/**
+ * The only variables allowed. Others, such as RESTIC_PASSWORD_COMMAND or LD_PRELOAD, could run programs as root on
+ * every node.
+ */
 const storageVariables = [...requiredVariables, 'AWS_SESSION_TOKEN', 'AWS_DEFAULT_REGION'];
 
 const login = String.raw`(?:(?<user>\w[\w.-]*)@)?`;

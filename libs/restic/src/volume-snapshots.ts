@@ -19,7 +19,7 @@ const manifestPrefix = 'manifest=';
 
 export const writerTag = (id: string): string => `writer=${id}`;
 
-/** restic splits tags at commas, which base64url does not have. */
+/** Returns a complete backup's tags. The manifest is encoded as base64url, because restic splits tags at commas. */
 export function tagsOf(manifest: Manifest): string[] {
   return [
     manifest.isBranch ? branchTag : completeTag,
