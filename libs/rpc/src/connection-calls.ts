@@ -38,7 +38,7 @@ export class ConnectionCalls {
       settings: { initialWindowSize: windowBytes, enablePush: false },
     });
     this.#session.once('connect', () => this.#session.setLocalWindowSize(windowBytes));
-    // The calls on the session reject with the error.
+    // Ignore the event, because the session's pending calls reject with the same error.
     this.#session.on('error', () => undefined);
   }
 

@@ -58,9 +58,10 @@ export function channelCredentials(tls: ClientTls): {
       };
     case 'unverified':
       return {
-        // Without a list of roots, gRPC would needlessly parse all of the machine's roots.
+        // Pass an empty list of root certificates. Otherwise gRPC would needlessly parse all of the machine's roots.
         credentials: ChannelCredentials.createSsl(Buffer.alloc(0), null, null, { rejectUnauthorized: false }),
-        // The name is not checked. Without it, the host's IP address would be sent as SNI, which RFC 6066 forbids.
+        // The server name is not verified. It is set only so that the host's IP address is not sent as SNI, which RFC
+        // 6066 forbids.
         options: { 'grpc.ssl_target_name_override': 'swarm-manager' },
       };
   }
