@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The payload is built first, so that a frame is appended completely or not at all. */
+/* Appends the finished payload as one frame, so that a reply is never partial. Frees the payload. */
 static bool append_answer(struct buffer *out, enum frame_type type, struct buffer *payload, bool complete) {
   complete = complete && append_frame(out, type, payload->data, payload->end);
   buffer_free(payload);

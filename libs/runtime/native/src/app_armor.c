@@ -10,7 +10,7 @@
 
 enum { COMMAND_BYTES = 600 };
 
-/* The kernel takes a command only in a single write. */
+/* Sends an AppArmor command, which the kernel accepts only in a single write. */
 static bool command(int fd, const char *verb, const char *profile) {
   char text[COMMAND_BYTES];
   int length = snprintf(text, sizeof text, "%s %s", verb, profile);

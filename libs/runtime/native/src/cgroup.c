@@ -51,7 +51,7 @@ int open_unified_cgroup(const struct plan *plan, int *fd, struct error *err) {
   return 0;
 }
 
-/* Copies what follows `prefix` on the first line of a file that begins with it. */
+/* Finds the file's first line that begins with `prefix`, and copies the rest of that line into `rest`. */
 static bool read_line_after(const char *path, const char *prefix, char *rest, size_t size) {
   char line[PATH_MAX];
   bool found = false;

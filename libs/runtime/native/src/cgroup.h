@@ -9,8 +9,8 @@
 /* Creates the directories, writes the limits and attaches device programs, in plan order. */
 int prepare_cgroups(const struct plan *plan, struct error *err);
 /*
- * open_unified_cgroup opens the v2 cgroup that clone3 puts the process into. Pass `*fd` as -1, which it stays if the
- * plan has none.
+ * open_unified_cgroup opens the v2 cgroup that clone3 puts the process into. Set `*fd` to -1 first: it is left
+ * unchanged if the plan has no such cgroup.
  */
 bool joins_unified_cgroup(const struct plan *plan);
 int open_unified_cgroup(const struct plan *plan, int *fd, struct error *err);

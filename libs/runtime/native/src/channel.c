@@ -60,8 +60,8 @@ static int receive(int channel, struct packet *packet, int *fd, struct error *er
       .msg_iov = &data, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
   ssize_t length;
   /*
-   * If the peer exits with unread messages, the kernel reports ECONNRESET before the peer's last queued messages. Those
-   * arrive with the next call.
+   * Retry once after ECONNRESET. If the peer exits with unread messages, the kernel reports that error first, and
+   * delivers the peer's last messages on the next call.
    */
   bool reset = false;
   do {

@@ -23,11 +23,11 @@ static bool read_whole(void *to, size_t count) {
 static int open_sender(void) {
   int sender = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (sender < 0) return -1;
-  /* A datagram must fit into the send buffer, which holds only 200 KB by default. */
+  /* Enlarge the send buffer. A datagram must fit into it, and it holds only 200 KB by default. */
   int bytes = BUFFER_BYTES;
   if (setsockopt(sender, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof bytes) < 0)
     setsockopt(sender, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
-  /* A stalled reader must not block the messages to other sockets forever. */
+  /* Set a send timeout, so that a stalled reader cannot block the messages to other sockets forever. */
   struct timeval wait = {.tv_sec = WAIT_SECONDS};
   setsockopt(sender, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait);
   return sender;

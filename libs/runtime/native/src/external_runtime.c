@@ -206,9 +206,9 @@ static int mount_layers(int slash, const struct operation *operation, int ids, s
 }
 
 /*
- * The root is mounted in a namespace that only this shim and its children share, so the mount disappears with them.
- * Some runtimes refuse a machine that has both cgroup v1 controllers and a v2 mount, so the v2 mount is hidden from
- * them.
+ * Mounts the root in a namespace that only this shim and its children share, so the mount disappears with them. Also
+ * unmounts /sys/fs/cgroup/unified there, because some runtimes refuse a machine with both v1 controllers and a v2
+ * mount.
  */
 static int mount_root(const struct plan *plan, struct error *err) {
   autoclose int ids = -1;
@@ -274,7 +274,7 @@ int start_external(const struct plan *plan, struct process *process, struct erro
   *process =
       (struct process){.pidfd = -1, .in = -1, .out = -1, .err = -1, .channel = -1, .devpts = -1, .external = external};
   if (prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) < 0) return fail(err, errno, "become a subreaper");
-  /* If an earlier shim was killed, the runtime still has its container. */
+  /* Delete any leftover container, which the runtime still has if an earlier shim was killed. */
   delete_external(external);
   if (prepare_cgroups(plan, err) < 0 || mount_root(plan, err) < 0) return -1;
   arguments[count++] = "create";
@@ -283,7 +283,7 @@ int start_external(const struct plan *plan, struct process *process, struct erro
   bool ready = make_process(external, stdio, arguments, count, "pid", process, &ends, err) == 0 &&
                configure_interfaces(plan, process, err) == 0;
   if (ready) {
-    /* Other code recognizes a held process by its open channel. */
+    /* Use /dev/null as a dummy channel, because other code recognizes a held process by its open channel. */
     process->channel = open("/dev/null", O_RDONLY | O_CLOEXEC);
     ready = plan->held || start_external_held(process, err) == 0;
   }

@@ -37,7 +37,7 @@ static bool write_word(const char *path, const char *word) {
   return is_written;
 }
 
-/* The cgroup is gone if its container has exited meanwhile. */
+/* Whether errno says that the cgroup is gone, as it is when its container has exited meanwhile. */
 static bool is_gone(void) {
   return errno == ENOENT || errno == ENODEV;
 }
@@ -79,7 +79,7 @@ static enum outcome hold(const struct freeze *freeze) {
 }
 
 int freeze_cgroups(int argc, char **argv) {
-  /* A signal, the OOM killer or CPU starvation that hits the agent must not also hit this process. */
+  /* Protect this process from the signals, OOM kills and CPU starvation that may hit the agent. */
   sigset_t all;
   sigfillset(&all);
   sigprocmask(SIG_BLOCK, &all, NULL);

@@ -32,7 +32,9 @@ bool has_hooks(const struct plan *plan, enum hook_stage stage) {
   return false;
 }
 
-/* A memfd instead of a pipe, so that a hook that never reads its stdin cannot block this process. */
+/*
+ * Returns a hook's stdin. It is a memfd instead of a pipe, so that a hook that never reads cannot block this process.
+ */
 static int make_input(const struct buffer *state, struct error *err) {
   autoclose int fd = memfd_create("state", MFD_CLOEXEC);
   size_t length = buffer_length(state);

@@ -75,8 +75,8 @@ static int set_ids(const struct operation *user, struct error *err) {
 
 /*
  * Without no_new_privs, loading a seccomp filter requires CAP_SYS_ADMIN, which the program must not have. So that
- * capability stays permitted, but not effective, until the filter is loaded. Path lookups in between already use the
- * program's own privileges.
+ * capability stays permitted, but not effective, until the filter is loaded. Path lookups before then already run with
+ * only the program's own privileges.
  */
 int become_user(const struct plan *plan, struct error *err) {
   const struct operation *capabilities = find_operation(plan, OP_CAPABILITIES);
@@ -155,7 +155,7 @@ static const char *search_path(const struct plan *plan) {
   return default_path;
 }
 
-/* The reason uses Docker's wording, which scripts match, so no errno text is appended. */
+/* Fails the exec. No errno text is appended, because `reason` is Docker's exact wording, which scripts match. */
 static int refuse(struct error *err, int exit_code, const char *name, const char *reason) {
   fail(err, 0, "exec: \"%s\": %s", name, reason);
   err->exit_code = exit_code;

@@ -15,8 +15,8 @@ __attribute__((noreturn)) static void supervise(const struct plan *plan, int pro
   /* Appear as docker-init in process lists, although the container has no such file. */
   set_title("docker-init", "--");
   /*
-   * Close the channel and stdio: copies held here would hide that the program has closed its own. The descriptor that
-   * changes the AppArmor profile stays open until the end.
+   * Close the channel and stdio. Otherwise their readers would see no EOF when the program closes its own copies. The
+   * descriptor that changes the AppArmor profile stays open until the end.
    */
   int profile = open_own_profile(plan, procfs);
   if (profile > 0) sys_close_range(0, (unsigned)profile - 1, 0);

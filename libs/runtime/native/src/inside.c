@@ -123,7 +123,9 @@ static int make_folder(int root, const struct operation *operation, struct error
   return fd < 0 ? -1 : 0;
 }
 
-/* The terminal comes from the container's own devpts, so it exists only once that is mounted. */
+/*
+ * Creates the terminal, if one is wanted and missing. It comes from the container's own devpts, which must be mounted.
+ */
 static int need_terminal(struct setup *setup, struct error *err) {
   if (!setup->stdio || !setup->stdio->stdio.tty || setup->terminal >= 0) return 0;
   autoclose int devpts = find_devpts(setup->root);
@@ -354,7 +356,7 @@ static int enter_container(const struct plan *plan, int container, struct error 
   return setns(container, flags) == 0 ? 0 : fail(err, errno, "enter the container");
 }
 
-/* Until this call, the process has IDs that are not mapped in the new user namespace. */
+/* Becomes root of the user namespace. Until then, the process has IDs that are not mapped in that namespace. */
 static int become_mapped_root(struct setup *setup, struct error *err) {
   if (!has_user_namespace(setup->plan)) return 0;
   if (setup->inside->container < 0 && await_parent(setup, CHANNEL_MAPPED, err) < 0) return -1;
@@ -378,8 +380,8 @@ static int enter_workdir(const struct plan *plan, struct error *err) {
   const char *path = workdir ? workdir->workdir.path : "/";
   if (chdir(path) < 0) return fail(err, errno, "enter working directory %s", path);
   /*
-   * A directory outside the root, reached through a leaked descriptor, has a name that does not begin with '/'
-   * (CVE-2024-21626).
+   * Reject a working directory outside the root, as reached through a leaked descriptor (CVE-2024-21626). The kernel's
+   * name for such a directory does not begin with '/'.
    */
   char name[PATH_MAX];
   if (syscall(SYS_getcwd, name, sizeof name) < 0 || name[0] != '/') {
@@ -502,8 +504,8 @@ static int set_up(struct setup *setup, struct error *err) {
   if (setup->null_device < 0) return -1;
   int container = setup->inside->container;
   /*
-   * Entering the cgroup namespace does not require joining the cgroup first: its root is the container's cgroup either
-   * way.
+   * An exec can enter the cgroup namespace before it has joined the container's cgroup, because that namespace's root
+   * is already fixed.
    */
   if (container >= 0 && enter_container(setup->plan, container, err) < 0) return -1;
   if (become_mapped_root(setup, err) < 0) return -1;

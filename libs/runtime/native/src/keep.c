@@ -80,7 +80,10 @@ static bool is_behind(const struct connection *connection) {
   return connection && !connection->dead && buffer_length(&connection->out) > BACKLOG_BYTES_MAX;
 }
 
-/* A slow client slows its process down, as a pipe would, because `docker run ... | gzip` must not lose a byte. */
+/*
+ * Whether a client is behind, so that reading the job's output must pause. A slow client slows the process down instead
+ * of losing output, because `docker run ... | gzip` needs every byte.
+ */
 static bool has_backlog(const struct shim *shim, const struct job *job) {
   if (job != &shim->main) return is_behind(job->connection);
   for (int i = 0; i < CONNECTIONS_MAX; i++) {
@@ -261,7 +264,7 @@ static void handle(struct shim *shim, const struct source *source, short events)
 
 static bool has_left(const struct shim *shim) {
   if (!shim->recorded) return false;
-  /* Clients may still be reading the last output, in a pager for example. */
+  /* Stay while a client has output left to read, as a pager may. */
   for (int i = 0; i < CONNECTIONS_MAX; i++) {
     if (shim->connections[i] && buffer_length(&shim->connections[i]->out) > 0) return false;
   }

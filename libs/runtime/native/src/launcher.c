@@ -88,8 +88,8 @@ static void forget_waiting_shim(struct waiting_shim *waiting_shim) {
 }
 
 /*
- * Called between launches, so that the next one finds part of its work done. Concurrent launches find no preforked
- * shim, and are no slower than without preforking.
+ * Forks a shim between launches, so that the next launch starts faster. Launches that arrive together with that one
+ * fork their own shims, as they would without preforking.
  */
 static void prefork_shim(struct waiting_shim *waiting_shim) {
   int pair[2];
@@ -131,14 +131,14 @@ static bool use_waiting_shim(struct launcher *launcher, struct client *client, u
     launcher->launches[launcher->launch_count++] = (struct launch){control, request, client};
     return true;
   }
-  /* The shim was killed. */
+  /* The send failed, so the preforked shim must have been killed. */
   close(control);
   return false;
 }
 
 /*
- * Answers HELLO. Agents of the first releases send no build identifier. For them this launcher exits, so that they
- * start their own.
+ * Answers HELLO. If the agent sends no build identifier, it is from one of the first releases. This launcher then
+ * exits, so that the agent starts its own.
  */
 static bool greet(struct launcher *launcher, struct client *client, uint32_t request, struct reader *payload) {
   read_string(payload);
@@ -292,7 +292,7 @@ static void serve_once(struct launcher *launcher) {
 }
 
 /*
- * The lock, not the socket file, shows whether a launcher is running, because it is released however the process exits.
+ * Takes the lock that shows that a launcher is running. Unlike the socket file, it goes away however the process exits.
  */
 static int lock_socket(const char *path, struct error *err) {
   char lock_path[sizeof((struct sockaddr_un *)0)->sun_path + 8];

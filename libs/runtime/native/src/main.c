@@ -16,8 +16,8 @@
 enum { EXIT_USAGE = 2, EXIT_LOCKED = 75 };
 
 /*
- * Joins the launcher to cgroups that its children then inherit, which saves them the join. A cgroup that cannot be joined
- * must not keep containers from starting.
+ * Moves the launcher into cgroups that its children then inherit, so that they need not join them. A failure is not
+ * fatal, because it must not keep containers from starting.
  */
 static void join_homes(char **homes) {
   for (char **home = homes; *home; home++) {

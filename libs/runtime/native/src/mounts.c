@@ -14,7 +14,7 @@
 
 enum { NULL_MAJOR = 1, NULL_MINOR = 3 };
 
-/* The kernel's message about a rejected option can be read from the fsopen descriptor. */
+/* Fails with the kernel's message about a rejected option, which is read from the fsopen descriptor. */
 static int fail_with_kernel_words(int context, const char *type, const char *option, struct error *err) {
   int code = errno;
   char words[160];

@@ -16,7 +16,7 @@
 
 enum { REQUEST_BYTES_MAX = 1024, ANSWER_BYTES_MAX = 8192, LOOPBACK_INDEX = 1 };
 enum { IPV4_BYTES = 4, IPV6_BYTES = 16, BYTE_BITS = 8 };
-/* Smaller subnets have no broadcast address (RFC 3021). */
+/* Subnets with a longer prefix than this have no broadcast address (RFC 3021). */
 enum { BROADCAST_PREFIX_MAX = 30 };
 enum { FREE_TRIES = 200, FREE_TRY_NS = 20 * 1000 * 1000 };
 
@@ -35,7 +35,10 @@ static void *begin(struct request *request, uint16_t type, uint16_t flags, size_
   return NLMSG_DATA(&request->header);
 }
 
-/* All attributes here are names, numbers and addresses that the caller bounded: 1 KiB holds every request below. */
+/*
+ * Appends an attribute without a size check. Callers pass only bounded names, numbers and addresses, so every request
+ * fits in 1 KiB.
+ */
 static struct rtattr *add(struct request *request, uint16_t type, const void *data, size_t length) {
   struct rtattr *attribute = (struct rtattr *)(request->bytes + NLMSG_ALIGN(request->header.nlmsg_len));
   attribute->rta_type = type;
@@ -263,7 +266,7 @@ static int add_route(const struct route *route, const char *name, struct error *
   body->rtm_dst_len = destination->prefix_length;
   /* The table is set by RTA_TABLE below, because this field cannot hold numbers above 255. */
   body->rtm_table = RT_TABLE_UNSPEC;
-  /* systemd-networkd removes foreign routes, except those that are marked as the kernel's. */
+  /* Mark the route as the kernel's, because systemd-networkd removes other routes that it did not create. */
   body->rtm_protocol = RTPROT_KERNEL;
   body->rtm_type = RTN_UNICAST;
   body->rtm_scope = route->gateway ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;

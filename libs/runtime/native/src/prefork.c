@@ -69,7 +69,7 @@ static int clone_prefork(struct prefork *prefork, const struct shared_plan *shar
   };
   prefork->process.pid = sys_clone3(&arguments);
   if (prefork->process.pid == 0) {
-    /* Holding the parent's end open here would hide the parent's exit. */
+    /* Close the parent's end of the channel, or this process would not notice when the parent exits. */
     close(channel[0]);
     become_inside(&prefork->ends, theirs, shared_plan);
   }
@@ -79,7 +79,10 @@ static int clone_prefork(struct prefork *prefork, const struct shared_plan *shar
 void make_prefork(struct prefork *prefork, const struct shared_plan *shared_plan) {
   *prefork = (struct prefork){{.pidfd = -1, .in = -1, .out = -1, .err = -1, .channel = -1, .devpts = -1},
                               {{-1, -1, -1}, {-1, -1, -1}}};
-  /* Do not prefork with cgroup v2: a process must be created directly in its cgroup, which does not exist yet. */
+  /*
+   * Do not prefork the first process with cgroup v2: it must be created directly in its cgroup, which does not exist
+   * yet.
+   */
   if (access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0) return;
   if (clone_prefork(prefork, shared_plan) < 0) discard_prefork(prefork);
 }
@@ -103,7 +106,7 @@ int start_prefork(struct prefork *prefork, const struct plan *plan, struct proce
   fit_ends(&ends, plan);
   int started = channel_send(process->channel, CHANNEL_START, -1);
   if (started < 0) fail(err, errno, "start the new process");
-  /* The new process builds its root meanwhile. */
+  /* The new process builds its root while the parent sets up its cgroups and interfaces. */
   if (started < 0 || prepare_cgroups(plan, err) < 0 || set_up_process(plan, NULL, process, &ends, err) < 0) {
     discard_process(process);
     return -1;

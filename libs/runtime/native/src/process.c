@@ -44,7 +44,7 @@ int64_t now_ms(void) {
   return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-/* The parent's end never blocks; the program's end is an ordinary pipe. */
+/* Creates a pipe whose parent end is non-blocking. The program's end blocks as usual. */
 static int make_pipe(int *parent, int *child, bool to_child, struct error *err) {
   int fds[2];
   if (pipe2(fds, O_CLOEXEC) < 0) return fail(err, errno, "create a pipe");
@@ -200,7 +200,9 @@ int set_up_process(const struct plan *plan, const struct container *container, s
                      prepare_resolver(plan, process->pidfd, &process->resolver, &own) == 0)) &&
       tell_process(process->channel, CHANNEL_INTERFACES, &own) == 0 && join_cgroups(plan, process->pid, &own) == 0 &&
       tell_process(process->channel, CHANNEL_JOINED, &own) == 0;
-  /* If the process has already failed and exited, the steps above fail too. Its own error is then the real cause. */
+  /*
+   * After a failure above, still read the process's own error. If it failed and exited first, that is the real cause.
+   */
   if (!ready) shutdown(process->channel, SHUT_WR);
   if (await_process(plan, process, ends, err) < 0) {
     if (!ready && err->code == EPIPE) *err = own;
@@ -243,8 +245,8 @@ static int clone_process(const struct plan *plan, const struct container *contai
   if (!container && set_clocks_of_children(plan, &clocks, err) < 0) return -1;
   pid_t pid = clone_into(plan, container, &arguments, &process->pidfd, err);
   /*
-   * A cgroup that delegates controllers cannot contain processes. Like runc, use the cgroup of the container's first
-   * process then.
+   * EBUSY means that the container's cgroup delegates controllers, and so cannot contain processes. Like runc, retry
+   * with the cgroup of the container's first process.
    */
   autoclose int nested = pid < 0 && container && err->code == EBUSY ? open_nested_cgroup(plan, container->pidfd) : -1;
   if (nested >= 0) {
@@ -260,7 +262,7 @@ static int clone_process(const struct plan *plan, const struct container *contai
                             container ? container->pidfd : -1,
                             detachment,
                             &binds};
-    /* Holding the parent's end open here would hide the parent's exit. */
+    /* Close the parent's end of the channel, or this process would not notice when the parent exits. */
     close(process->channel);
     run_inside(plan, &inside);
   }

@@ -24,8 +24,8 @@ static int set_address(struct sockaddr_un *address, const char *path, struct err
 }
 
 /*
- * A socket file without a listener is left over from a killed shim. One with a listener means that the container is
- * already running.
+ * Listens on the shim's socket. An existing socket file without a listener is left over from a killed shim. If it has a
+ * listener, the container is already running.
  */
 static int listen_on(const char *path, struct error *err) {
   struct sockaddr_un address;

@@ -22,7 +22,7 @@ struct job {
   bool open_stdin;
   bool exited;
   struct exit_record record;
-  /* A terminal that no process has open reports a false EOF. Reading resumes at this time. */
+  /* Reading resumes at this time. It pauses because a terminal that no process has open reports a false EOF. */
   int64_t paused_until_ms;
 };
 

@@ -14,7 +14,10 @@ static void reap(pid_t program) {
   }
 }
 
-/* A terminal sends its signals to the whole foreground process group, so the program has already received them. */
+/*
+ * Whether the signal came from the terminal. If so, it went to the whole foreground process group, and the program
+ * already has it.
+ */
 static bool is_from_terminal(const siginfo_t *info) {
   return info->si_code == SI_KERNEL &&
          (info->si_signo == SIGINT || info->si_signo == SIGQUIT || info->si_signo == SIGTSTP);

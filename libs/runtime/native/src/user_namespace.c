@@ -24,8 +24,8 @@
 enum { MAP_BYTES_MAX = 4095, MAP_LINE_BYTES = 48 };
 
 /*
- * The ID map line for the node's root user. Files that it creates in a container's root file system get this ID on
- * disk, which no other user has. Their creator changes the owner at once.
+ * The ID map line for the node's root user. Files that this user creates in a container's root file system get this
+ * otherwise unused ID on disk, until the code that created them sets their real owner.
  */
 static const char disk_id_of_node[] = "4294967294 0 1\n";
 
@@ -54,7 +54,10 @@ static bool is_assisted(const struct operation *operation) {
     case OP_OOM_SCORE:
       return true;
     case OP_MOUNT:
-      /* Device nodes do not work on a filesystem that a user namespace owns. */
+      /*
+       * The parent mounts a tmpfs that may hold devices, because they do not work on a filesystem that a user namespace
+       * owns.
+       */
       return !strcmp(operation->mount.type, "tmpfs") && !(operation->mount.attributes & MOUNT_ATTR_NODEV);
     default:
       return false;
@@ -189,8 +192,7 @@ static int build_root(struct assistance *with, const struct operation *operation
 }
 
 /*
- * Executes the operation if it is one of the few that do not need the process's mount namespace. Returns whether it
- * was.
+ * Executes the operation and returns true if it does not need the process's mount namespace. Otherwise returns false.
  */
 static bool do_from_here(struct assistance *with, const struct operation *operation, int *result, struct error *err) {
   if (operation->kind == OP_STDIO) *result = give_ends(with->ends, with->uid, with->gid, err);

@@ -9,8 +9,8 @@ const name = 'builds';
 const memoryBytesMin = 256 * 1024 ** 2;
 
 /**
- * Four fifths of the memory that is available, from the text of /proc/meminfo, but at least 256 MiB. The rest lets
- * services grow.
+ * Returns the memory limit for builds: four fifths of MemAvailable in `meminfo`, but at least 256 MiB. The other fifth
+ * leaves services room to grow.
  */
 export function buildMemoryOf(meminfo: string): number {
   const availableKiB = Number(/^MemAvailable:\s+(\d+)/m.exec(meminfo)?.[1] ?? 0);

@@ -47,8 +47,8 @@ export async function prepareGivenParent(layout: CgroupLayout, parent: string): 
   try {
     await prepareParent(layout, parent);
   } catch (error) {
-    // A v2 cgroup with processes cannot enable controllers for its children. Setting a limit below it then fails with a
-    // missing file.
+    // Ignore EBUSY: a v2 cgroup with processes cannot enable controllers for its children. Setting a limit on a child
+    // then fails later, because the control file is missing.
     if (errorCode(error) !== 'EBUSY') throw error;
   }
 }

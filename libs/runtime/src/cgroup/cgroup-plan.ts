@@ -127,7 +127,7 @@ function planV1(request: CgroupRequest, mounts: Readonly<Partial<Record<V1Contro
     write('cpu', 'CpuRealtimeRuntime', 'cpu.rt_runtime_us', String(resources.cpuRealtimeRuntimeUs));
   if (resources.memoryBytes) {
     write('memory', 'Memory', 'memory.limit_in_bytes', String(resources.memoryBytes));
-    // Needs swap accounting in the kernel; without it there is nothing to limit.
+    // This write is optional, because the file exists only if the kernel has swap accounting.
     write('memory', 'Memory', 'memory.memsw.limit_in_bytes', String(memoryAndSwap(resources)), true);
   }
   if (resources.memoryReservationBytes) {
@@ -172,7 +172,7 @@ function planV1(request: CgroupRequest, mounts: Readonly<Partial<Record<V1Contro
   };
 }
 
-/** The kernel mounts a hierarchy only with all of its controllers. */
+/** Returns one mount per v1 hierarchy. Each lists all of its hierarchy's controllers, as the kernel requires. */
 function mountsOf(
   controllers: readonly V1Controller[],
   mounts: Readonly<Partial<Record<V1Controller, string>>>,

@@ -38,13 +38,14 @@ export async function timedFreeze<T>(
   let result: T;
   try {
     await Promise.race([once(child.stdout, 'data'), ended]);
-    // Work that hangs on a disk must not hold up the containers' starts and stops past the deadline.
+    // Stop waiting for the work at the deadline. If it hangs on a disk, it must not hold up the containers' starts and
+    // stops.
     const working = work(thawed.signal);
     result = await Promise.race([working, ended.then(() => working)]);
   } finally {
     child.stdin.destroy();
-    // Only the exit code shows whether the freeze lasted past the work's last read. A failure overrides the work's own
-    // result.
+    // Wait for the helper: only its exit code shows whether the freeze lasted until the work had finished. If it did
+    // not, this throws instead of returning the work's result.
     await ended;
   }
   return { result, pauseMs: Number(output.split('\n')[1]) / 1000 };

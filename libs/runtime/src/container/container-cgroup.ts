@@ -37,8 +37,8 @@ export function containerCgroup(world: ContainerWorld, config: ContainerConfig):
 }
 
 /**
- * Skips the cgroups that do not exist, for an exec in a running container. An earlier version may have started the
- * container, and created no `blkio` cgroup unless it had limits.
+ * Drops the cgroups that do not exist from an exec's plan. Earlier versions created no `blkio` cgroup for a container
+ * without I/O limits, and such a container may still be running.
  */
 export function withExistingCgroups(plan: CgroupPlan): CgroupPlan {
   return { ...plan, joins: plan.joins.filter(({ path }) => existsSync(path)) };
@@ -59,7 +59,7 @@ export function deviceRulesOf({ devices = [], deviceRules = [] }: ContainerConfi
 export class ContainerCgroups {
   readonly #world: ContainerWorld;
   readonly #config: ContainerConfig;
-  /** False after a complete removal. */
+  /** Whether the cgroups may exist. False once they have all been removed. */
   #mayBeThere = true;
 
   constructor(world: ContainerWorld, config: ContainerConfig) {

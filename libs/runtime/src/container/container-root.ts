@@ -17,7 +17,7 @@ export async function withRoot<T>(container: Container, view: RootView, use: Use
   }
   const asItIs = (): Promise<T> => use(`/proc/${container.pid}/root`, container.config.userNamespace);
   if (container.isRunning && existsSync(`/proc/${container.pid}/root/`)) return asItIs();
-  // The process has exited, but the shim has not reported it yet.
+  // If the container still counts as running, its process has just exited. Wait until the shim reports that.
   if (container.isRunning) await container.wait();
   return container.change(() => (container.isRunning ? asItIs() : held({ view })));
 }

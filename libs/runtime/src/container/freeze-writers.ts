@@ -1,4 +1,7 @@
-/** The pause for a snapshot. Unlike `docker pause`, it shows in no state and no event. */
+/**
+ * Freezes the containers that write to a directory during its snapshot. Unlike `docker pause`, this shows in no state
+ * and no event.
+ */
 import { timedFreeze } from '../cgroup/timed-freeze.js';
 import type { FreezeRequest } from '../contract.js';
 import type { Container } from './container.js';

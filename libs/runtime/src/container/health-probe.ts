@@ -39,7 +39,7 @@ export async function runProbe(options: {
   let timedOut = false;
   const cancel = clock.setTimeout(() => {
     timedOut = true;
-    // The probe may end by itself at this moment; closing kills whatever is left.
+    // The kill may fail if the probe has just exited. Close the session either way, which kills anything that is left.
     session.kill(sigkill).then(
       () => session.close(),
       () => session.close(),

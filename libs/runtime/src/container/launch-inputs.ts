@@ -64,7 +64,7 @@ export async function prepareMounts(config: ContainerConfig): Promise<void> {
     if (mount.type === 'tmpfs' || mount.type === 'image') continue;
     const socket = linkedSocket(mount, config);
     if (socket !== undefined) {
-      // The socket's server may start later than the container when the machine starts.
+      // Create the socket's directory, because at boot its server may start later than the container.
       await mkdir(dirname(socket.source), { recursive: true });
       continue;
     }

@@ -66,7 +66,8 @@ export async function launchContainer(options: {
     await prepareMounts(config);
     await world.volumeMounts.take(config.id, config.mounts);
   } catch (error) {
-    // If the launch could not be marked on disk, throw that error instead, because the disk then caused this one too.
+    // If the launch could not be marked on disk, throw that error instead. The same disk problem then caused this
+    // failure.
     await recorded;
     if (!isEnxameError(error)) throw error;
     return planFailure(error);
@@ -142,7 +143,8 @@ export function planFailure(error: EnxameError): LaunchFailure {
 }
 
 /**
- * Waits briefly for the shim to appear, because a plan that an agent sent just before it died may only now be executed.
+ * Returns the shim's status. After an interrupted launch, first waits briefly for the shim to appear, because the
+ * launcher may still be executing the dead agent's plan.
  */
 async function settledStatus(
   world: ContainerWorld,

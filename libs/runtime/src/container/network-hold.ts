@@ -9,7 +9,7 @@ import { closeSync, openSync } from 'node:fs';
 import type { ContainerNetwork } from '../contract.js';
 import type { RuntimeClock } from '../options.js';
 
-/** The time within which every connected balancer has removed the container. */
+/** How long a namespace is held: long enough for every connected balancer to remove the container. */
 const lingerMs = 3_000;
 
 /**
@@ -64,7 +64,7 @@ export class NetworkHold {
     this.#ended = ended;
   }
 
-  /** Holds the namespace from the start of the container's first process on. */
+  /** Opens the network namespace of the container's first process, which keeps it alive after that process exits. */
   take(pid: number): void {
     this.release();
     try {

@@ -21,7 +21,7 @@ export class Pausing {
     return this.#paused;
   }
 
-  /** A container found running may have been paused by an earlier agent. */
+  /** Finds out whether an earlier agent left the container paused, and ends any pause that was only for a snapshot. */
   async adopt(): Promise<void> {
     if (this.#isInSnapshot) return;
     await this.endSnapshot();

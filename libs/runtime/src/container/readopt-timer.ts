@@ -1,9 +1,11 @@
-/** Delay before a container is adopted again after a fault in its domain: short, and doubled while faults repeat. */
+/**
+ * Delays adopting a container again after an uncaught error in its fault domain. The delay doubles while errors repeat.
+ */
 import type { RuntimeClock } from '../options.js';
 
 const delayMsMin = 100;
 const delayMsMax = 30_000;
-/** Faults further apart than this count as the first one again. */
+/** After this long without a fault, the delay starts over. */
 const quietMs = 60_000;
 
 export class ReadoptTimer {

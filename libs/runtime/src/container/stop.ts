@@ -29,7 +29,7 @@ export async function stopContainer(container: Container, request: StopOptions):
     return exit;
   }
   if (phase === 'created') return { exitCode: 0, oomKilled: false, finishedAtMs: world.clock.nowMs() };
-  // A pause for a snapshot must not use up the grace period.
+  // Wait until any pause for a snapshot is over, so that it does not use up the grace period.
   const ended = await world.gate.pass(container.config, () =>
     container.isRunning ? endProcess(container, request) : container.wait(),
   );
@@ -93,7 +93,7 @@ async function endProcess(container: Container, request: StopOptions): Promise<C
   const signal = request.signal || config.stopSignal;
   const wasHeard = await catches(pid, signal);
   await sendSignal(container, signal);
-  // A frozen process does not handle signals.
+  // Thaw the container, because a frozen process does not handle signals.
   await container.thaw();
   const inGrace = within(world, ended, graceMs < 0 ? undefined : graceMs);
   if (!wasHeard) await signalOnceHandled(container, { pid, signal }, inGrace);
@@ -125,9 +125,9 @@ const firstLookMs = 10;
 const looksMsMax = 500;
 
 /**
- * The kernel drops a signal for which a container's first process has no handler. A program that is stopped right after
- * its start may install one later. The signal is then sent again, so that the program is not killed after its grace
- * period.
+ * Sends the stop signal again once the program has a handler for it. The kernel drops signals that a container's first
+ * process does not handle, so a program that is stopped right after its start would otherwise miss the signal, and be
+ * killed after the grace period.
  */
 async function signalOnceHandled(
   container: Container,

@@ -38,7 +38,7 @@ export class StoredRecord {
   /** Marks a launch on disk before it begins. Rejects as `save` does. */
   async launch(change: Partial<ContainerRecord>): Promise<void> {
     this.#record = { ...this.#record, ...change, launching: true };
-    // A write in progress has the older record, and would remove the mark.
+    // Wait for any write in progress. It has the older record, and would remove the launch marker.
     await this.settled();
     this.#disk.markLaunch(this.#record.config.id);
   }

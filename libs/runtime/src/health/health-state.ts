@@ -15,7 +15,10 @@ export const probeOutputBytesMax = 4096;
 export const noHealth: HealthState = { status: 'none', failingStreak: 0, log: [] };
 export const startingHealth: HealthState = { status: 'starting', failingStreak: 0, log: [] };
 
-/** While starting, failures inside the start period do not count; one success ends it. */
+/**
+ * Returns the state after a probe. While the status is `starting`, failures within the start period do not count, and
+ * one success makes the container healthy.
+ */
 export function afterProbe(
   state: HealthState,
   result: ProbeResult,
@@ -30,13 +33,13 @@ export function afterProbe(
   return { status: isOut ? 'unhealthy' : state.status, failingStreak, log };
 }
 
-/** Most programs are either ready this soon after their start, or take much longer. */
+/** The delay before the first probe. Most programs are either ready by then, or take much longer. */
 const firstProbeMs = 20;
 
 /**
- * Returns the delay from the last probe, or from the start, to the next probe. In the start period failures are
- * harmless and a success is awaited, so a new container is probed whenever its age has doubled, up to the start
- * interval.
+ * Returns the delay from the last probe, or from the start, to the next probe. Failures in the start period are
+ * harmless, so a new container is probed whenever its age has doubled, up to the start interval. That detects its first
+ * success early.
  */
 export function probeDelayMs(
   state: HealthState,

@@ -27,7 +27,7 @@ export async function endLauncherOfOtherBuild(socketPath: string, build: string)
   if (connection === undefined) return;
   try {
     connection.send(frameTypes.hello, u32(0), text(build));
-    // No time limit: the agent would otherwise go on to use a slow launcher without knowing its build.
+    // Wait without a time limit. After a timeout, the agent would use a slow launcher without knowing its build.
     const hello = await answered;
     if (hello === undefined) return;
     const payload = new PayloadReader(hello.payload);
@@ -48,7 +48,7 @@ export async function endLauncherOfOtherBuild(socketPath: string, build: string)
   }
 }
 
-/** The first released launchers send no build. */
+/** Decodes the launcher's reply to HELLO. Launchers of the first releases send no build identifier. */
 export function readHello(payload: PayloadReader): { pid: number; build?: string } {
   // Skip the protocol version. It never changes, because the first agents reject any other.
   payload.u32();

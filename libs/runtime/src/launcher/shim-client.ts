@@ -45,7 +45,10 @@ export interface AttachSession {
   close(): void;
 }
 
-/** Read, resume or destroy both outputs: one that fills up slows the process down, as a full pipe would. */
+/**
+ * The caller must read, resume or destroy both `stdout` and `stderr`. If one fills up, the process blocks, as on a full
+ * pipe.
+ */
 export interface ShimExecSession {
   pid: number;
   stdin: Writable;

@@ -82,7 +82,7 @@ export class ShimStreams {
   #hand(stream: PassThrough, data: Buffer): void {
     if (stream.destroyed || stream.write(data)) return;
     this.#connection?.pause();
-    // Frames that were already read still arrive after the pause.
+    // The stream may already be marked as full, because frames that were read before the pause still arrive.
     if (this.#full.has(stream)) return;
     this.#full.add(stream);
     const resume = () => {

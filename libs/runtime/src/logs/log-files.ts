@@ -102,7 +102,9 @@ export class LineReader {
     return lines.length === 0 ? this.next() : lines;
   }
 
-  /** A log that keeps only one file is truncated instead of rotated. */
+  /**
+   * Starts again at offset 0 if the file has shrunk. A log that keeps only one file is truncated instead of rotated.
+   */
   async #noticeTruncation(): Promise<void> {
     const { size } = await this.#handle.stat();
     if (size >= this.#position) return;

@@ -29,7 +29,7 @@ export function readLog(
   query: LogQuery,
 ): AsyncGenerator<readonly LogLine[], void, undefined> {
   const opening = openLogFiles(source.path);
-  // The reader gets the error when it starts reading.
+  // Avoid an unhandled rejection. The caller gets the error when it starts reading.
   opening.catch(() => undefined);
   return readFiles(opening, source, query);
 }

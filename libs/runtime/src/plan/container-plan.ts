@@ -209,7 +209,8 @@ function interfacesOf({ network }: ContainerConfig, routeTable?: number): (Inter
   if (routeTable === undefined) return links.map((link) => ({ kind: 'interface', ...link }));
   return [
     ...links.map((link) => ({ kind: 'interface', ...link, routeTable }) as const),
-    // A strict reverse path filter would look for the route to the container in the main table, which does not have it.
+    // Turn off the reverse path filter. It would look for the route to the container in the main table, and not find
+    // it.
     ...links
       .filter(({ hostName }) => hostName !== '')
       .flatMap(({ hostName }) =>

@@ -149,7 +149,7 @@ function linkTarget(folder: MergedFolder, name: string): string | undefined {
     try {
       return readlinkSync(below(descriptor, name));
     } catch (error) {
-      // A running container may change its own layer between the two calls.
+      // A running container may have removed or replaced the link since `lookUp` saw it.
       if (isMissing(error) || errorCode(error) === 'EINVAL') return undefined;
       throw error;
     }

@@ -14,7 +14,7 @@ export interface NameFilePaths {
   resolvConf: string;
 }
 
-/** Features that kernels may enable by default, and that layers must not depend on. */
+/** Turns off overlay features that some kernels enable by default, so that layers never depend on them. */
 export const overlayOptions = ['index=off', 'metacopy=off', 'redirect_dir=off'];
 
 export interface SharedPlaces {

@@ -25,7 +25,7 @@ export function planNamespaces(config: ContainerConfig, pidOf: PidOf): LaunchOpe
           'conflict',
           `cannot join network of a non running container: ${mode.container}`,
         );
-      // Docker's clients get a server error here.
+      // The code is `internal` because Docker also responds with a server error here.
       throw new EnxameError(
         'internal',
         `failed to join ${namespace.toUpperCase()} namespace: cannot join namespace of a non running container: container ${mode.container} is not running`,

@@ -78,14 +78,16 @@ function appArmorOf({ appArmorProfile }: ContainerConfig['security'], node: Node
   return [{ kind: 'app-armor', profile: appArmorProfile }];
 }
 
-/** Without CAP_SYS_RESOURCE, the node cannot set a score below its own. */
+/** Plans the OOM score adjustment. Without CAP_SYS_RESOURCE, it cannot be lower than this process's own. */
 function oomScore(config: ContainerConfig, limits: NodeLimits): LaunchOperation[] {
   const value = limits.mayRaise ? config.oomScoreAdj : Math.max(config.oomScoreAdj, limits.oomScoreAdj);
   return value === limits.oomScoreAdj ? [] : [{ kind: 'oom-score', value }];
 }
 
 const compiledMax = 64;
-/** Nearly every container has the same capabilities and profile, and so the same filter. */
+/**
+ * A cache of compiled seccomp filters. Nearly all containers have the same capabilities and profile, and so share one.
+ */
 const compiled = new Map<string, Buffer>();
 
 /** Undefined: unconfined. */

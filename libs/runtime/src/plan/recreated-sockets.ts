@@ -12,8 +12,8 @@ type Bind = Extract<ContainerMount, { type: 'bind' }>;
 const folder = '/run/engine';
 
 /**
- * Returns the mount if it should become a symlink. It does not if the link would be written into another mount's files,
- * or if the container uses an external runtime, which creates no links.
+ * Returns the mount if it should become a symlink. Returns undefined if the link would be written into another mount's
+ * files, or if the container uses an external runtime, which creates no links.
  */
 export function linkedSocket(mount: ContainerMount, config: ContainerConfig): Bind | undefined {
   if (mount.type !== 'bind' || mount.isRemade !== true || config.runtime !== undefined) return undefined;

@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { ContainerConfig } from '../contract.js';
 
-/** Docker's name for it, which its users and clients know. */
+/** The default profile has the same name as in Docker, because users and clients know that name. */
 export const defaultAppArmorProfile = 'docker-default';
 export const unconfined = 'unconfined';
 

@@ -144,7 +144,7 @@ async function mount(source: string, filesystem: Filesystem): Promise<void> {
     // Mount without helper programs and without updating mtab, as Docker's local driver does.
     await run('mount', ['-i', '-n', '-t', type, ...given, '--', device, source], { timeout: mountMsMax });
   } catch (error) {
-    // The error's own message has the whole command, and with it the password.
+    // Use only stderr, because the error's own message has the whole command line, including any password.
     const { stderr = '', killed = false } = error as Error & { stderr?: string; killed?: boolean };
     const words = killed
       ? 'the mount command timed out'

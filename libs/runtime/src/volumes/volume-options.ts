@@ -86,7 +86,7 @@ export interface LocalVolume {
   /** The volume's plugin, and whether all nodes see the same volume. Absent for a local volume. */
   driver?: string;
   scope?: 'global' | 'local';
-  /** The move that copied it here from another node. */
+  /** The id of the volume move that copied this volume here from another node. */
   moveId?: string;
   notes?: VolumeNotes;
 }

@@ -115,7 +115,7 @@ class FolderVolumeStore implements VolumeStore {
     try {
       record = JSON.parse(await readFile(join(folder, recordFile), 'utf8')) as Partial<LocalVolume>;
     } catch (error) {
-      // The data matters more than the record. Without its record, a volume only loses its metadata.
+      // Load the volume even if its record is missing or corrupt. It then loses only its metadata, not its data.
       if (!isMissing(error) && !(error instanceof SyntaxError)) throw error;
     }
     this.#volumes.set(name, {
@@ -283,7 +283,7 @@ class FolderVolumeStore implements VolumeStore {
     while (this.#removing.has(name) || this.#making.has(name))
       await (this.#removing.get(name) ?? this.#making.get(name))?.catch(() => undefined);
     const working = work().finally(() => this.#removing.delete(name));
-    // `create` waits for it, as for a removal.
+    // Register the work as a removal, so that `create` waits for it.
     this.#removing.set(
       name,
       working.then(

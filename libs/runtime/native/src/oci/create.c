@@ -85,7 +85,7 @@ static int start_first_process(const struct options *options, struct record *rec
   return start_process(&record->plan, NULL, &detachment, process, err);
 }
 
-/* From here on the container can be found by its id. */
+/* Sends the console and writes the pid files. From then on, other commands can find the container by its id. */
 static int publish(const struct options *options, struct record *record, const struct process *process,
                    struct error *err) {
   if (options->console_socket && send_console(options->console_socket, process->out, err) < 0) return -1;
@@ -119,7 +119,10 @@ int create_command(struct options *options, struct error *err) {
   return result;
 }
 
-/* The first connection starts the program. Removing the socket file ends the status `created`. */
+/*
+ * Connects to the `start` socket, which makes the program run. Then removes the socket file, whose presence marks the
+ * container as `created`.
+ */
 static int connect_to_start(const struct record *record, struct error *err) {
   struct sockaddr_un address;
   set_start_address(record, &address);

@@ -46,7 +46,7 @@ static int hand_on(const struct options *options, bool for_container, struct err
   char *line[1028] = {0};
   int count = 0;
   char program[PATH_MAX] = "";
-  /* The translator calls this program for the container's state. */
+  /* Pass this program's path, so that the translator can call it to get the container's state. */
   if (for_container && readlink("/proc/self/exe", program, sizeof program - 1) < 0)
     return fail(err, errno, "find this program");
   if (for_container) line[count++] = program;

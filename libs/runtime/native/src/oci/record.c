@@ -145,7 +145,7 @@ enum status status_of(const struct record *record) {
 
 int open_first_process(const struct record *record) {
   autoclose int pidfd = record->pid > 0 ? (int)syscall(SYS_pidfd_open, record->pid, 0) : -1;
-  /* Check after opening, because an open pidfd cannot come to refer to another process. */
+  /* Check the process only after opening the pidfd, so that its pid cannot be reused between the check and the open. */
   return pidfd >= 0 && is_alive(record) ? keep_descriptor(&pidfd) : -1;
 }
 

@@ -36,7 +36,7 @@ int delete_container(const struct options *options, struct record *record, bool 
   }
   if (kill_first_process(record, err) < 0 || remove_cgroups(&record->plan, err) < 0) return -1;
   if (remove_record(options->root, record, err) < 0) return -1;
-  /* The container is gone already: a failing hook is a warning. */
+  /* The container is already gone, so a failing poststop hook is only a warning. */
   struct error problem = {0};
   if (run_all_hooks(&record->plan, HOOK_POSTSTOP, "stopped", 0, &problem) < 0)
     log_problem(options, "warning", &problem);

@@ -71,7 +71,7 @@ static bool read_all(int fd, struct buffer *bytes) {
   }
 }
 
-/* Fails with the translator's stderr, which is short enough to wait in the pipe while the plan is read. */
+/* Fails with the translator's stderr. That is read only after the plan, which is safe because it fits in the pipe. */
 static int refuse_in_its_words(int fd, struct error *err) {
   struct buffer words = {0};
   read_all(fd, &words);

@@ -29,7 +29,7 @@ int main(int argc, char **argv) {
     fprintf(stderr, "docker-init: %s: %s\n", argv[2], strerror(errno));
     return code;
   }
-  /* Copies held here would hide that the program has closed its stdio. */
+  /* Close stdio. Otherwise its readers would see no EOF when the program closes its own copies. */
   for (int descriptor = 0; descriptor <= STDERR_FILENO; descriptor++) close(descriptor);
   /* If the container shares the node's pid namespace, orphans would otherwise go to the node's PID 1. */
   prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
