@@ -20,7 +20,9 @@ export interface DataPlacement {
   wayOut?: string;
   /** The wait ends without the user's help. */
   endsByItself?: true;
-  /** The task's node becomes the home of its data. If possible, that node satisfies these constraints too. */
+  /**
+   * Set if the data will live on whichever node the task gets. If possible, that node satisfies these constraints too.
+   */
   newHome?: { constraints: readonly string[] };
 }
 

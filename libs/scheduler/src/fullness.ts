@@ -19,8 +19,8 @@ export function fullness(load: NodeLoad): number {
 }
 
 /**
- * Whether packing should stop at this node. No filter limits tasks that reserve no memory, so packing needs its own
- * limit.
+ * Whether the node is too full to pack more tasks onto. The memory filter never refuses a task that reserves no memory,
+ * so packing needs its own limit for such tasks.
  */
 export function isPacked(load: NodeLoad, demand: Demand): boolean {
   return demand.memoryBytes === 0 && memoryShare(load) > packedShare;

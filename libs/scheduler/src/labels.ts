@@ -65,7 +65,7 @@ export function* placementLabelRule({ view, spec }: RuleInput): Objections {
   const both = rules.near.find(({ name }) => rules.apart.some((other) => other.name === name));
   if (both !== undefined)
     yield labels.apart.invalid(spec, `${both.name} is also listed in ${labels.near.name}`);
-  // A stack's services are created in any order.
+  // In a stack, allow names of services that do not exist yet, because a stack's services are created in any order.
   if (stack !== undefined) return;
   for (const key of ['near', 'apart'] as const)
     for (const { name, service } of rules[key])

@@ -29,7 +29,10 @@ interface Reservation {
 
 export class NodeLoads {
   readonly #loads = new Map<NodeId, NodeLoad>();
-  /** Cached, because a task may be deleted together with its revision, and its reservation must still be subtracted. */
+  /**
+   * Each revision's reserved resources. They are cached because a task may be deleted together with its revision, and
+   * its reservation must still be subtracted.
+   */
   readonly #reservations = new Map<RevisionId, Reservation>();
   /** The host ports that each task holds. */
   readonly #portsHeld = new Map<TaskId, readonly string[]>();
@@ -152,7 +155,7 @@ export class NodeLoads {
       return false;
     }
     if (load === undefined) {
-      // The view may have a later version of the node, or the node may be gone.
+      // Read the new node from the view, because a later change may have updated or removed it.
       const node = view.nodes.get(id);
       if (node !== undefined) this.#addNode(view, node);
       return node !== undefined;

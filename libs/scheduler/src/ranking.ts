@@ -91,7 +91,7 @@ export function rankNodes(input: RankingInput): Ranking {
 function grow(input: RankingInput, loads: readonly NodeLoad[], depth: number): Branch {
   const { demand, accepts, nowMs, isNew } = input;
   const ofService = (load: NodeLoad) => (isNew ? 0 : stayingOfService(load, demand.service.id));
-  // Only spread preferences make branches whose tasks are compared.
+  // Count the branch's tasks only if there are spread preferences. Without them, no branches are compared.
   const isCompared = demand.spreadOver.length > 0;
   const tasks = isCompared ? loads.reduce((sum, load) => sum + ofService(load), 0) : 0;
   const descriptor = demand.spreadOver[depth];

@@ -84,7 +84,7 @@ class Search {
     const candidate = demand && { demand, tasks: new Map<NodeLoad, Readonly<Task>[]>() };
     for (const task of tasks.toSorted((a, b) => a.slot - b.slot)) {
       const load = this.#loads.byNode.get(task.nodeId as NodeId);
-      // A paused node keeps its tasks.
+      // Skip tasks on a node that accepts no new ones, such as a paused node. They stay where they are.
       if (candidate && load && takesTasks(load)) listOf(candidate.tasks, load).push(task);
     }
     return candidate;
@@ -182,7 +182,8 @@ function whyBetter(
     if (has - gets < 1) return undefined;
   }
   if (goal !== 'nodes' || from.stayingTotal - to.stayingTotal < 2) return undefined;
-  // A small node, or one with large reservations, is meant to have fewer tasks.
+  // Move the task only if the target would still be emptier. A small node, or one with large reservations, is meant to
+  // have fewer tasks.
   countPlaced(to, demand, 1);
   const isEmptier = fullness(to) < fullness(from);
   countPlaced(to, demand, -1);

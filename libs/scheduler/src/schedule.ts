@@ -39,7 +39,10 @@ interface Group {
   tasks: Readonly<Task>[];
 }
 
-/** Each cache takes about 40 bytes per node. Waiting groups beyond this limit check all nodes in every run. */
+/**
+ * The most waiting groups whose refusals are cached, at about 40 bytes per node each. Others check all nodes in every
+ * run.
+ */
 const refusalsKeptMax = 256;
 
 /** The state of one scheduler run. */
@@ -104,11 +107,13 @@ export function schedule(view: ClusterView, { nowMs, loads, ...data }: ScheduleO
       });
     }
     for (const group of ordered) {
-      // Place tasks whose data has no home one by one, because the first one's node becomes the home for the others.
+      // If a task's data is on no node yet, place such tasks one by one: the first one's node gets the data, and the
+      // others must follow it.
       group.tasks = group.tasks.filter((task) => !homeless.has(task) || !placeAtNewHome(run, group, task));
       if (group.tasks.length > 0) placeGroup(run, group);
     }
-    // Preassigned tasks cannot choose their node, so they come after the other tasks have chosen a home for the data.
+    // Preassigned tasks cannot choose their node, so place them last, after the other tasks have decided where the data
+    // lives.
     for (const task of preassigned) if (homeless.has(task)) placePreassigned(run, task);
   } finally {
     for (const takeBack of run.undo) takeBack();
@@ -216,7 +221,7 @@ function placeWithData(
   return true;
 }
 
-/** Places a task whose data had no home when the run began. False if no node takes it. */
+/** Places a task whose data was on no node when the run began. Returns false if no node accepts it. */
 function placeAtNewHome(run: Run, group: Group, task: Readonly<Task>): boolean {
   const { demand } = group;
   const data = run.dataOf?.(task);
@@ -244,7 +249,7 @@ function placeGroup(run: Run, group: Group): void {
 /** Places tasks in order until one does not fit. Returns the number placed. */
 function placeWhatFits(run: Run, { demand, tasks }: Group): number {
   const { nowMs } = run;
-  // Spread preferences count the tasks of all nodes.
+  // With spread preferences, rank all nodes, because tasks on nodes that accept no new ones count too.
   const [loads, among] =
     demand.spreadOver.length > 0
       ? [run.loads.all(), filtersFor(demand)]
