@@ -29,7 +29,7 @@ export interface CoreObserver {
   delay(): ((release: () => void) => void) | undefined;
 }
 
-/** Far above the refs that the driver uses for its own requests. */
+/** Keeps clear of the driver's own refs: far above those of its proposals and reads, and below those of its calls. */
 const firstRef = 2 ** 40;
 
 export class ObservedCore extends RaftCore {

@@ -104,7 +104,8 @@ export class Operator {
     const { random } = world;
     const { voters, learners } = world.membership.membership;
     const size = voters.length + learners.length;
-    // A damaged member still counts towards the majority, and another change in progress may shrink the group further.
+    // Remove a voter only above the minimum size, and not while a member is damaged. A damaged member still counts
+    // towards the majority, and another change in progress may shrink the group further.
     const canLose = voters.length > votersMin && this.#damagedMember() === undefined;
     switch (random.below(9)) {
       case 0:

@@ -90,7 +90,10 @@ const usualFaults: FaultWeights = {
   transfer: 2,
 };
 
-/** Election timeouts are as short as the network's latency allows, because more elections expose more bugs. */
+/**
+ * Pairs of network latency and election timeout. The timeouts are as short as the latency allows, because more
+ * elections expose more bugs.
+ */
 const paces = [
   { latencyMs: [0.2, 2], electionTicks: [2, 8] },
   { latencyMs: [1, 20], electionTicks: [3, 10] },

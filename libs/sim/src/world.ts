@@ -30,7 +30,7 @@ const healMsMax = 60_000;
 const probeMsMax = 60_000;
 const lookEveryMs = 100;
 const judgeStepsMax = 300_000;
-/** Ten times the rate of a busy world. */
+/** The limit on events per simulated second: ten times the rate of a busy world. */
 const eventsPerSecondMax = 50_000;
 
 export class Violation extends Error {}
@@ -331,7 +331,7 @@ export class World {
     this.scheduler.after(3000 + this.random.below(15_000), () => {
       const member = this.members.get(id);
       if (member === undefined) return;
-      // The member is in the membership again, through a later change or a lagging member's view.
+      // Keep the member running if it is in the membership again, through a later change or a lagging member's view.
       if (membersOf(this.membership.membership).includes(id)) return;
       // Members that have not learned of the removal still need this one, so a careful operator waits until most have.
       if (this.#isRemovalKnown(id)) this.switchOff(member);
@@ -344,7 +344,7 @@ export class World {
     const knowing = voters.filter((voter) => {
       const process = this.members.get(voter)?.process;
       if (process === undefined) return false;
-      // A member that has just joined has an empty membership, which does not count as knowing.
+      // A member that has just joined has an empty membership, which does not show that it knows of the removal.
       const known = membersOf(process.membership);
       return known.length > 0 && !known.includes(id);
     });

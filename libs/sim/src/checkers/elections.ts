@@ -35,7 +35,7 @@ export class Elections implements Observer {
     const { firstIndex, lastIndex } = member.status();
     for (let index = firstIndex; index <= this.#committed.lastIndex; index++) {
       const known = this.#committed.at(index);
-      // A later term may have committed entries while this election was still in progress.
+      // Skip entries committed in this term or a later one, which can happen while this election is still in progress.
       if (known === undefined || known.committedInTerm >= term) continue;
       const own = index > lastIndex ? undefined : member.termAt(index);
       if (own === known.term) continue;

@@ -20,7 +20,10 @@ export interface SequentialModel<State, Input, Output> {
   stateKey(state: State): string;
   /** Operations in different partitions do not affect each other, so each partition is checked separately. */
   partition(input: Input): string;
-  /** True if the operation never changes the state. Omitting it can hide a violation, but cannot create one. */
+  /**
+   * True if the operation never changes the state. Dropping such an operation from a history can hide a violation, but
+   * cannot create one.
+   */
   isObservation(input: Input, output: Output | undefined): boolean;
   /**
    * Returns a test, for one partition, of whether an unanswered operation that changed the state from `before` to

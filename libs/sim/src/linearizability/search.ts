@@ -55,7 +55,7 @@ class Search<State, Input, Output> {
   ) {
     this.#model = model;
 
-    // An observation without a response constrains nothing.
+    // Drop unanswered operations that change nothing, such as reads, because they do not constrain the order.
     this.#operations = operations.filter(
       ({ input, answer }) => answer !== undefined || !model.isObservation(input, undefined),
     );

@@ -55,7 +55,7 @@ export const figureEight: Plot = {
     stage.mend();
     const voters = stage.others(again, s5);
     stage.separate([again], stage.others(again));
-    // Leaves S5 as the only candidate that can win.
+    // Cut the other voters off from each other, so that only S5 can win the election.
     for (const voter of voters)
       stage.separate(
         [voter],

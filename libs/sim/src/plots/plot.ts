@@ -13,7 +13,7 @@ export interface Plot {
   play(stage: Stage): Script;
 }
 
-/** Groups without leases elect sooner, and confirm every read by a round of heartbeats. */
+/** Turns read leases off, so that the group elects sooner and confirms every read with a round of heartbeats. */
 export function withoutLease(raft: RaftChoices): RaftChoices {
   const { readLease: _, ...rest } = raft;
   return rest;

@@ -199,7 +199,7 @@ export class Stage {
     return this.#ask({ op: 'get', key: 'k1' }, through);
   }
 
-  /** Returns a function that gives the outcome, once that is known. */
+  /** Starts a membership change through this member. Returns a function that gives the outcome, once that is known. */
   change(
     through: MemberId,
     changes: readonly MembershipChange[],
