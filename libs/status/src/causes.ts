@@ -21,7 +21,8 @@ export function withCauses({ services, nodes }: ClusterFacts, found: readonly Id
       lostNodesOfStack.set(stack, new Set(lostNodesOfStack.get(stack)).add(causeNode));
   }
   const lostAtMs = new Map(nodes.map(({ name, updatedAtMs }) => [name, updatedAtMs]));
-  // Attributes a symptom to a lost node of the same stack: a web service fails while its database's node is down.
+  // Finds a lost node that may explain a symptom in the same stack, as when a web service fails while its database's
+  // node is down.
   const lostNodeOf = (stack: string | undefined, beganAtMs = 0): string | undefined =>
     [...(lostNodesOfStack.get(stack) ?? [])].find(
       (name) => beganAtMs <= (lostAtMs.get(name) ?? Infinity) + aftermathMs,

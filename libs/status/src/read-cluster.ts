@@ -95,7 +95,7 @@ export async function readCluster(
   const stats = await list<{ redisProblem?: string }>('stats', statsPath);
   const observations = await list<Observations>('failing requests and crashes', observationsPath);
   let blocked = blockedAmong(nodes, gathered);
-  // Nodes test their links only now and then, so a closed port may have been opened since.
+  // Test blocked paths again. Nodes test their links only periodically, so a closed port may have been opened since.
   if (blocked.length > 0 && !isCheck)
     blocked = blockedAmong(nodes, (await ask<ClusterHealth>(`${clusterHealth}?check=1`)) ?? gathered);
   const byName = new Map(gathered.services?.map((service) => [service.name, service]));

@@ -38,7 +38,7 @@ export function gateway({ routes, nodes: all }: Pick<ClusterFacts, 'routes' | 'n
 
 export function ignoredTraefikLabels({ routes, services }: ClusterFacts): Identified[] {
   const count = routes?.ignoredTraefikServices ?? 0;
-  // A service on the gateway's ports may be Traefik, which reads the labels itself.
+  // Give no advice if a service publishes port 80 or 443. It may be Traefik, which reads the labels itself.
   const hasOwnProxy = services.some(({ ports }) =>
     ports?.some(({ PublishedPort }) => PublishedPort === 80 || PublishedPort === 443),
   );

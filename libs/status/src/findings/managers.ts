@@ -7,7 +7,7 @@ export function quorum({ nodes, leaderFault }: ClusterFacts): Found[] {
   if (leaderFault === undefined) return [];
   const managers = nodes.filter(({ role }) => role !== 'worker');
   const needed = Math.floor(managers.length / 2) + 1;
-  // A manager whose certificate is not valid yet is running: forcing a new cluster would be the wrong fix.
+  // Count a manager as up if it is only refused because of a wrong clock. Forcing a new cluster would be the wrong fix.
   const silent = managers.filter(({ health, silence }) => health === undefined && silence !== 'clock');
   const up = managers.length - silent.length;
   const restarts = silent.map(revive);

@@ -15,12 +15,17 @@ import {
 
 const clockSkewMsMax = 1_000;
 const defaultCertificateLifeMs = 90 * 24 * 3_600_000;
-/** Certificates are renewed before 80 % of their life is over, so one with less left than this is overdue. */
+/**
+ * A certificate with less than this share of its life left is overdue. Renewal normally happens with 20 % or more left.
+ */
 const certificateShareMin = 0.15;
 const freeShareMin = 0.05;
 const freeBytesMin = 1e9;
 
-/** Tagged images are what usually fills a disk. Before 0.7.0, pruning them could delete the last copy of one that a service needs. */
+/**
+ * Returns the command that frees disk space. Tagged images usually take the most, but before 0.7.0 pruning them could
+ * delete the last copy of one that a service needs. Those versions prune only the build cache.
+ */
 const freeSpace = (version: string): string =>
   /^0\.[0-6]\./.test(version) ? 'docker builder prune -a' : 'docker image prune -a';
 
@@ -44,7 +49,7 @@ export function revive(node: NodeFacts): string | RemoteCommand {
 }
 
 export function nodeStates({ nodes, leaderFault }: ClusterFacts): Identified[] {
-  // Without a leader the states are unknown, and the quorum check names the silent managers.
+  // Report nothing without a leader: the nodes' states are unknown, and the quorum check names the silent managers.
   return leaderFault === undefined
     ? nodes.flatMap((node) =>
         stateOf(node).map((found) =>

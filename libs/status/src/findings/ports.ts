@@ -37,7 +37,8 @@ function finding(
     `Port ${port}/${protocol} of service ${service} is also used${where} by ${holders}. ${outcome}.`,
     command,
   );
-  // Only advice, because external clients never use a loopback address, so both programs get their own traffic.
+  // A conflict on a loopback address is only advice. External clients never use it, so both programs get their own
+  // traffic.
   return isKept && address?.startsWith('127.') ? { ...found, kind: 'advice' } : found;
 }
 

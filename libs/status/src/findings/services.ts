@@ -67,14 +67,14 @@ function updateProblem(service: ServiceFacts): string | undefined {
   const { name, updateMessage, health } = service;
   if (isPaused(service)) return `The update of service ${name} is paused${because(updateMessage)}`;
   if (!isUpdating(service)) return undefined;
-  // An update whose next task fits on no node never ends by itself.
+  // Report an update whose next task fits on no node, because it never ends by itself.
   if (isUnplaceable(service)) return `The update of service ${name} is waiting for a suitable node.`;
   const isStuck = health?.tasks.some(({ state, sinceMs }) => !isTerminal(state) && sinceMs >= startWaitMs);
   return isStuck ? `The update of service ${name} is waiting for a task to start.` : undefined;
 }
 
 function expectedReplicas({ isGlobal, wanted, health }: ServiceFacts): number {
-  // Docker's count for a global service leaves out the replicas that have ended.
+  // For a global service, add the abandoned replicas, which Docker's count leaves out.
   return isGlobal ? wanted + (health?.abandoned ?? 0) : wanted - (health?.completed ?? 0);
 }
 
@@ -115,11 +115,17 @@ function jobProblem(job: ServiceFacts): string | undefined {
   return isUnplaceable(job) ? `Job ${job.name} is waiting for a suitable node.` : undefined;
 }
 
-/** A rolling update frees resources as it goes, so a short wait is normal. */
+/**
+ * How long a task may wait for a node before that is reported. A short wait is normal during a rolling update, which
+ * frees resources as it goes.
+ */
 const placementWaitMs = 10_000;
-/** Long enough to pull a large image. */
+/** How long a task of an update may take to start before that is reported. Long enough to pull a large image. */
 const startWaitMs = 15 * 60_000;
-/** A stop-first update of a single replica takes the service down for a moment. */
+/**
+ * The downtime that is tolerated during an update, because a stop-first update of a single replica takes the service
+ * down.
+ */
 const plannedDowntimeMs = 30_000;
 
 function isUnplaceable({ health }: ServiceFacts): boolean {
