@@ -123,7 +123,7 @@ export class StoreState implements ClusterView {
     return tableOf(this.#maps, table);
   }
 
-  /** Swarm's tables, then all others by name, including those that this version does not know. */
+  /** Returns the core tables, then all others sorted by name, including those that this version does not know. */
   tableNames(): TableName[] {
     const others = Object.keys(this.#maps).filter((name) => name.startsWith(otherPrefix));
     return [...coreTableNames, ...others.sort().map((name) => name.slice(otherPrefix.length) as TableName)];
