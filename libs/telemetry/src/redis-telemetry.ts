@@ -12,7 +12,10 @@ import { tlsConnector } from './tls-connector.js';
 
 const pageEntries = 1000;
 const reconnectDelayMs = { first: 100, max: 2_000 };
-/** A stream's ids are the times of arrival; an event's own time may be earlier, and clocks differ. */
+/**
+ * Range queries are widened by this much. A stream's ids are arrival times by Redis's clock, which differ from the
+ * events' own times.
+ */
 const arrivalSlackMs = 60_000;
 
 export class RedisTelemetry extends MemoryTelemetry {
@@ -33,7 +36,8 @@ export class RedisTelemetry extends MemoryTelemetry {
       connectTimeout: limits.redisTimeoutMs,
       commandTimeout: limits.redisTimeoutMs,
       retryStrategy: (attempt) => backoffMs(reconnectDelayMs, attempt),
-      // After a failover, the host name points to the new primary, while this connection still goes to the old one.
+      // Reconnect after a failover. The host name then points to the new primary, while this connection still goes to
+      // the old one.
       reconnectOnError: ({ message }) => message.startsWith('READONLY'),
     });
     this.#redis.on('error', (error) => (this.#connectionProblem = reasonOf(error)));

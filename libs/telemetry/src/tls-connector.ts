@@ -10,7 +10,9 @@ interface Options {
   disconnectTimeout: number;
 }
 
-/** A function, so that a manager without Redis never loads ioredis. */
+/**
+ * Returns the connector class. It is defined inside a function, so that a manager without Redis never loads ioredis.
+ */
 export const tlsConnector = (): RedisOptions['Connector'] =>
   class extends AbstractConnector {
     readonly #options: Options;
@@ -24,7 +26,8 @@ export const tlsConnector = (): RedisOptions['Connector'] =>
       const { host, port, connectTimeout } = this.#options;
       this.connecting = true;
       this.stream = await connectOutside({ host, port }, connectTimeout).catch((error: Error) => {
-        // After a rejection ioredis would stop for good. Given a closed socket, it reports `firstError` and tries again.
+        // Return a closed socket, so that ioredis reports `firstError` and tries again. After a rejection it would stop
+        // for good.
         this.firstError = error;
         return new Socket().destroy();
       });

@@ -69,7 +69,10 @@ export class UsageHistory {
     this.#subjectsMax = subjectsMax;
   }
 
-  /** Subjects beyond the limit get no history until someone reads it. `completed` is called with each finished point. */
+  /**
+   * Records one sample per subject, and calls `completed` with each finished point. Once the limit is reached, a new
+   * subject is recorded only after someone has read its history.
+   */
   record(atMs: number, subjects: Iterable<readonly [string, Readonly<Usage>]>, completed?: Completed): void {
     if (this.#kept.size >= this.#subjectsMax)
       for (const [subject, { lastAtMs }] of this.#kept)
