@@ -7,7 +7,10 @@ import { isMap, isTrue, sortedEntries, Struct, textOf, typeOf, type Value } from
 
 const callDepthMax = 100;
 const outputCharactersMax = 8 * 1024 * 1024;
-/** Nested loops and calls could otherwise block the agent or manager for hours without writing anything. */
+/**
+ * Limits the evaluation steps. Nested loops and calls could otherwise block the agent or manager for hours without
+ * output.
+ */
 const stepsMax = 3_000_000;
 const lazyFunctions = ['and', 'or'];
 

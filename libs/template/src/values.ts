@@ -64,7 +64,7 @@ export function floatText(value: number): string {
   return exponent < -4 || exponent >= 21 ? goExponent(value.toExponential()) : String(value);
 }
 
-/** Go writes at least two digits of the exponent. */
+/** Pads the exponent to two digits, as Go does. */
 export function goExponent(text: string): string {
   return text.replace(/e([+-])(\d)$/, 'e$10$2');
 }
