@@ -28,7 +28,7 @@ import { GatewayReconciler, type GatewayStatus } from './gateway-reconciler.js';
 import { Haproxy, haproxyLogFile } from './haproxy.js';
 import { HaproxyCallbacks } from './haproxy-callbacks.js';
 import { HeldRequests, unavailable } from './held-requests.js';
-import { Replacements } from './replacements.js';
+import { Replacements, type OpenPorts } from './replacements.js';
 import { RequestMonitor } from './request-monitor.js';
 
 const saveDelayMs = 1_000;
@@ -92,7 +92,7 @@ export class Gateway {
       counted: (serviceId, held) => traffic.setHeld(serviceId, this.#canSleep(serviceId) ? held : 0),
     });
     this.#replacements = new Replacements({
-      accepts: (serviceId) => this.#accepts(serviceId),
+      openPorts: (serviceId) => this.#openPorts(serviceId),
       ended: () => {
         this.#held.recheck();
         this.#reconciler.kick('end of a hold');
@@ -248,7 +248,9 @@ export class Gateway {
 
   async #verdictOnHeld(serviceId: ServiceId): Promise<Verdict | undefined> {
     if (this.#replacements.has(serviceId)) return undefined;
-    if (this.#canSleep(serviceId)) return (await this.#accepts(serviceId)) ? { isAllowed: true } : undefined;
+    // One open port is enough to end a sleep, so that a route to a wrong port does not hold up the others.
+    if (this.#canSleep(serviceId))
+      return (await this.#openPorts(serviceId)) === 'none' ? undefined : { isAllowed: true };
     // After a restart, keep holding until the leader's first assignment. An agent that was killed may not have saved
     // that a hold began, so the saved assignment cannot show that it is over.
     if (this.#isRestored) return undefined;
@@ -256,25 +258,27 @@ export class Gateway {
   }
 
   /**
-   * Returns whether a task of the service accepts connections. A task without a health check counts as running before
-   * its program listens.
+   * Tries the routed ports of one of the service's tasks. A task without a health check counts as running before its
+   * program listens.
    */
-  async #accepts(serviceId: ServiceId): Promise<boolean> {
+  async #openPorts(serviceId: ServiceId): Promise<OpenPorts> {
     const { applied } = this.#reconciler;
     const current = new Set(this.#endpoints.get(serviceId)?.endpoints.map(({ taskId }) => taskId));
     const endpoint = applied?.endpoints
       .find(({ id }) => id === serviceId)
       ?.endpoints.find(({ taskId }) => current.has(taskId));
-    if (applied === undefined || endpoint === undefined) return false;
+    if (applied === undefined || endpoint === undefined) return 'none';
     const ports = new Set(
       targetsOf(applied, serviceId).flatMap(
         (target) => targetFor(target, endpoint).port ?? endpoint.exposedPort ?? [],
       ),
     );
     const localAddress = sourceFor(endpoint, this.#options.config.network.linkLocalGateway);
-    // One open port is enough, so that a route to a wrong port does not hold up the others.
-    for (const port of ports) if (await connects({ host: endpoint.address, port, localAddress })) return true;
-    return ports.size === 0;
+    const areOpen = await Promise.all(
+      [...ports].map((port) => connects({ host: endpoint.address, port, localAddress })),
+    );
+    if (!areOpen.includes(false)) return 'all';
+    return areOpen.includes(true) ? 'some' : 'none';
   }
 }
 

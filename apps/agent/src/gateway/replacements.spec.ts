@@ -1,7 +1,7 @@
 import { eventually } from '#libs/concurrency/testing';
 import type { EndpointsItem } from '#libs/gateway';
 import { expect } from 'chai';
-import { Replacements } from './replacements.js';
+import { Replacements, type OpenPorts } from './replacements.js';
 import { endpointsOf, webId } from './testing/example-items.js';
 
 describe('the hold during a replacement', () => {
@@ -9,7 +9,7 @@ describe('the hold during a replacement', () => {
   const setUp = (holdMsMax = 60_000) => {
     const task = { listens: false, probes: 0 };
     const replacements = new Replacements({
-      accepts: async () => ++task.probes > 0 && task.listens,
+      openPorts: async () => (++task.probes > 0 && task.listens ? 'all' : 'none'),
       ended: () => undefined,
       holdMsMax,
     });
@@ -33,9 +33,30 @@ describe('the hold during a replacement', () => {
     await untilEnded();
   });
 
+  it('waits for all routed ports, but only briefly for one that stays closed', async () => {
+    const task = { open: 'some' as OpenPorts, probes: 0 };
+    const replace = (otherPortsMsMax: number): Replacements => {
+      const replacements = new Replacements({
+        openPorts: async () => (++task.probes > 0 ? task.open : 'none'),
+        ended: () => undefined,
+        otherPortsMsMax,
+      });
+      for (const item of [announced, endpointsOf(['new'])]) replacements.follow(new Map([[webId, item]]));
+      return replacements;
+    };
+    const impatient = replace(5);
+    await eventually(() => !impatient.has(webId));
+
+    const [patient, probesBefore] = [replace(60_000), task.probes];
+    await eventually(() => task.probes > probesBefore + 2);
+    expect(patient.has(webId)).to.equal(true);
+    task.open = 'all';
+    await eventually(() => !patient.has(webId));
+  });
+
   it('begins after a restart of the agent that missed the whole replacement', () => {
     const isHeldWith = (taskIds: string[]): boolean => {
-      const replacements = new Replacements({ accepts: async () => false, ended: () => undefined });
+      const replacements = new Replacements({ openPorts: async () => 'none', ended: () => undefined });
       replacements.catchUp(
         new Map([[webId, endpointsOf(['old'])]]),
         new Map([[webId, endpointsOf(taskIds)]]),

@@ -8,6 +8,8 @@ import type { ServiceId } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const holdMsMaxDefault = 60_000;
+/** How long one open port waits for the task's others. A route to a wrong port must not hold up the rest for long. */
+const otherPortsMsMaxDefault = 15_000;
 const pollMs = 25;
 /** The longest delay that `setTimeout` accepts. With a longer one, the timer would fire at once. */
 const timerMsMax = 2 ** 31 - 1;
@@ -18,11 +20,14 @@ export interface OldTaskDrain {
   graceMs: number;
 }
 
+export type OpenPorts = 'none' | 'some' | 'all';
+
 export interface ReplacementsOptions {
-  /** Whether HAProxy has a task of the service, and that task accepts connections. */
-  accepts(serviceId: ServiceId): Promise<boolean>;
+  /** How many of the service's routed ports accept connections, on a task that HAProxy has. */
+  openPorts(serviceId: ServiceId): Promise<OpenPorts>;
   ended(): void;
   holdMsMax?: number;
+  otherPortsMsMax?: number;
 }
 
 export class Replacements {
@@ -113,14 +118,19 @@ export class Replacements {
   }
 
   async #hold(id: ServiceId): Promise<void> {
-    const { accepts } = this.#options;
+    const { openPorts, otherPortsMsMax = otherPortsMsMaxDefault } = this.#options;
     const hold = {};
     this.#held.set(id, hold);
     this.#limit(id);
     const isCurrent = (): boolean => this.#held.get(id) === hold;
-    // The announcement is checked twice, in case another replacement began during the probe.
-    while (isCurrent() && (this.#announced.has(id) || !(await accepts(id)) || this.#announced.has(id)))
+    let closedAtMs = performance.now();
+    while (isCurrent()) {
+      const open = this.#announced.has(id) ? 'none' : await openPorts(id);
+      // The announcement is checked again, in case another replacement began during the probe.
+      if (open === 'none' || this.#announced.has(id)) closedAtMs = performance.now();
+      else if (open === 'all' || performance.now() - closedAtMs > otherPortsMsMax) break;
       await sleep(pollMs, undefined, { ref: false });
+    }
     if (isCurrent()) this.#end(id);
   }
 
