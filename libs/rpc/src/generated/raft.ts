@@ -71,7 +71,7 @@ export interface SnapshotHeader {
   hello?:
     | Hello
     | undefined;
-  /** The core's message that describes the snapshot, as JSON. */
+  /** The Raft core's message that describes the snapshot, as JSON. */
   message: Buffer;
   /** The same id always means the same chunks. */
   id: string;

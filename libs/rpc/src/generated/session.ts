@@ -94,7 +94,7 @@ export interface Register {
   /** Underlay address and engine port: where the other nodes reach this one. */
   address: string;
   enginePort: number;
-  /** The newest generation that this node has ever applied. The leader continues with higher numbers. */
+  /** The newest generation that this node has received. The leader continues with higher numbers. */
   appliedGeneration: number;
   tls?:
     | HeldTls
@@ -199,7 +199,7 @@ export interface ManagerPeer {
   enginePort: number;
 }
 
-/** The node is leaving the cluster for good. */
+/** The node is leaving the cluster or shutting down, so the leader marks it down at once. */
 export interface Farewell {
 }
 
@@ -369,7 +369,7 @@ export interface ImageAccessQuery {
 export interface ImageAccess {
   queryId: number;
   isMember: boolean;
-  /** A task of the node uses one of the references. */
+  /** A task of the node uses one of the references, or the node must keep a spare copy of that image. */
   hasTask: boolean;
 }
 
