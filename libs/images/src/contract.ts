@@ -57,8 +57,8 @@ export interface Image {
   isFetchedForTask?: true;
   /** Bytes of all unpacked layers. */
   sizeBytes: number;
-  /** Bottom first. `sizeBytes` is that of the unpacked files. */
-  layers: { digest: Digest; diffId: Digest; sizeBytes: number; mediaType: string }[];
+  /** Bottom first. `sizeBytes` is that of the unpacked files, and `blobBytes` that of the archive that is stored too. */
+  layers: { digest: Digest; diffId: Digest; sizeBytes: number; blobBytes: number; mediaType: string }[];
   config: ImageRunConfig;
   history: ImageHistory[];
 }

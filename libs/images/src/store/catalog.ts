@@ -179,6 +179,7 @@ export class Catalog {
         digest: layer.digest,
         diffId: config.diffIds[i] ?? layer.digest,
         sizeBytes: this.#layers.sizeOf(config.diffIds[i] ?? layer.digest),
+        blobBytes: layer.size,
         mediaType: layer.mediaType,
       })),
       config: config.config,

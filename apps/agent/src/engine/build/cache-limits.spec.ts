@@ -8,7 +8,7 @@ const nowMs = 100 * hourMs;
 
 /** Steps of 10 bytes each on one base, the first of which is the oldest. */
 const steps = [4, 3, 2, 1].map((hoursAgo) => {
-  const layers = [{ diffId: `layer${hoursAgo}`, sizeBytes: 10 }];
+  const layers = [{ diffId: `layer${hoursAgo}`, digest: `blob${hoursAgo}`, sizeBytes: 5, blobBytes: 5 }];
   const step = { id: `step${hoursAgo}`, parent: 'base', tags: [], repoDigests: [], history: [], layers };
   return { ...step, createdAtMs: nowMs - hoursAgo * hourMs, lastTaggedAtMs: 0 } as unknown as Image;
 });

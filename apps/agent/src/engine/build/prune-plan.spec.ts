@@ -7,9 +7,9 @@ import { planPrune } from './prune-plan.js';
 const hourMs = 3_600_000;
 const nowMs = 100 * hourMs;
 
-/** Creates an image that adds a 10-byte layer to its parent. */
+/** Creates an image that adds a layer to its parent, which takes 10 bytes together with its blob. */
 function image(id: string, parent: Image | undefined, hoursAgo: number, tags: string[] = []): Image {
-  const layer = { digest: id, diffId: id, sizeBytes: 10, mediaType: '' };
+  const layer = { digest: id, diffId: id, sizeBytes: 6, blobBytes: 4, mediaType: '' };
   return {
     id,
     ...(parent === undefined ? {} : { parent: parent.id }),
@@ -53,6 +53,21 @@ describe('docker builder prune', () => {
       { accepts: () => true, keepBytes: () => 0 },
     );
     expect(plan.map(({ id }) => id)).to.deep.equal(['c1']);
+  });
+
+  it('counts unpacked layers and blobs, each unless another image has it', () => {
+    const sizes = (...images: Image[]): number[] =>
+      planPrune({ ...cache, images, mounts: [] }, { accepts: () => true, keepBytes: () => 0 }).map(
+        ({ sizeBytes }) => sizeBytes,
+      );
+    const sameBlobs = { ...base, id: 'pulled', layers: c1.layers } as Image;
+    const layers = c1.layers.map((layer) => ({ ...layer, digest: `packed ${layer.digest}` }));
+    const otherBlobs = { ...sameBlobs, layers } as unknown as Image;
+    expect([sizes(base, c1), sizes(base, c1, otherBlobs), sizes(base, c1, sameBlobs)]).to.deep.equal([
+      [10],
+      [4],
+      [0],
+    ]);
   });
 
   const all = ['old', 'npm', 'c2', 'c1', 'apt'];

@@ -27,7 +27,7 @@ export function planPrune(cache: BuildCache, choice: PruneChoice): CacheRecord[]
 
 /**
  * Yields removable records, least recently used first. A step becomes removable when no remaining image is built on it.
- * Its size is that of the layers that no other image uses at that point.
+ * Its size is that of the unpacked layers and the blobs that no other image uses at that point.
  */
 function* removals(
   { images, isInUse, mounts }: BuildCache,
@@ -43,7 +43,7 @@ function* removals(
   };
   for (const image of images) {
     if (image.parent !== undefined) count(children, image.parent, 1);
-    for (const { diffId } of image.layers) count(owners, diffId, 1);
+    for (const { key } of storedParts(image)) count(owners, key, 1);
     if (isStep(image) && !isInUse(image)) steps.set(image.id, image);
   }
   const ready = [...steps.values()].filter(({ id }) => !children.has(id)).map(recordOfStep);
@@ -51,12 +51,20 @@ function* removals(
   let next = takeOldest(ready, accepts);
   while (next !== undefined) {
     const image = steps.get(next.id);
-    const freed = (image?.layers ?? []).filter(({ diffId }) => count(owners, diffId, -1) === 0);
+    const freed = storedParts(image).filter(({ key }) => count(owners, key, -1) === 0);
     yield { ...next, sizeBytes: freed.reduce((sum, { sizeBytes }) => sum + sizeBytes, next.sizeBytes) };
     const parent = steps.get(next.parent);
     if (parent !== undefined && count(children, parent.id, -1) === 0) ready.push(recordOfStep(parent));
     next = takeOldest(ready, accepts);
   }
+}
+
+/** A layer is on disk twice: unpacked, and as a blob. Images can share the first without sharing the second. */
+function storedParts(image: Image | undefined): { key: string; sizeBytes: number }[] {
+  return (image?.layers ?? []).flatMap(({ diffId, digest, sizeBytes, blobBytes }) => [
+    { key: `unpacked ${diffId}`, sizeBytes },
+    { key: `blob ${digest}`, sizeBytes: blobBytes },
+  ]);
 }
 
 function takeOldest(

@@ -1,13 +1,13 @@
 /** `GET /system/df`: the disk space that images, containers, volumes and the build cache use on this node. */
 import { queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
-import type { Image } from '#libs/images';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
 import { cacheUsage, type PruneDependencies } from '../build/index.js';
 import { presentSummary as presentContainerSummary } from '../containers/view/container-view.js';
 import { summaryFor } from '../images/older-views.js';
 import { usersOf } from '../volumes/volume-routes.js';
 import { presentVolume } from '../volumes/volume-view.js';
+import { sharedBytesAmong } from './shared-bytes.js';
 import { usageTotals, type UsageLists } from './usage-totals.js';
 
 export interface UsageDependencies extends PruneDependencies {
@@ -58,16 +58,8 @@ function imagesOf(
   version: ApiRequest['version'],
 ): Record<string, unknown> {
   const all = images.list();
-  const owners = new Map<string, number>();
-  for (const image of all) {
-    for (const { diffId } of image.layers) owners.set(diffId, (owners.get(diffId) ?? 0) + 1);
-  }
   const sizes = new Map(all.flatMap(({ layers }) => layers.map((layer) => [layer.diffId, layer.sizeBytes])));
-  const sharedBytes = (image: Image): number =>
-    image.layers.reduce(
-      (sum, { diffId, sizeBytes }) => sum + ((owners.get(diffId) ?? 0) > 1 ? sizeBytes : 0),
-      0,
-    );
+  const sharedBytes = sharedBytesAmong(all);
   return {
     LayersSize: [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0),
     Images: all.map((image) => ({
