@@ -27,7 +27,13 @@ import { createContainerEngine, type ContainerEngine } from './containers/index.
 import type { Notify } from './events/notices.js';
 import type { NodeDefaults } from './containers/request/node-defaults.js';
 import type { EnginePlaces } from './containers/request/docker-paths.js';
-import { buildRoutes, CacheFolders, CacheLimits } from './build/index.js';
+import {
+  buildRoutes,
+  CacheFolders,
+  CacheLimits,
+  newStepContainer,
+  removeInterruptedSteps,
+} from './build/index.js';
 import { buildkitRoutes } from './buildkit/index.js';
 import { bytesOverThreshold, defaultThreshold, ImageCleanup, usedPercentOf } from './images/image-cleanup.js';
 import { distributionRoutes, imageRoutes, loginRoute } from './images/index.js';
@@ -227,7 +233,7 @@ export function createEngine(options: EngineOptions): Engine {
     runtime,
     cgroup: new BuildCgroup(options.node.cgroupParent),
     createContainer: (body: unknown, how: { withoutVolumes: boolean }) =>
-      containers.create(body, { ...how, isBuildStep: true }),
+      containers.create(body, { ...how, ...newStepContainer(), isBuildStep: true }),
     removeContainer: (id: ContainerId) => containers.remove(id),
     inUse,
     cluster: options.cluster,
@@ -314,6 +320,7 @@ export function createEngine(options: EngineOptions): Engine {
       containers.start();
       snapshots.start();
       drills.start();
+      void removeInterruptedSteps({ runtime, remove: building.removeContainer, log: logWarning });
       imageCleanup.start();
       cacheLimits.start();
     },

@@ -7,7 +7,7 @@ import type { CacheFolders } from './cache-folders.js';
 /** Dependencies that all builds of a node share. */
 export interface BuildDependencies {
   images: ImageStore;
-  runtime: Pick<ContainerRuntime, 'run' | 'attach' | 'wait' | 'kill' | 'upperDir' | 'get'>;
+  runtime: Pick<ContainerRuntime, 'run' | 'attach' | 'wait' | 'kill' | 'upperDir' | 'get' | 'rename'>;
   cgroup: Pick<BuildCgroup, 'use'>;
   /** Creates a container as `POST /containers/create` does. */
   createContainer(body: unknown, options: { withoutVolumes: boolean }): Promise<ContainerId>;

@@ -3,3 +3,4 @@ export { CacheFolders } from './cache-folders.js';
 export { cacheUsage } from './cache-usage.js';
 export { CacheLimits } from './cache-limits.js';
 export type { PruneDependencies } from './prune.js';
+export { newStepContainer, removeInterruptedSteps } from './step-containers.js';

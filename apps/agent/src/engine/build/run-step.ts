@@ -14,6 +14,7 @@ import { shortId, type BuildOutput } from './build-output.js';
 import type { BuildRequest } from './build-request.js';
 import type { BuildDependencies } from './dependencies.js';
 import type { OpenedMounts } from './run-mounts.js';
+import { keepStepContainer } from './step-containers.js';
 
 /** A RUN command exited with a non-zero code. The build fails with the same code. */
 export class CommandFailure extends EnxameError {
@@ -90,6 +91,8 @@ async function runLimited(deps: BuildDependencies, step: LimitedStep): Promise<S
     if (succeeded ? request.removeContainers : request.forceRemove || signal.aborted) {
       await deps.removeContainer(id);
       output.note(` ---> Removed intermediate container ${shortId(id)}\n`);
+    } else {
+      await keepStepContainer(deps.runtime, id);
     }
   }
 }
