@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
@@ -241,7 +241,7 @@ describe('a standby', function () {
       await volumeRoutes({ ...deps, removeContainer: async () => undefined })
         .find(({ path }) => path === '/volumes/prune')!
         .handler(request as never, { json: () => undefined } as never);
-      return readdirSync(join(folder(), '../..')).length > 0;
+      return existsSync(folder());
     };
     const all = { all: ['true'] };
     expect(await isLeftAfter(false, all)).to.equal(true);
