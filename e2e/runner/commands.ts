@@ -2,7 +2,8 @@
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, statfsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
@@ -11,6 +12,10 @@ export const root = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** With this variable, each of the thousands of Node.js processes starts 0.2 s later. Only the README's test and `makePackage` need it, for npm. */
 export const { NODE_EXTRA_CA_CERTS: extraCertificates, ...inherited } = process.env;
+
+const tmpfsMagic = 0x0102_1994;
+// Debian 13 keeps /tmp in memory and mounts it nosuid. The tests of disk I/O, snapshots and setuid programs need a disk.
+if (statfsSync(tmpdir()).type === tmpfsMagic) inherited['TMPDIR'] = '/var/tmp';
 
 const runId = randomUUID();
 
