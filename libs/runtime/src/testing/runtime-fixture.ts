@@ -7,6 +7,7 @@ import { expect } from 'chai';
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ContainerId, FaultDomains } from '#libs/model';
@@ -70,7 +71,7 @@ export class RuntimeFixture {
   }
 
   async begin(): Promise<void> {
-    this.folder = await mkdtemp('/tmp/enxame-runtime-');
+    this.folder = await mkdtemp(join(tmpdir(), 'enxame-runtime-'));
     const { layer } = this;
     await makeBusyboxRoot(layer, ['etc', 'proc', 'sys', 'dev', 'tmp', 'root', 'home/ana', 'data/inner']);
     await writeFile(
