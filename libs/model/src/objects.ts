@@ -189,7 +189,7 @@ export interface Node extends ObjectMeta {
    * `reachability` is how the leader sees it.
    */
   manager?: { raftId: string; address: string; reachability?: Reachability };
-  /** Writer: sessions. As the agent reports it. */
+  /** Writer: sessions. The agent's TLS state, as the agent reports it. */
   tls?: HeldTls;
   /** Writer: the node's manager, which is a separate process with its own certificate. */
   managerTls?: HeldTls;

@@ -92,7 +92,10 @@ function planDrains(board: ServiceBoard): void {
   }
 }
 
-/** Whether the slot's task of this run is running, has completed, or has failed permanently. */
+/**
+ * Whether the slot needs no new task in this run: it has one that is still wanted, or one that has completed, failed
+ * or been rejected.
+ */
 function hasItsTask(board: ServiceBoard, slot: Slot): boolean {
   return slot.tasks.some(
     (task) =>

@@ -71,8 +71,8 @@ export class ServiceBoard {
   /** On a service's own board: the boards of its runs. */
   readonly runs: ServiceBoard[] = [];
   /**
-   * Set while the service waits for another service, or for a node that has none of its tasks. The service is then
-   * planned in every pass.
+   * Set while the service waits for something outside its own tasks, such as another service or a gateway node that is
+   * away. The service is then planned in every pass.
    */
   waitsForOtherService = false;
   readonly #taskChanges: Change[] = [];

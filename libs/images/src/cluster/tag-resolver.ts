@@ -13,8 +13,8 @@ export interface TagRequest {
   auth: RegistryAuth | undefined;
   cluster: ClusterImages | undefined;
   /**
-   * A task uses the best image available. A user's pull and digest pinning (`describe`) report the registry's error
-   * instead of using a cached image from it, and a pull never settles for this node's own tag.
+   * `task`: uses the best image available. `describe` (digest pinning): fails if the registry fails, even if a copy of
+   * the registry's image is cached. `pull`: like `describe`, and also never settles for this node's own tag.
    */
   purpose: 'task' | 'pull' | 'describe';
 }

@@ -13,7 +13,8 @@ export function hasLostSchedule(view: ClusterView, service: Readonly<Service>): 
   const start = cronStarts.rows(view).get(service.id);
   if (start === undefined || readCron(view, service.spec).job !== undefined) return false;
   if (start.schedule.startsWith(prefix)) return start.schedule === removalMark(service);
-  // Rolling back the update that added the schedule brings back the service that ran before.
+  // A rollback of the update that added the schedule does not count as a removal: the service should run as it did
+  // before.
   return service.updateStatus?.state !== 'rollback_started';
 }
 

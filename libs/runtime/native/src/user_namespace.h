@@ -39,7 +39,10 @@ uint32_t end_of_assisted(const struct plan *plan, uint32_t index);
 /* Executes the next run of operations, and sends ASSISTED. */
 int assist(struct assistance *assistance, struct error *err);
 
-/* Creates `ids` for show_with_ids before the process exists. `*ids` is -1 if the plan has no maps. */
+/*
+ * Opens the user namespace that show_with_ids needs for ID-mapped mounts, before the process exists. `*ids` is its
+ * descriptor, or -1 if the plan has no ID maps.
+ */
 int open_disk_ids(const struct plan *plan, int *ids, struct error *err);
 /* Finds the ids of the container's root on the node. */
 void root_of_plan(const struct plan *plan, uid_t *uid, gid_t *gid);

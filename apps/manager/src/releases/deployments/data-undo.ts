@@ -30,7 +30,7 @@ import { halt } from './step-writes.js';
 
 export interface DataUndo {
   snapshot: Readonly<StackSnapshot>;
-  /** Empty if an earlier undo has restored them all. */
+  /** The volumes to restore. Empty if an earlier undo has already restored this snapshot. */
   volumes: DataVolume[];
   /** The jobs whose work the snapshot does not have. They are removed, so that the next deployment runs them again. */
   jobs: Readonly<Service>[];
