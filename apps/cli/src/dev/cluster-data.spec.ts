@@ -2,7 +2,22 @@ import { expect } from 'chai';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { removeClusterData } from './cluster-data.js';
+import { holdsOtherData, removeClusterData } from './cluster-data.js';
+
+describe('the directory of a new local cluster', () => {
+  it('may be missing or hold the log of a failed start, but no other files', () => {
+    const root = mkdtempSync(join(tmpdir(), 'enxame-dev-'));
+    try {
+      for (const name of ['failed', 'backups']) mkdirSync(join(root, name));
+      for (const file of ['failed/supervisor.log', 'backups/dump.sql', 'notes'])
+        writeFileSync(join(root, file), '');
+      const names = ['missing', 'failed', 'backups', 'notes'];
+      expect(names.filter((name) => holdsOtherData(join(root, name)))).to.deep.equal(['backups', 'notes']);
+    } finally {
+      rmSync(root, { recursive: true });
+    }
+  });
+});
 
 describe('purging a local cluster', () => {
   function leftOf(name: string): string[] {

@@ -1,7 +1,7 @@
 /** Assigns each local cluster a small unique index, from which its kernel object names and subnets are derived. */
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { readIfPresent, replaceDurablySync } from '#libs/files';
-import { devClusterIndexMax, runRoot, stateRoot } from './layout.js';
+import { dataPathPortOf, devClusterIndexMax, runRoot, stateRoot } from './layout.js';
 
 export interface ClusterRecord {
   name: string;
@@ -49,7 +49,8 @@ export function claimClusterIndex(name: string): number {
     if (readIfPresent(`${indexFolder}/${index}`) === name) return index;
   }
   forgetAbandonedClaims();
-  for (let index = 0; index <= devClusterIndexMax; index++) {
+  const sockets = ['udp', 'udp6'].map((table) => readIfPresent(`/proc/net/${table}`) ?? '').join('\n');
+  for (const index of usableIndexes(sockets)) {
     try {
       writeFileSync(`${indexFolder}/${index}`, name, { flag: 'wx' });
       return index;
@@ -62,6 +63,18 @@ export function claimClusterIndex(name: string): number {
       .map((record) => record.name)
       .join(', ')}); remove one with: enxame dev down --purge --name NAME`,
   );
+}
+
+/**
+ * Leaves out the indexes whose VXLAN port is taken, for example by this machine's own node. `sockets` is the text of
+ * /proc/net/udp.
+ */
+export function usableIndexes(sockets: string): number[] {
+  const taken = new Set(
+    [...sockets.matchAll(/^ *\d+: [0-9A-F]+:([0-9A-F]{4}) /gm)].map(([, port]) => Number(`0x${port}`)),
+  );
+  const all = Array.from({ length: devClusterIndexMax + 1 }, (_, index) => index);
+  return all.filter((index) => !taken.has(dataPathPortOf(index)));
 }
 
 /** Releases the indexes of clusters whose state was removed by hand. */

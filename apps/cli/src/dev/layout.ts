@@ -78,6 +78,8 @@ export const devNodesMax = 50;
 export const stateRoot = '/var/lib/enxame';
 export const runRoot = '/run/enxame';
 
+export const dataPathPortOf = (index: number): number => 4789 + index;
+
 const firstContainerId = 2 ** 31;
 const idsPerContainer = 65_536;
 const idsPerCluster = 2_047 * idsPerContainer;
@@ -99,7 +101,7 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
   const runDir = `${runRoot}/${name}`;
   const count = options.managers + options.workers;
   const underlay = `10.98.${index}`;
-  const dataPathPort = 4789 + index;
+  const dataPathPort = dataPathPortOf(index);
   const nodes = Array.from({ length: count }, (_, position): DevNode => {
     const number = position + 1;
     const nodeName = `node-${number}`;

@@ -11,6 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { LogLimiter } from '#libs/files';
+import { holdsOtherData } from './cluster-data.js';
 import {
   claimClusterIndex,
   type ClusterRecord,
@@ -55,6 +56,11 @@ export function checkUpOptions(options: UpOptions): void {
       `--name "${options.name}" is reserved: the cluster would be stored in ${stateRoot}/${options.name}, which this machine's node uses. Choose another name`,
     );
   }
+  if (readClusterRecord(options.name) === undefined && holdsOtherData(`${stateRoot}/${options.name}`)) {
+    throw new UserError(
+      `--name "${options.name}": the cluster would be stored in ${stateRoot}/${options.name}, which already holds other data. Choose another name`,
+    );
+  }
   if (options.managers < 1 || options.managers > managersMax || options.managers % 2 === 0) {
     throw new UserError(
       `--managers ${options.managers}: must be 1, 3, 5 or ${managersMax}; an even number of managers adds no fault tolerance`,
@@ -74,6 +80,11 @@ export async function up(options: UpOptions): Promise<void> {
   if (!lock) throw new UserError(alreadyRunning(options.name));
   // A detached supervisor writes to its own log file, so limit that file's size.
   if (process.env['ENXAME_DETACHED'] === '1') new LogLimiter(supervisorLog(options.name)).start();
+  if (existsSync(`${stateRoot}/certificates/node-identity.pem`)) {
+    console.log(
+      'Warning: this machine is a node of another cluster. Do not publish a port that the other cluster uses: the local cluster would take over its traffic on this machine.',
+    );
+  }
   const supervisor = new Supervisor(prepareRecord(options), lock, (line) => console.log(line));
   const stopped = new Promise<void>((resolve) => {
     const end = (): void => {

@@ -1,0 +1,15 @@
+import { expect } from 'chai';
+import { usableIndexes } from './cluster-index.js';
+
+describe('the index of a new local cluster', () => {
+  it('is one whose VXLAN port no local socket holds', () => {
+    const sockets = [
+      '   sl  local_address rem_address   st tx_queue rx_queue',
+      '  101: 00000000:12B5 00000000:0000 07 00000000:00000000',
+      '  102: 0100007F:9C40 0100007F:12B6 01 00000000:00000000',
+      '10103: 00000000000000000000000000000000:12B7 00000000000000000000000000000000:0000 07',
+    ].join('\n');
+    expect(usableIndexes(sockets).slice(0, 3)).to.deep.equal([1, 3, 4]);
+    expect(usableIndexes('')).to.have.lengthOf(16);
+  });
+});
