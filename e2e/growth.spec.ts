@@ -35,6 +35,7 @@ const files: Readonly<Record<string, Bound>> = {
   // Images pulled for tasks are removed at `defaultThreshold`, and build steps are removed with the build cache.
   images: { usersData: 'docker system df' },
   'launcher.log': ownLog,
+  'leases.json': { onePer: 'set of volumes that share a home' },
   'log-history': { limit: 'serviceBytesMax' },
   'log-positions.json': { onePer: 'container' },
   'manager.json': onePerNode,
@@ -79,6 +80,7 @@ const tables: Readonly<Record<string, Bound>> = {
   destinations: { limit: 'destinationsMax' },
   heldServices: { onePer: 'service' },
   hostPaths: { onePer: 'host path that a service of that name was ever pinned to' },
+  leases: { onePer: 'set of volumes that share a home' },
   lostVolumes: { onePer: 'volume' },
   mutes: { onePer: 'mute' },
   networks: { onePer: 'network' },

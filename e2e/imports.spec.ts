@@ -24,6 +24,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'libs/compose': { libraries: ['images'], isPure: true },
   'libs/docker-api': { libraries: ['http'] },
   'libs/images': { libraries: ['concurrency', 'files', 'http'] },
+  'libs/leases': { isPure: true },
   'libs/model': { isPure: true },
   'libs/network': { libraries: ['balancer', 'concurrency', 'files'] },
   'libs/orchestrator': { libraries: ['template'], isPure: true },

@@ -225,7 +225,7 @@ describe('tidiness', () => {
   it('keeps pure libraries from using the clock or global randomness', () => {
     const pure = sources.filter(
       (file) =>
-        /^libs\/(compose|gateway|model|orchestrator|scheduler|balancer|sim)\/src\/|^libs\/raft\/src\/core\/|^libs\/network\/src\/allocation\//.test(
+        /^libs\/(compose|gateway|leases|model|orchestrator|scheduler|balancer|sim)\/src\/|^libs\/raft\/src\/core\/|^libs\/network\/src\/allocation\//.test(
           file,
         ) &&
         !file.endsWith('.spec.ts') &&

@@ -35,6 +35,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LocalNetworks } from '../../apps/agent/src/engine/networks/local-networks.js';
 import { PluginDisk, type PluginRecord } from '../../apps/agent/src/engine/plugins/plugin-disk.js';
+import { readLeases, writeLeases } from '../../apps/agent/src/engine/standbys/lease-file.js';
 import { LogPositions } from '../../apps/agent/src/log-drivers/log-positions.js';
 import { JournalFile } from '../../apps/cli/src/migration/journal.js';
 import { readSwarmState, writeSwarmState } from '../../apps/agent/src/swarm/swarm-file.js';
@@ -71,6 +72,20 @@ const noLog = (level: string, message: string): void => {
 const nobody = 'nobody';
 
 export const writers: Record<string, WriterKind> = {
+  'its leases': {
+    source: 'apps/agent/src/engine/standbys/lease-file.ts',
+    open: (stateDir) => {
+      const terms = {
+        volumes: ['data'],
+        standbyId: 's',
+        witness: { nodeId: 'n' as NodeId, host: '', port: 1 },
+      };
+      return {
+        write: (version) => writeLeases(stateDir, [{ ...terms, id: String(version) }]),
+        find: () => Number(readLeases(stateDir)[0]?.id ?? 0),
+      };
+    },
+  },
   'what the node has become': {
     source: 'apps/agent/src/swarm/swarm-file.ts',
     open: (stateDir) => {

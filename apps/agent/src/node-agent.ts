@@ -26,6 +26,7 @@ import { existingContainer } from './engine/events/container-lookup.js';
 import { attachmentRoutes } from './engine/networks/attachment-routes.js';
 import { predefinedNetworkIds } from './engine/networks/network-ids.js';
 import { networkRoutes } from './engine/networks/network-routes.js';
+import { LeaseKeeper } from './engine/standbys/lease-keeper.js';
 import { engineIdOf } from './engine/system/engine-id.js';
 import { Gateway } from './gateway/gateway.js';
 import type { GatewayFolder } from './gateway/gateway-folder.js';
@@ -86,6 +87,7 @@ export class NodeAgent {
   readonly #cluster = new ClusterAccess();
   readonly #events: NodeEvents;
   readonly #engine: Engine;
+  readonly #leases: LeaseKeeper;
   readonly #frontDoor: FrontDoor;
   readonly #selfTest: SelfTest;
   readonly #links: LinkCheck;
@@ -122,6 +124,12 @@ export class NodeAgent {
       notify: (notice) => this.#events.notice(notice),
       cluster: this.#cluster,
       built: (hasFailed) => this.#metrics.countBuild(hasFailed),
+    });
+    this.#leases = new LeaseKeeper({
+      stateDir: config.stateDir,
+      fences: runtime.fences,
+      cluster: this.#cluster,
+      log,
     });
     this.#links = new LinkCheck({
       links: () => network.peerLinks(),
@@ -227,7 +235,7 @@ export class NodeAgent {
           containers: this.#engine.networks.containers,
           plugins: this.#engine.servicePlugins,
           log,
-        }),
+        }).then(() => this.#leases.clear()),
       log,
       faults,
     });
@@ -272,6 +280,7 @@ export class NodeAgent {
    */
   async start(): Promise<void> {
     const { config, network, images, volumes, telemetry, log } = this.#options;
+    this.#leases.start();
     this.#engine.startNetworks();
     await Promise.all([images.start(), volumes.start(), telemetry.start(), network.start()]);
     await this.#engine.plugins.start();
@@ -325,6 +334,7 @@ export class NodeAgent {
       ?.evacuate(reason)
       .catch((error: unknown) => log('error', 'cannot drain this node', { error }));
     await this.#stopContainers(Infinity);
+    await this.#leases.untilHandedOver();
     await announced;
     // Tell the leader, so that it marks the node down at once instead of waiting for missed heartbeats.
     await member?.leave();
@@ -356,6 +366,7 @@ export class NodeAgent {
       cluster: this.#cluster,
       events: this.#events,
       traffic: this.#traffic,
+      leases: this.#leases,
       gateway: this.#gateway,
       containers: this.#engine.containers,
       servicePlugins: this.#engine.servicePlugins,
@@ -390,6 +401,8 @@ export class NodeAgent {
         log('error', `${what} failed`, { error });
       }
     };
+    if (!how.stopContainers) await attempt('extending the leases', () => this.#leases.beforeRestart());
+    this.#leases.stop();
     if (!how.stopContainers)
       await attempt("notifying the leader of the agent's restart", async () =>
         this.#cluster.session?.restarting(),

@@ -35,6 +35,7 @@ import type { EngineDirectory } from './api/edge/providers.js';
 import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js';
 import { outsideHostItemKinds } from './objects/networks/outside-host-items.js';
 import { divergedVolumes } from './data/standbys/diverged-items.js';
+import { LeaseGrantor, offeredLeases } from './data/standbys/lease-grantor.js';
 import { volumeItemKinds } from './data/volumes/volume-items.js';
 import { loadRequests } from './scheduling/autoscaling/load-requests.js';
 import { certificateItemKinds } from './traffic/certificates/certificate-items.js';
@@ -104,6 +105,7 @@ export class Manager {
   readonly #reports = new NodeReports();
   readonly #traffic: TrafficFeed;
   readonly #stats: StatsCollector;
+  readonly #grantor: LeaseGrantor;
   readonly #sessions: SessionServer;
   readonly #duties: LeaderDuties;
   readonly #reconcilers: Reconciler[];
@@ -211,6 +213,7 @@ export class Manager {
       clock,
       onReport: (nodeId, report) => leaderLoops.noteUsage(nodeId, report),
     });
+    this.#grantor = new LeaseGrantor({ store: leaderStore, raft: this.#raft, steadyClock });
     this.#sessions = new SessionServer({
       store: leaderStore,
       membership: this.#membership,
@@ -224,7 +227,9 @@ export class Manager {
         ...volumeItemKinds,
         ...outsideHostItemKinds,
         divergedVolumes,
+        offeredLeases,
       ],
+      renewLeases: (nodeId, renewal) => this.#grantor.answer(nodeId, renewal),
       onStats: (nodeId, report) => this.#stats.receive(nodeId, report),
       reports: this.#reports,
       clock: steadyClock,
@@ -238,6 +243,7 @@ export class Manager {
     this.#reconcilers = [...loops.map(({ reconciler }) => reconciler), ...this.#sessions.reconcilers];
     this.#duties = new LeaderDuties({
       duties: [
+        this.#grantor,
         // Start this before the sessions, because each session begins with a traffic report.
         this.#traffic,
         this.#sessions,
@@ -350,6 +356,7 @@ export class Manager {
         log: this.#log,
         latencies: this.#latencies.all,
         isLeaving: (taskId) => this.#sessions.isLeaving(taskId),
+        leaseWait: (lease) => this.#grantor.remainingMs(lease),
         loops: () => this.#reconcilers.map((reconciler) => reconciler.report()),
         faults: this.#faults,
         leaderStore: this.#leaderStore,

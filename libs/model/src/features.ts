@@ -30,6 +30,8 @@ export const features = {
   // Stores nothing. It tells the leader which nodes can wake a service.
   waking: '0.5.0',
   'volume-backups': '0.6.0',
+  // Leases, and automatic promotions. On a node it means that it can hold and renew leases.
+  'volume-failover': '0.8.0',
   'volume-locations': '0.3.0',
   'volume-homes': '0.5.0',
   // Adds each volume's backup listing and last restore to the records of `volume-backups`, and stores the queue of volume

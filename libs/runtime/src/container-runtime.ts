@@ -2,17 +2,18 @@
 import { EnxameError, sharedBy, undivided, type ContainerId } from '#libs/model';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { prepareParent } from './cgroup/cgroup-files.js';
+import { memberDirectories, prepareParent } from './cgroup/cgroup-files.js';
 import { sharedCgroups } from './cgroup/cgroup-plan.js';
 import { removeStrayCgroups } from './cgroup/stray-cgroups.js';
 import { renameContainer, updateContainer } from './container/changes.js';
-import { countersOf, measure, takeSample } from './container/container-cgroup.js';
+import { cgroupParentOf, countersOf, measure, takeSample } from './container/container-cgroup.js';
 import { ContainerNames } from './container/container-names.js';
 import { ContainerDisk, type ContainerRecord } from './container/container-record.js';
 import { Container } from './container/container.js';
 import { withRoot } from './container/container-root.js';
 import { killContainer, restartContainer, stopContainer } from './container/stop.js';
 import { startExec } from './container/exec-session.js';
+import { Fences } from './container/fences.js';
 import { freezeWriters } from './container/freeze-writers.js';
 import { WriteGate } from './container/write-gate.js';
 import { findUser } from './container/launch-inputs.js';
@@ -62,6 +63,7 @@ export function createContainerRuntime(options: ContainerRuntimeOptions): Contai
 }
 
 class ShimRuntime implements ContainerRuntime {
+  readonly fences: Fences;
   readonly #options: ContainerRuntimeOptions;
   readonly #disk: ContainerDisk;
   readonly #launcher: LauncherClient;
@@ -77,6 +79,14 @@ class ShimRuntime implements ContainerRuntime {
 
   constructor(options: ContainerRuntimeOptions) {
     this.#options = options;
+    this.fences = new Fences({
+      runDir: options.runDir,
+      launcherPath: options.launcherPath,
+      records: () => Array.from(this.#containers.values(), ({ record }) => record),
+      cgroupOf: (config) =>
+        memberDirectories(this.#startedNode().cgroups, cgroupParentOf(this.#world(), config), config.id)[0]!,
+      log: (error, what) => this.#log(error, what),
+    });
     this.#plugins = options.plugins ?? new NodePlugins();
     this.#volumeMounts = new VolumeMounts((error, what) => this.#log(error, what), this.#plugins.volumes);
     this.#endedNetworks = sharedBy(options.faults ?? undivided, new EndedNetworks(options.clock));
@@ -98,6 +108,7 @@ class ShimRuntime implements ContainerRuntime {
     await mkdir(this.#options.stateDir, { recursive: true });
     await mkdir(this.#options.runDir, { recursive: true });
     await this.#disk.prepare();
+    this.fences.start();
     const node = await readNode();
     this.#node = node;
     if (node.facts.appArmor)
@@ -224,6 +235,7 @@ class ShimRuntime implements ContainerRuntime {
       volumeMounts: this.#volumeMounts,
       networkPlugins: this.#plugins.networks,
       gate: this.#gate,
+      fences: this.fences,
       endedNetworks: this.#endedNetworks,
       initProgram: join(dirname(launcherPath), 'enxame-init'),
       clock,

@@ -466,7 +466,24 @@ export interface FreezeRequest {
   maxPauseMs: number;
 }
 
+/** By volume: when the containers that mount it for writing are killed, even if this process has died or hangs. */
+export interface VolumeFences {
+  /** The clock of the deadlines: the time since the machine's boot. A reboot removes all deadlines. */
+  nowMs(): number;
+  keys(): Iterable<string>;
+  get(volume: string): number | undefined;
+  /** Applies at once to new containers, and to running ones after `guardWriters`. */
+  set(volume: string, untilMs: number): void;
+  delete(volume: string): void;
+  /** Makes the deadlines apply to all running containers. Returns the volumes for which that is not certain yet. */
+  guardWriters(): Promise<Set<string>>;
+  isWritten(volume: string): boolean;
+  /** A volume whose deadline has passed, and keeps this container from running. */
+  endedFor(config: Pick<ContainerConfig, 'mounts'>): string | undefined;
+}
+
 export interface ContainerRuntime {
+  readonly fences: VolumeFences;
   /** Connects to the launcher (starting it when needed) and adopts every container on disk. */
   start(): Promise<void>;
   /** Disconnects from everything; containers and shims keep running. */

@@ -1,5 +1,6 @@
 /** Access to the cluster's leader, for parts of the agent that exist before the node joins a cluster. */
 import type { ClusterImages, Image, LocatedImage } from '#libs/images';
+import type { Renewal, RenewalAnswer } from '#libs/leases';
 import type { ClusterHistory, NodeLocalNetwork, ReportKind, TaskStatus } from '#libs/model';
 import type { session } from '#libs/rpc';
 
@@ -28,6 +29,8 @@ export interface LeaderSession extends ClusterImages {
   imageAccess(nodeId: string, references: string[]): Promise<ImageAccess | undefined>;
   /** Asks which of these images and volumes the cluster still needs. Undefined when no leader answers. */
   askCleanup(images: session.UnusedImage[], volumes: string[]): Promise<session.ImageCleanup | undefined>;
+  /** Undefined when no leader with a quorum answers. */
+  renewLeases(renewal: Renewal): Promise<RenewalAnswer | undefined>;
   /** Called when the set of containers on cluster networks changes. */
   claimsChanged(): void;
   /** Sends JSON to the leader's `NodeReports`. It is dropped while there is no session. */

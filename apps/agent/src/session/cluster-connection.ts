@@ -4,6 +4,7 @@
  */
 import { ipv4Address } from '#libs/configuration';
 import type { ImageStore } from '#libs/images';
+import type { LeaseItem } from '#libs/leases';
 import {
   builtImagesKind,
   type BuiltImagesItem,
@@ -74,6 +75,7 @@ export interface ClusterConnectionOptions {
   events: NodeEvents;
   traffic: TrafficCounter;
   gateway: Pick<Gateway, 'apply' | 'watch' | 'status' | 'busyTaskIds'>;
+  leases: { follow(isOffered: boolean): void; renewNow(): void };
   sessionBegun(): void;
   onDirectives(directives: NodeDirectives): void;
   nowMs(): number;
@@ -143,6 +145,7 @@ export class ClusterConnection {
       plugins: options.servicePlugins,
       serverSockets: readServerSockets,
       hasOpenPort,
+      endedLeaseOf: ({ config: container }) => runtime.fences.endedFor(container),
       cluster: options.cluster,
       networkSettled,
       balanceOf: (serviceId) => this.#set.tables.balance.get(serviceId),
@@ -189,6 +192,7 @@ export class ClusterConnection {
         log('info', connected ? 'connected to the leader' : 'disconnected from the leader');
         if (connected) options.sessionBegun();
         if (connected) options.traffic.report();
+        if (connected) options.leases.renewNow();
         this.#tryKeys(connected);
       },
       nowMs: () => options.nowMs(),
@@ -204,6 +208,16 @@ export class ClusterConnection {
           setDivergedAside(
             { nodeId, volumes: options.volumes, runtime, log },
             set.items<DivergedItem>('volume-standbys/diverged').values(),
+          ),
+      },
+      {
+        name: 'leases',
+        kinds: ['volume-failover/lease'],
+        apply: (set) =>
+          options.leases.follow(
+            [...set.items<LeaseItem>('volume-failover/lease').values()].some(
+              (item) => item.nodeId === nodeId,
+            ),
           ),
       },
       kernelNetwork,

@@ -1,7 +1,12 @@
 /** Queries that are waiting for the leader's answer. */
 import type { session } from '#libs/rpc';
 
-type Answer = session.ImageLocations | session.ImageAccess | session.ImageCleanup | session.NetworkAnswer;
+type Answer =
+  | session.ImageLocations
+  | session.ImageAccess
+  | session.ImageCleanup
+  | session.NetworkAnswer
+  | session.LeaseMessage;
 
 const answerWaitMs = 3_000;
 

@@ -25,6 +25,7 @@ import { assignmentOf, json, linksOf, networkOf, type AgentBody } from './messag
 import { ImageQueries } from './image-queries.js';
 import { Outbox } from './outbox.js';
 import { Questions } from './questions.js';
+import type { Renewal, RenewalAnswer } from '#libs/leases';
 import { Backoff } from '#libs/concurrency';
 import { registerMessage, takeDirectives, type SessionClientOptions } from './session-options.js';
 
@@ -256,6 +257,14 @@ export class SessionClient implements LeaderSession {
     return answer && networkOf(answer);
   }
 
+  async renewLeases(renewal: Renewal): Promise<RenewalAnswer | undefined> {
+    if (!this.#registered) return undefined;
+    const answer = await this.#questions.ask<session.LeaseMessage>((queryId) =>
+      this.#send({ $case: 'leaseRenewal', leaseRenewal: { queryId, body: json(renewal) } }),
+    );
+    return answer && (JSON.parse(answer.body.toString()) as RenewalAnswer);
+  }
+
   #connect(): void {
     const { managers, log } = this.#options;
     const target = managers.next();
@@ -360,6 +369,9 @@ export class SessionClient implements LeaderSession {
           break;
         case 'networkAnswer':
           this.#questions.answered(body.networkAnswer);
+          break;
+        case 'leaseAnswer':
+          this.#questions.answered(body.leaseAnswer);
           break;
         case 'directives':
           this.#options.onDirectives(takeDirectives(this.#options.managers, body.directives));

@@ -48,6 +48,8 @@ export interface TaskDependencies {
   report(report: TaskStatusReport, isStep: boolean): void;
   /** True while the container of a task that is no longer assigned here still runs and writes to the same data as this one. */
   hasEarlierWriter(container: ContainerState): boolean;
+  /** A volume that the container writes to, and on which this node's lease has ended. */
+  endedLeaseOf?(container: ContainerState): string | undefined;
   /** Called when a container could not be created or started, whatever the cause. */
   startFailed(): void;
   /** Called when the task's container and record have been removed. */

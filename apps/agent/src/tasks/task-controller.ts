@@ -49,6 +49,7 @@ const openPortMsMax = 30_000;
 const oldRulesMsMax = 10_000;
 /** Far below the longest delay that `setTimeout` accepts. */
 const uptimeWaitMsMax = 3_600_000;
+const leaseCheckMs = 200;
 const retryMs = { first: 1000, max: 1000 };
 const gone = { error: containerGone, failure: { kind: 'container-lost' } } as const;
 
@@ -280,6 +281,8 @@ export class TaskController {
     if (!container) return this.#report('failed', failedAtStart, gone);
     if (container.phase === 'created') {
       if (this.#deps.hasEarlierWriter(container)) return 'wait';
+      // Waiting for the lease uses up no restart attempt.
+      if (this.#deps.endedLeaseOf?.(container) !== undefined) return sleep(leaseCheckMs, 'again');
       // Routes and DNS names must be ready before the container's first connection. A stop cancels this wait.
       const until =
         this.#networkReady && Promise.race([this.#networkReady, untilAborted(this.#abort.signal)]);
@@ -376,7 +379,12 @@ export class TaskController {
     const { exit } = container;
     if (exit?.exitCode === 0 && !exit.error) return this.#report('complete', 'finished');
     const code = `task: non-zero exit (${exit?.exitCode ?? -1})`;
-    const why = exit?.error ?? (exit?.oomKilled ? 'killed by the kernel: out of memory' : undefined);
+    const volume = exit?.exitCode === 137 ? this.#deps.endedLeaseOf?.(container) : undefined;
+    const why =
+      exit?.error ??
+      (exit?.oomKilled
+        ? 'killed by the kernel: out of memory'
+        : volume && `killed, because the node could not renew its lease on volume ${volume}`);
     return this.#report('failed', 'started', {
       error: why ? `${code}: ${why}` : code,
       failure: failureOfExit(exit),

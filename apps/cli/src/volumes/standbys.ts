@@ -33,9 +33,9 @@ const conditions = {
   needed: 'can be promoted',
 } satisfies Record<Standby['condition'], string>;
 
-export function standbyCell({ node, ageSeconds, condition }: Standby): string {
+export function standbyCell({ node, ageSeconds, condition, isAutomatic }: Standby): string {
   const age = ageSeconds === undefined ? '' : `${shortAge(ageSeconds)} old`;
-  return [node, age, conditions[condition]].filter(Boolean).join(', ');
+  return [node, age, conditions[condition], isAutomatic && 'automatic'].filter(Boolean).join(', ');
 }
 
 /** Shows exact seconds below five minutes, so that the age can be compared with an interval such as `1m`. */

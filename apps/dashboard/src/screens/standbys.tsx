@@ -43,8 +43,8 @@ const columns: Column<Standby>[] = [
   {
     title: 'State',
     class: 'minor',
-    cell: ({ condition, reason }) => (
-      <TwoLines note={reason}>
+    cell: ({ condition, reason, isAutomatic }) => (
+      <TwoLines note={reason ?? (isAutomatic ? 'Takes over by itself' : undefined)}>
         <Badge {...conditions[condition]} />
       </TwoLines>
     ),

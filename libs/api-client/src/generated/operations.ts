@@ -1476,6 +1476,8 @@ export interface Standby {
   pauseMs?: number;
   /** What the last round sent */
   sentBytes?: number;
+  /** Whether it would take over by itself now. Omitted unless a service asks for that */
+  isAutomatic?: boolean;
   /** Grows with each promotion */
   epoch?: number;
 }

@@ -1,5 +1,5 @@
 import { label, type LabelGroup } from './label.js';
-import { duration } from './values.js';
+import { duration, oneOf } from './values.js';
 
 const interval = duration({ min: '1s', max: '24h' });
 
@@ -16,6 +16,28 @@ export const standby = {
       samples: ['1m', '15m'],
       scope: 'service',
       role: 'deployer',
+    }),
+    failover: label({
+      name: 'enxame.failover',
+      summary:
+        'With `auto`, the standby takes over by itself when the node is lost, and the latest writes are lost. Needs three managers.',
+      parse: oneOf('manual', 'auto'),
+      default: 'manual',
+      samples: ['auto', 'manual'],
+      scope: 'service',
+      role: 'deployer',
+      feature: 'volume-failover',
+    }),
+    maxLossMs: label({
+      name: 'enxame.failover.max-loss',
+      summary: 'An older copy does not take over by itself.',
+      parse: duration({ min: '1m' }),
+      default: '5m',
+      samples: ['30m', '1h'],
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.failover',
+      feature: 'volume-failover',
     }),
   },
 } satisfies LabelGroup;

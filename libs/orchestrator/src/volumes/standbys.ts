@@ -69,6 +69,8 @@ export interface Promotion extends ObjectMeta {
   to: NodeReference;
   /** `drain` and `request` lose nothing. With `failover`, the user has agreed to use the copy as it is. */
   cause: 'drain' | 'request' | 'failover';
+  /** The user has agreed through a label, so nobody has confirmed that `from` is off. */
+  isAutomatic?: true | undefined;
   /**
    * `from` was up, but had lost the data. Stored here because the evidence may be only a task's status, which no
    * longer counts once the promotion stops the task.
@@ -85,6 +87,20 @@ export interface Promotion extends ObjectMeta {
 }
 
 export const promotions = new FeatureTable<Promotion>({ name: `${standbysFeature}/promotion` });
+
+/** A home's permission to write to volumes whose standby may take over by itself. Its renewals are not stored. */
+export interface Lease extends ObjectMeta {
+  id: string;
+  volumes: string[];
+  holderId: NodeId;
+  standbyId: string;
+  /** The holder has said that it kills the volumes' writers when this lease ends. */
+  isConfirmed?: true;
+  /** A leader may have granted a long lease, for an agent's restart. */
+  isExtended?: true | undefined;
+}
+
+export const leases = new FeatureTable<Lease>({ name: 'volume-failover/lease', isStatus: true });
 
 export const lostSecondsOf = ({ sinceMs, untilMs }: NonNullable<Promotion['loss']>): number =>
   Math.max(0, Math.ceil((untilMs - sinceMs) / 1_000));

@@ -58,6 +58,9 @@ export interface AgentMessage {
     | { $case: "stopping"; stopping: Stopping }
     | { $case: "imageCleanupQuery"; imageCleanupQuery: ImageCleanupQuery }
     | { $case: "report"; report: FeatureReport }
+    | //
+    /** Sent only by a node to which a leader has offered a lease. */
+    { $case: "leaseRenewal"; leaseRenewal: LeaseMessage }
     | undefined;
 }
 
@@ -75,6 +78,7 @@ export interface LeaderMessage {
     | { $case: "networkAnswer"; networkAnswer: NetworkAnswer }
     | { $case: "imageAccess"; imageAccess: ImageAccess }
     | { $case: "imageCleanup"; imageCleanup: ImageCleanup }
+    | { $case: "leaseAnswer"; leaseAnswer: LeaseMessage }
     | undefined;
 }
 
@@ -307,6 +311,12 @@ export interface AttachmentList {
   claims: Buffer[];
 }
 
+export interface LeaseMessage {
+  queryId: number;
+  /** A Renewal or a RenewalAnswer of libs/leases, as JSON. */
+  body: Buffer;
+}
+
 export interface NetworkQuery {
   queryId: number;
   /** A name, an id or an id prefix. */
@@ -462,6 +472,9 @@ export const AgentMessage: MessageFns<AgentMessage> = {
         break;
       case "report":
         FeatureReport.encode(message.body.report, writer.uint32(170).fork()).join();
+        break;
+      case "leaseRenewal":
+        LeaseMessage.encode(message.body.leaseRenewal, writer.uint32(178).fork()).join();
         break;
     }
     return writer;
@@ -646,6 +659,14 @@ export const AgentMessage: MessageFns<AgentMessage> = {
             message.body = { $case: "report", report: FeatureReport.decode(reader, reader.uint32()) };
             continue;
           }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.body = { $case: "leaseRenewal", leaseRenewal: LeaseMessage.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -790,6 +811,12 @@ export const AgentMessage: MessageFns<AgentMessage> = {
         }
         break;
       }
+      case "leaseRenewal": {
+        if (object.body?.leaseRenewal !== undefined && object.body?.leaseRenewal !== null) {
+          message.body = { $case: "leaseRenewal", leaseRenewal: LeaseMessage.fromPartial(object.body.leaseRenewal) };
+        }
+        break;
+      }
     }
     return message;
   },
@@ -831,6 +858,9 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
         break;
       case "imageCleanup":
         ImageCleanup.encode(message.body.imageCleanup, writer.uint32(82).fork()).join();
+        break;
+      case "leaseAnswer":
+        LeaseMessage.encode(message.body.leaseAnswer, writer.uint32(90).fork()).join();
         break;
     }
     return writer;
@@ -929,6 +959,14 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
             message.body = { $case: "imageCleanup", imageCleanup: ImageCleanup.decode(reader, reader.uint32()) };
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.body = { $case: "leaseAnswer", leaseAnswer: LeaseMessage.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1010,6 +1048,12 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
       case "imageCleanup": {
         if (object.body?.imageCleanup !== undefined && object.body?.imageCleanup !== null) {
           message.body = { $case: "imageCleanup", imageCleanup: ImageCleanup.fromPartial(object.body.imageCleanup) };
+        }
+        break;
+      }
+      case "leaseAnswer": {
+        if (object.body?.leaseAnswer !== undefined && object.body?.leaseAnswer !== null) {
+          message.body = { $case: "leaseAnswer", leaseAnswer: LeaseMessage.fromPartial(object.body.leaseAnswer) };
         }
         break;
       }
@@ -3081,6 +3125,73 @@ export const AttachmentList: MessageFns<AttachmentList> = {
   fromPartial<I extends Exact<DeepPartial<AttachmentList>, I>>(object: I): AttachmentList {
     const message = createBaseAttachmentList();
     message.claims = object.claims?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseLeaseMessage(): LeaseMessage {
+  return { queryId: 0, body: Buffer.alloc(0) };
+}
+
+export const LeaseMessage: MessageFns<LeaseMessage> = {
+  encode(message: LeaseMessage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.queryId !== 0) {
+      writer.uint32(8).uint32(message.queryId);
+    }
+    if (message.body.length !== 0) {
+      writer.uint32(18).bytes(message.body);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LeaseMessage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLeaseMessage();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.queryId = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.body = Buffer.from(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<LeaseMessage>, I>>(base?: I): LeaseMessage {
+    return LeaseMessage.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<LeaseMessage>, I>>(object: I): LeaseMessage {
+    const message = createBaseLeaseMessage();
+    message.queryId = object.queryId ?? 0;
+    message.body = object.body ?? Buffer.alloc(0);
     return message;
   },
 };

@@ -1,5 +1,6 @@
 #include "answers.h"
 #include "datagrams.h"
+#include "fence.h"
 #include "freeze.h"
 #include "kernel.h"
 #include "launcher.h"
@@ -36,6 +37,7 @@ int main(int argc, char **argv) {
     return 1;
   }
   if (argc >= 8 && argc % 2 == 0 && strcmp(argv[1], "--freeze") == 0) return freeze_cgroups(argc - 2, argv + 2);
+  if (argc >= 6 && strcmp(argv[1], "--fence") == 0) return fence_cgroup(argv + 2);
   if (argc < 3) {
     fprintf(stderr, "usage: enxame-launcher SOCKET BUILD [CGROUP...]\n       enxame-launcher --datagrams\n");
     return EXIT_USAGE;

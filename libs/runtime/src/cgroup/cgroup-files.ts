@@ -156,7 +156,7 @@ async function removeOne(path: string, wait: (delayMs: number) => Promise<void>)
 }
 
 /** Returns the container's cgroups that contain all its processes. In v1, the pids hierarchy comes first. */
-function memberDirectories(layout: CgroupLayout, parent: string, id: string): string[] {
+export function memberDirectories(layout: CgroupLayout, parent: string, id: string): string[] {
   if (layout.version === 2) return [join(layout.root, parent, id)];
   const { pids, memory, cpuacct, cpu } = layout.mounts;
   return [pids, memory, cpuacct, cpu].flatMap((mount) =>

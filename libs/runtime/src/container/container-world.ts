@@ -6,6 +6,7 @@ import type { ContainerState, RuntimeEvent } from '../contract.js';
 import type { NetworkPlugins } from '../plugins/network-plugins.js';
 import type { VolumeMounts } from '../volumes/volume-mounts.js';
 import type { ContainerDisk } from './container-record.js';
+import type { Fences } from './fences.js';
 import type { EndedNetworks } from './network-hold.js';
 import type { Node } from './node-facts.js';
 import type { WriteGate } from './write-gate.js';
@@ -16,6 +17,7 @@ export interface ContainerWorld {
   volumeMounts: VolumeMounts;
   networkPlugins: NetworkPlugins;
   gate: WriteGate;
+  fences: Fences;
   endedNetworks: EndedNetworks;
   /** The init program for containers of external runtimes that ask for one. */
   initProgram: string;

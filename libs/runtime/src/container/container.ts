@@ -152,7 +152,7 @@ export class Container {
         await this.#cleanUp();
         return;
       }
-      const status = await adoptedStatus(this.world, this.shim, launching);
+      const status = await adoptedStatus(this.world, this.config, this.shim, launching);
       switch (status.phase) {
         case 'running':
           await this.pausing.adopt();

@@ -1,6 +1,6 @@
 /** Sends a container's plan to the launcher, and finds out what happened to it if an agent or the launcher died. */
 import { describeError, isEnxameError, type ContainerId, type EnxameError } from '#libs/model';
-import { prepareGivenParent } from '../cgroup/cgroup-files.js';
+import { killAll, prepareGivenParent } from '../cgroup/cgroup-files.js';
 import type { CgroupPlan } from '../cgroup/cgroup-plan.js';
 import type { LaunchFailure } from '../launcher/outcome.js';
 import type { ShimClient, ShimStatus } from '../launcher/shim-client.js';
@@ -9,6 +9,7 @@ import type { SharedPlaces } from '../plan/mounts.js';
 import type { ContainerConfig, ContainerExit, RunOptions } from '../contract.js';
 import { prepareAppArmor } from '../sandbox/app-armor.js';
 import type { AttachQueue } from './attach-queue.js';
+import { cgroupParentOf } from './container-cgroup.js';
 import type { ContainerWorld } from './container-world.js';
 import { withRuntime } from './external-launch.js';
 import { findUser, prepareMounts } from './launch-inputs.js';
@@ -73,7 +74,8 @@ export async function launchContainer(options: {
     return planFailure(error);
   }
   await recorded;
-  const held = attaches.isWanted || run.until !== undefined;
+  if (world.fences.appliesTo(config)) await world.fences.awaitRenewal(config);
+  const held = attaches.isWanted || run.until !== undefined || world.fences.appliesTo(config);
   try {
     const outcome = await world.launcher.launch({ ...plan, shim: { ...plan.shim, held } });
     if (!outcome.ok || !held) return outcome;
@@ -87,7 +89,20 @@ export async function launchContainer(options: {
   }
   await run.until;
   await attaches.open(shim);
-  return shim.start();
+  return startHeld(world, config, shim);
+}
+
+/** The guard comes first, so that the program never runs without one, however long this process stalls. */
+async function startHeld(
+  world: ContainerWorld,
+  config: ContainerConfig,
+  shim: ShimClient,
+): Promise<Launched> {
+  const refusal = await world.fences.admit(config);
+  if (refusal === undefined) return shim.start();
+  await killAll(world.node().cgroups, cgroupParentOf(world, config), config.id);
+  await shim.wait();
+  return planFailure(refusal);
 }
 
 function runningPid(world: ContainerWorld, id: ContainerId): number | undefined {
@@ -107,6 +122,7 @@ async function sharedPlaces(world: ContainerWorld, config: ContainerConfig): Pro
 /** Returns the status of a container that no agent was watching. A held container is started. */
 export async function adoptedStatus(
   world: ContainerWorld,
+  config: ContainerConfig,
   shim: ShimClient,
   launching: boolean,
 ): Promise<Exclude<ShimStatus, { phase: 'held' }>> {
@@ -114,7 +130,7 @@ export async function adoptedStatus(
     unreadableExit(error, world),
   );
   if (status.phase !== 'held') return status;
-  const started = await shim.start();
+  const started = await startHeld(world, config, shim);
   return started.ok
     ? { ...status, phase: 'running', startedAtMs: started.startedAtMs }
     : { phase: 'exited', exit: exitOfFailure(world, started) };

@@ -69,8 +69,8 @@ const forManagers = new Set([
 ]);
 
 /**
- * Throws unless the peer may call the path. Workers may only fetch images and copies of volumes. Managers may call
- * every public route, but under `/_enxame/` only those in `forManagers` and the manager's Docker API.
+ * Throws unless the peer may call the path. Workers may only fetch images and copies of volumes, and renew leases.
+ * Managers may call every public route, but under `/_enxame/` only those in `forManagers` and the manager's Docker API.
  */
 export function requirePeerAccess(peer: Peer, path: string, { isUpToDate }: KnownRoster): void {
   const isDistribution = path === '/v2' || path.startsWith('/v2/') || path.startsWith(`${volumeCopies}/`);

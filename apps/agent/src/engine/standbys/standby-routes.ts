@@ -49,6 +49,7 @@ class RoundFetchDto extends FetchDto {
 }
 
 class PromoteDto {
+  @IsOptional() @IsBoolean() afterLease?: boolean;
   @IsString({ each: true }) volumes!: string[];
 }
 
@@ -91,9 +92,19 @@ export function standbyRoutes({ source, store, cluster }: StandbyDependencies): 
       return null;
     }),
     slowRoute('POST', '/:name/standby/promote', async (id, request) => {
-      await store.promote(id, validateBody(PromoteDto, await request.json()).volumes);
+      const { volumes, afterLease = false } = validateBody(PromoteDto, await request.json());
+      await store.promote(id, volumes, { afterLease });
       return null;
     }),
+    slowRoute('POST', '/:name/standby/revoke', async (id) => store.revokeLease(id)),
+    {
+      method: 'POST',
+      path: `${volumeCopies}/:standby/lease`,
+      async handler({ params: { standby = '' } }, response) {
+        await store.renewLease(standby);
+        response.empty(204);
+      },
+    },
     slowRoute('POST', '/:name/standby/keep', async (id, request) => {
       await store.keep(id, validateBody(KeepDto, await request.json()).suffix);
       return null;

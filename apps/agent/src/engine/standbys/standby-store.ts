@@ -7,6 +7,7 @@
 import { Turns } from '#libs/concurrency';
 import { isMissing, makeFolderSync, replaceDurably, syncFolder } from '#libs/files';
 import { defaultUnpackProgram } from '#libs/images';
+import { Grants, Witness } from '#libs/leases';
 import { EnxameError, formatBytes, promotedAlready, type CopiedVolume } from '#libs/model';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
 import { spawn } from 'node:child_process';
@@ -50,6 +51,7 @@ export class StandbyStore {
   readonly #turns = new Map<string, Turns>();
   readonly #receiving = new Map<string, AbortController>();
   readonly #received = new Map<string, State>();
+  readonly #witness = new Witness(new Grants(performance.now()));
 
   constructor(deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> }) {
     this.#deps = deps;
@@ -110,11 +112,24 @@ export class StandbyStore {
       await syncFolder(folder);
       await writeState(folder, state);
       await settle(folder);
+      this.#witness.resume(id);
     });
   }
 
+  /** Lets the source go on writing. It takes no turn, because a round may run for longer than a lease. */
+  async renewLease(id: string): Promise<void> {
+    const { volumes, isPromoted } = await readState(this.#folderOf(id));
+    if (volumes === undefined || isPromoted || !this.#witness.renew(id, performance.now()))
+      throw new EnxameError('conflict', 'the standby is gone, or is taking over');
+  }
+
+  /** Renews the source's lease no more. Returns how long the source may still write. */
+  revokeLease(id: string): number {
+    return Math.ceil(this.#witness.revoke(id, performance.now()));
+  }
+
   /** Turns the copy into the volumes. It can be repeated after a failure at any step. */
-  promote(id: string, names: readonly string[]): Promise<void> {
+  promote(id: string, names: readonly string[], { afterLease = false } = {}): Promise<void> {
     return this.#inTurn(id, async (folder) => {
       const { volumes } = this.#deps;
       this.#received.delete(id);
@@ -127,6 +142,7 @@ export class StandbyStore {
       });
       const left = copies.filter(({ name }) => volumes.get(name)?.moveId !== id);
       for (const { name } of left) if (volumes.get(name) !== undefined) requireIdle(this.#deps, name);
+      if (afterLease) this.#witness.requireEnded(id, performance.now());
       await this.#makeVolumes(id, folder, state, left, '');
     });
   }
@@ -218,10 +234,15 @@ export class StandbyStore {
 
   /** Queues `work` for the standby. First aborts any round being received, because its source may never answer. */
   #inTurn<T>(id: string, work: (folder: string) => Promise<T>): Promise<T> {
-    if (!/^[\w-]{1,64}$/.test(id)) throw new EnxameError('invalid-argument', 'invalid ID of a standby');
+    const folder = this.#folderOf(id);
     this.#receiving.get(id)?.abort();
     if (!this.#turns.has(id)) this.#turns.set(id, new Turns());
-    return this.#turns.get(id)!.take(() => work(join(this.#deps.volumes.scratchOf('standbys'), id)));
+    return this.#turns.get(id)!.take(() => work(folder));
+  }
+
+  #folderOf(id: string): string {
+    if (!/^[\w-]{1,64}$/.test(id)) throw new EnxameError('invalid-argument', 'invalid ID of a standby');
+    return join(this.#deps.volumes.scratchOf('standbys'), id);
   }
 }
 

@@ -157,8 +157,11 @@ function fetchRoute({ staging, cluster }: LiveMoveDependencies): Route {
   };
 }
 
-export function connectToSource(cluster: ClusterAccess, { sourceId, host, port }: FetchDto): Promise<Socket> {
-  // The request came through the engine port, so the node has an identity.
+export function connectToSource(
+  cluster: ClusterAccess,
+  { sourceId, host, port }: Omit<FetchDto, 'ticket'>,
+): Promise<Socket> {
+  // A node has an identity once its engine port is open.
   const { rootCertificatePem: ca, certificatePem: cert, keyPem: key } = cluster.identity!;
   return connectTo({ host, port, tls: { ca, cert, key, servername: sourceId } }, connectWaitMs);
 }

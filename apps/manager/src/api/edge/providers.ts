@@ -11,6 +11,7 @@ import type {
   NodeConfig,
   SwarmCounts,
 } from '#libs/model';
+import type { Lease } from '#libs/orchestrator';
 import type { Telemetry } from '#libs/telemetry';
 import type { Clock } from '../../timing/clock.js';
 import type { EventHistory } from '../../problems/events/event-history.js';
@@ -39,6 +40,7 @@ export const faultsToken = Symbol('FaultDomains');
 export const latenciesToken = Symbol('Latencies');
 export const loopsToken = Symbol('LoopReports');
 export const leavingToken = Symbol('IsLeaving');
+export const leaseWaitToken = Symbol('LeaseWait');
 export const snapshotToken = Symbol('TakeSnapshot');
 
 export type RandomBytes = (length: number) => Uint8Array;
@@ -49,6 +51,8 @@ export type Latencies = SwarmCounts['latencies'];
 export type LoopReports = () => ReconcilerReport[];
 /** On the leader: true while a node may still send connections to this task, which is no longer wanted. */
 export type IsLeaving = (taskId: TaskId) => boolean;
+/** On the leader: how long the lease may still last by the grants of all leaders, in milliseconds. */
+export type LeaseWait = (lease: Readonly<Lease>) => number;
 /** Returns the whole store at this moment, for a backup. */
 export type TakeSnapshot = () => {
   nodeId: NodeId;
@@ -96,6 +100,7 @@ export interface ApiDependencies {
   latencies: Latencies;
   loops: LoopReports;
   isLeaving: IsLeaving;
+  leaseWait: LeaseWait;
   /** Runs the modules' leader loops whenever this manager leads. */
   addDuties(duties: readonly Duty[]): void;
   snapshot: TakeSnapshot;

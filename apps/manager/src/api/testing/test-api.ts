@@ -188,6 +188,7 @@ export async function openTestApi(
     log: () => undefined,
     latencies: {},
     isLeaving: () => false,
+    leaseWait: () => Infinity,
     loops: () => [],
     leaderStore: store,
     addDuties: (added) => duties.push(...added),

@@ -62,6 +62,8 @@ export interface SessionServerOptions {
   telemetry: Pick<Telemetry, 'publishEvent'>;
   featureKinds?: readonly ItemKind[];
   onStats?(nodeId: NodeId, report: Buffer): void;
+  /** Rejects if the leases cannot be renewed now. The node then gets no answer, and asks again. */
+  renewLeases?(nodeId: NodeId, renewal: Buffer): Promise<Buffer>;
   reports?: Pick<NodeReports, 'receive'>;
   /** Monotonic: see `steadyClock`. */
   clock: Clock;
@@ -386,6 +388,14 @@ export class SessionServer {
       case 'attachments':
         this.#attachments.set(live.nodeId, decodeClaims(body.attachments.claims));
         return;
+      case 'leaseRenewal': {
+        const { queryId, body: renewal } = body.leaseRenewal;
+        this.#options.renewLeases?.(live.nodeId, renewal).then(
+          (answer) => live.stream.send({ $case: 'leaseAnswer', leaseAnswer: { queryId, body: answer } }),
+          () => undefined,
+        );
+        return;
+      }
       case 'networkQuery':
         live.stream.send({
           $case: 'networkAnswer',

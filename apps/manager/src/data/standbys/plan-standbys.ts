@@ -24,6 +24,7 @@ import {
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
+import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
 import { storePromotion } from './promotion-rules.js';
 import { takesTasks, whyTooOld, whyUnfit } from './standby-nodes.js';
 import { groupsOf, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
@@ -125,7 +126,7 @@ export function planStandbys(input: Input): StandbyPlan {
     if (isUp(node) && !plan.jobs.some(({ standbyId }) => standbyId === id))
       plan.jobs.push({ kind: 'check-diverged', standbyId: id, to: referenceTo(node), dueAtMs: 0 });
   }
-  plan.changes.push(...expiredPromotions(input));
+  plan.changes.push(...planLeases(view, groups, input.newId), ...expiredPromotions(input));
   return plan;
 }
 
@@ -148,8 +149,13 @@ function planDiscarded({ view, nowMs }: Input, plan: StandbyPlan, row: Readonly<
     });
 }
 
+/** A home that holds a lease also hands its volumes over when its machine shuts down, because a failover would lose writes. */
+const mustHandOver = (view: ClusterView, home: Readonly<Node>, volumes: readonly string[]): boolean =>
+  home.spec.Availability === 'drain' ||
+  (home.status.stopping !== undefined && confirmedLeaseOf(view, volumes, home) !== undefined);
+
 function planRunning(
-  { view }: Input,
+  { view, nowMs }: Input,
   plan: StandbyPlan,
   promotion: Readonly<Promotion>,
   groups: readonly VolumeGroup[],
@@ -167,15 +173,20 @@ function planRunning(
     return fail(`the volumes are now on ${source.home.hostname}`);
   if (source.state === 'busy' || !isUp(node)) return;
   const job = { standbyId, from: source.home, to: referenceTo(node), dueAtMs: 0 };
+  const group = groups.find((each) => overlap(each, promotion));
+  if (promotion.isAutomatic) {
+    if (source.state !== 'down') return fail(`node ${source.home.hostname} is back`);
+    const { reason } = judgeFailover(view, group, { home: source.home, nowMs });
+    if (reason !== undefined) return fail(reason);
+  }
   if (cause === 'failover' && (source.state !== 'usable' || promotion.isDataMissing))
     return void plan.jobs.push({ ...job, kind: 'failover' });
   if (source.state !== 'usable') return fail(source.reason);
   // The old node is usable, so do a handover, which loses no data, even if a failover was requested.
   // That node writes again, so the user's confirmation that it is off must not count if it disappears once more.
   if (cause === 'failover') return void plan.changes.push(promotions.patch(promotion, { cause: 'request' }));
-  const group = groups.find((each) => overlap(each, promotion));
   if (group === undefined) return fail('no service asks for a standby any longer');
-  if (cause === 'drain' && source.node.spec.Availability !== 'drain')
+  if (cause === 'drain' && !mustHandOver(view, source.node, volumes))
     return fail(`node ${source.home.hostname} is no longer drained`);
   if (!takesTasks(node)) return fail(`node ${promotion.to.hostname} takes no tasks`);
   plan.jobs.push({ ...job, kind: 'handover', group });
@@ -219,6 +230,7 @@ function planGroup(
   }
   if (source.state !== 'usable' || whyTooOld(source.node) !== undefined) {
     if (source.state === 'busy') return;
+    if (source.state === 'down') plan.changes.push(...planAutomatic(input, group, source.home));
     const lost = source.state === 'missing' && recordedLossOf(view, volumes, source.home);
     if (lost)
       plan.jobs.push({
@@ -248,7 +260,7 @@ function planGroup(
   const takesOver = (canTakeOver && active.failure === undefined) || undefined;
   if (takesOver !== active.takesOver || volumes.join() !== active.volumes.join())
     return void plan.changes.push(standbys.patch(active, { takesOver, volumes }));
-  if (canTakeOver && home.spec.Availability === 'drain') {
+  if (canTakeOver && mustHandOver(view, home, volumes)) {
     if (afterFailure(active, nowMs) > nowMs) return;
     const request = { id: active.id, volumes, from, to: referenceTo(target), cause: 'drain' } as const;
     return void plan.changes.push(storePromotion(view, request));
@@ -273,6 +285,17 @@ function planGroup(
       to,
       dueAtMs: nextRoundAtMs(updated, group, nowMs),
     });
+}
+
+function planAutomatic({ view, nowMs }: Input, group: VolumeGroup, from: NodeReference): Change[] {
+  const verdict = judgeFailover(view, group, { home: from, nowMs });
+  if (verdict.reason !== undefined) return [];
+  const { standbyId: id, to } = verdict;
+  const last = promotions.rows(view).get(id);
+  if (last?.isAutomatic && Math.abs(nowMs - last.updatedAtMs) < retryMs) return [];
+  return [
+    storePromotion(view, { id, volumes: group.volumes, from, to, cause: 'failover', isAutomatic: true }),
+  ];
 }
 
 function expiredPromotions({ view, nowMs }: Input): Change[] {

@@ -13,6 +13,7 @@ import {
   dataNodesOf,
   isNode,
   isSameNode,
+  leases,
   planFound,
   promotions,
   referenceTo,
@@ -21,6 +22,7 @@ import {
   usesAnonymousVolumes,
   volumeDataOf,
   volumeMoves,
+  type Lease,
   type NodeReference,
   type Promotion,
   type StandbyCopy,
@@ -29,10 +31,14 @@ import { isTold } from '../../cluster/sessions/assignment-items.js';
 import { planReplaced } from '../volume-backups/replaced-data.js';
 import { relocate, storeMove } from '../volumes/move-rules.js';
 import type { CopyAges } from './copy-ages.js';
+import { judgeFailover, leaseToOutlast } from './failover-rules.js';
 import { takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { groupsOf, isUp, overlap, sourceOf, usersOf, type Source } from './volume-groups.js';
 
-export type PromotionRequest = Pick<Promotion, 'id' | 'volumes' | 'from' | 'to' | 'cause' | 'isDataMissing'>;
+export type PromotionRequest = Pick<
+  Promotion,
+  'id' | 'volumes' | 'from' | 'to' | 'cause' | 'isDataMissing' | 'isAutomatic'
+>;
 
 export interface PromotionPlan {
   request: PromotionRequest;
@@ -171,6 +177,11 @@ export function planCancel(view: ClusterView, volume: string): Change[] {
       'conflict',
       `the standby of volume ${volume} is taking over from a drained node. To end that, run "docker node update --availability active ${promotion.from.hostname}"`,
     );
+  if (promotion.isAutomatic)
+    throw new EnxameError(
+      'conflict',
+      `the standby of volume ${volume} is taking over by itself. To end that, set the label ${serviceLabels.standby.failover.name}=manual`,
+    );
   return [promotions.patch(promotion, { state: 'failed', error: 'it was cancelled' })];
 }
 
@@ -189,7 +200,7 @@ export function storePromotion(view: ClusterView, request: PromotionRequest): Ch
   const row = { ...request, state: 'running' } as const;
   return last === undefined
     ? promotions.put(row)
-    : promotions.patch(last, { isDataMissing: undefined, ...row, error: undefined });
+    : promotions.patch(last, { isDataMissing: undefined, isAutomatic: undefined, ...row, error: undefined });
 }
 
 export const timeInName = (atMs: number): string =>
@@ -203,7 +214,23 @@ export interface Promoted {
   lastRound?: StandbyCopy;
   nextStandbyId: string;
   ages: Pick<CopyAges, 'timeOf'>;
+  /** The lease that the standby's node has waited out, if any. */
+  endedLeaseId?: string | undefined;
+  /** How long the lease may still last by the leader's grants. */
+  remainingMs(lease: Readonly<Lease>): number;
   nowMs: number;
+}
+
+/** Throws if the old node may still be writing, unless a user has confirmed that it is off. */
+function requireOneWriter(view: ClusterView, promotion: Readonly<Promotion>, promoted: Promoted): void {
+  const lease = leaseToOutlast(view, promotion);
+  if (lease !== undefined && (lease.id !== promoted.endedLeaseId || promoted.remainingMs(lease) > 0))
+    throw new EnxameError('conflict', `the lease of node ${promotion.from.hostname} has not ended yet`);
+  if (!promotion.isAutomatic) return;
+  const group = groupsOf(view).find((each) => overlap(each, promotion));
+  const { reason } = judgeFailover(view, group, { home: promotion.from, nowMs: promoted.nowMs });
+  if (reason !== undefined || lease === undefined)
+    throw new EnxameError('conflict', reason ?? `node ${promotion.from.hostname} has no lease`);
 }
 
 /** The one transaction that changes the home of all volumes. Throws if the promotion has ended meanwhile. */
@@ -214,6 +241,7 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
     throw new EnxameError('conflict', 'the promotion was given up');
   if (lastRound === undefined && promotion.cause !== 'failover')
     throw new EnxameError('conflict', `node ${from.hostname} is back. Try again`);
+  requireOneWriter(view, promotion, promoted);
   const volumes = lastRound === undefined ? promotion.volumes : Object.keys(lastRound.volumes);
   const next = { id: nextStandbyId, volumes, epoch: row.epoch + 1 };
   const changes = [
@@ -223,6 +251,7 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
       .filter((each) => !each.isDiscarded && overlap(each, next))
       .filter(({ copy }) => copy === undefined || volumes.some((name) => Object.hasOwn(copy.volumes, name)))
       .map((each) => standbys.patch(each, { isDiscarded: true, takesOver: undefined, failure: undefined })),
+    ...[...leases.rows(view).all()].filter((each) => overlap(each, next)).map(({ id }) => leases.delete(id)),
     standbys.put(lastRound === undefined ? next : { ...next, node: from, handedOver: lastRound }),
   ];
   for (const id of volumes) {

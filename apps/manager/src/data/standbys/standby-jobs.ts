@@ -16,11 +16,11 @@ import {
   promotions,
   referenceTo,
   standbys,
+  type Lease,
   type NodeReference,
   type Standby,
   type StandbyCopy,
 } from '#libs/orchestrator';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import type { Clock } from '../../timing/clock.js';
 import { checkOnlyTasksUse } from '../volumes/move-rules.js';
@@ -28,9 +28,10 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
 import { sendAnonymousVolumes } from './anonymous-volumes.js';
 import type { CopyAges } from './copy-ages.js';
+import { leaseToOutlast } from './failover-rules.js';
 import { findLoss, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
-import { planPromoted, timeInName } from './promotion-rules.js';
+import { planPromoted, timeInName, type Promoted } from './promotion-rules.js';
 import { candidatesOf } from './standby-nodes.js';
 import { overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
 
@@ -40,6 +41,9 @@ export interface JobDependencies {
   locks: Pick<VolumeLocks, 'hold'>;
   /** True while a node may still send connections to this task, which is no longer wanted. */
   isLeaving(taskId: TaskId): boolean;
+  /** How long the lease may still last by the leader's grants. */
+  remainingMs(lease: Readonly<Lease>): number;
+  sleep(ms: number, signal: AbortSignal): Promise<void>;
   clock: Clock;
   steadyClock: Clock;
   ages: Pick<CopyAges, 'timeOf'>;
@@ -53,6 +57,7 @@ type NodeJob = Extract<Job, { from?: undefined }>;
 const candidatesAskedMax = 8;
 const refusalsShownMax = 3;
 const pollMs = 50;
+const leaseCheckMs = 5_000;
 const divergedCheckMs = 2_000;
 /** How often a standby's images are pulled again, because its node may clean up images that no container uses. */
 const imageCheckMs = 3_600_000;
@@ -95,7 +100,7 @@ export class StandbyJobs {
       case 'take-over':
         return this.#takeOver(job, signal);
       case 'check-diverged':
-        return this.#checkDiverged(job, signal).catch(() => sleep(divergedCheckMs, undefined, { signal }));
+        return this.#checkDiverged(job, signal).catch(() => this.#deps.sleep(divergedCheckMs, signal));
       case 'check-home':
         return this.#checkHome(job, signal);
       case 'discard':
@@ -255,13 +260,15 @@ export class StandbyJobs {
       await lock.stopTasks([from, to]);
       const lastRound = await this.#sendRound(job, true, signal);
       await sendAnonymousVolumes(nodes, store.view(), job, signal);
-      await this.#promote(job, lock, group.volumes, lastRound);
+      await this.#promote(job, lock, group.volumes, { lastRound });
     });
   }
 
-  #failOver(job: JobOf<'failover'>, cancelled: AbortSignal): Promise<void> {
-    const { store, isLeaving } = this.#deps;
-    const { volumes } = promotions.rows(store.view()).get(job.standbyId)!;
+  async #failOver(job: JobOf<'failover'>, cancelled: AbortSignal): Promise<void> {
+    const { store, isLeaving, sleep } = this.#deps;
+    const promotion = promotions.rows(store.view()).get(job.standbyId)!;
+    const [{ volumes }, lease] = [promotion, leaseToOutlast(store.view(), promotion)];
+    if (lease !== undefined) await this.#outlast(job, lease, cancelled);
     const hasEndpoint = (): boolean =>
       usersOf(store.view(), volumes).some(({ id }) =>
         store
@@ -271,9 +278,27 @@ export class StandbyJobs {
       );
     return this.#hold(volumes, cancelled, async (lock) => {
       await lock.stopTasks([job.from, job.to]);
-      while (hasEndpoint()) await sleep(pollMs, undefined, { signal: lock.signal });
-      await this.#promote(job, lock, volumes);
+      while (hasEndpoint()) await sleep(pollMs, lock.signal);
+      await this.#promote(job, lock, volumes, { endedLeaseId: lease?.id });
     });
+  }
+
+  /** Waits until the old node has killed its writers. Both grantors check again as they promote. */
+  async #outlast(
+    { standbyId, to }: JobOf<'failover'>,
+    lease: Readonly<Lease>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { nodes, remainingMs, sleep } = this.#deps;
+    for (;;) {
+      const path = `/${standbyId}/standby/revoke`;
+      const waitMs = Math.max(
+        await nodes.ask<number>({ node: to, method: 'POST', path, signal }),
+        remainingMs(lease),
+      );
+      if (waitMs <= 0) return;
+      await sleep(Math.ceil(Math.min(waitMs, leaseCheckMs)), signal);
+    }
   }
 
   #hold(
@@ -288,9 +313,9 @@ export class StandbyJobs {
     { standbyId, from, to }: Round | JobOf<'failover'>,
     lock: HeldLock,
     volumes: readonly string[],
-    lastRound?: StandbyCopy,
+    { lastRound, endedLeaseId }: Pick<Promoted, 'lastRound' | 'endedLeaseId'>,
   ): Promise<void> {
-    const { store, nodes, clock, ages, newId } = this.#deps;
+    const { store, nodes, clock, ages, remainingMs, newId } = this.#deps;
     // Check the source again, because the previous holder of the lock may have moved or restored the volumes.
     const source = sourceOf(store.view(), volumes);
     const isUsable =
@@ -301,9 +326,19 @@ export class StandbyJobs {
         `the state of the volumes on ${from.hostname} has changed. Try again`,
       );
     const path = `/${standbyId}/standby/promote`;
-    await nodes.ask({ node: to, method: 'POST', path, body: { volumes }, signal: lock.signal });
-    const promoted = { standbyId, from, to, ...(lastRound && { lastRound }), nextStandbyId: newId() };
-    await lock.finish(() => planPromoted(store.view(), { ...promoted, ages, nowMs: clock.nowMs() }));
+    const body = { volumes, afterLease: endedLeaseId !== undefined };
+    await nodes.ask({ node: to, method: 'POST', path, body, signal: lock.signal });
+    const promoted = {
+      standbyId,
+      from,
+      to,
+      ...(lastRound && { lastRound }),
+      endedLeaseId,
+      nextStandbyId: newId(),
+    };
+    await lock.finish(() =>
+      planPromoted(store.view(), { ...promoted, ages, remainingMs, nowMs: clock.nowMs() }),
+    );
   }
 
   async #takeOver(job: NodeJob, signal: AbortSignal): Promise<void> {

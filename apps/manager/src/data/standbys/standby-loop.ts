@@ -1,16 +1,18 @@
 /** Keeps the standbys up to date and carries out promotions, on the leader. A new leader starts every unfinished job again. */
 import type { Log } from '#libs/log';
 import type { ClusterStore, IdSource } from '#libs/model';
-import { lostVolumes, promotions, standbys, volumeHomes, volumeLocks } from '#libs/orchestrator';
+import { leases, lostVolumes, promotions, standbys, volumeHomes, volumeLocks } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   clockToken,
   idSourceToken,
   leaderStoreToken,
+  leaseWaitToken,
   leavingToken,
   logToken,
   type IsLeaving,
+  type LeaseWait,
 } from '../../api/edge/providers.js';
 import { steadyClock } from '../../cluster/sessions/index.js';
 import type { Clock } from '../../timing/clock.js';
@@ -25,7 +27,7 @@ import { labelledServices } from './volume-groups.js';
 const tables: readonly string[] = [
   'nodes',
   'services',
-  ...[standbys, promotions, volumeHomes, volumeLocks, lostVolumes].map(({ name }) => name),
+  ...[standbys, promotions, leases, volumeHomes, volumeLocks, lostVolumes].map(({ name }) => name),
 ];
 /** Tasks change too often to plan after each change, and their faults and reservations are not urgent. */
 const everyMs = 2_000;
@@ -44,6 +46,7 @@ export class StandbyLoop extends LeaderLoop {
     @Inject(idSourceToken) private readonly newId: IdSource,
     @Inject(logToken) private readonly log: Log,
     @Inject(leavingToken) isLeaving: IsLeaving,
+    @Inject(leaseWaitToken) remainingMs: LeaseWait,
     @Inject(NodeVolumes) nodes: NodeVolumes,
     @Inject(VolumeLocks) locks: VolumeLocks,
     @Inject(CopyAges) private readonly ages: CopyAges,
@@ -58,7 +61,18 @@ export class StandbyLoop extends LeaderLoop {
       retryMs: { first: 100, max: 10_000 },
       runsAfter: ({ table }) => tables.includes(table),
     });
-    this.#jobs = new StandbyJobs({ store, nodes, locks, isLeaving, clock, steadyClock, ages, newId });
+    this.#jobs = new StandbyJobs({
+      store,
+      nodes,
+      locks,
+      isLeaving,
+      remainingMs,
+      sleep: (ms, signal) => sleep(ms, undefined, { signal }),
+      clock,
+      steadyClock,
+      ages,
+      newId,
+    });
   }
 
   protected override begin(): (() => void)[] {
@@ -67,7 +81,7 @@ export class StandbyLoop extends LeaderLoop {
 
   protected override isIdle(): boolean {
     const view = this.store.view();
-    return standbys.rows(view).size + labelledServices(view.services).length === 0;
+    return standbys.rows(view).size + leases.rows(view).size + labelledServices(view.services).length === 0;
   }
 
   protected async run(): Promise<number | void> {

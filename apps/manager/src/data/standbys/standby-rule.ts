@@ -1,5 +1,6 @@
 /** Rejects a standby label that would copy nothing, and warns about the data that it leaves out. Pure. */
 import {
+  formatDuration,
   isJob,
   satisfiesConstraints,
   serviceLabels,
@@ -14,6 +15,7 @@ import {
   needsSeveralNodes,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
+import { failoverMs, managersMin, whyNoLeases } from './failover-rules.js';
 
 const label = serviceLabels.standby.intervalMs;
 
@@ -51,4 +53,25 @@ export function* standbyRule({ view, spec, before }: RuleInput): Objections {
     yield `the standby of ${spec.Name} leaves out its anonymous volumes, such as the image's VOLUME. A drain takes them along, but they are lost with the node. Mount a named volume there if it holds data`;
   if ([...view.nodes.all()].filter((node) => satisfiesConstraints(node, placement?.Constraints)).length < 2)
     yield `service ${spec.Name} gets no standby until a second node can run it`;
+}
+
+/** Rejects an automatic failover that could never happen. */
+export function* failoverRule({ view, spec }: RuleInput): Objections {
+  const { failover, intervalMs, maxLossMs } = settingsOf(spec).standby;
+  if (failover !== 'auto') return;
+  const { failover: own, maxLossMs: limit } = serviceLabels.standby;
+  if (intervalMs === undefined)
+    return yield own.invalid(spec, `it needs a standby. Add the label ${label.name}=1m`);
+  if (view.managers().length < managersMin)
+    yield own.invalid(spec, 'it needs three managers, so that two can still decide when one node is lost');
+  if (maxLossMs < intervalMs + failoverMs)
+    yield own.invalid(
+      spec,
+      `the copy could be too old by the time of a failover. Set ${limit.name} to at least ${formatDuration(intervalMs + failoverMs)}, or shorten the standby's interval`,
+    );
+  const [old] = [...view.nodes.all()]
+    .filter((node) => satisfiesConstraints(node, spec.TaskTemplate.Placement?.Constraints))
+    .flatMap((node) => whyNoLeases(node) ?? []);
+  if (old !== undefined)
+    yield `service ${spec.Name} cannot fail over from or to every node, because ${old}. Run "enxame upgrade"`;
 }

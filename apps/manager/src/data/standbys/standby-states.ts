@@ -1,7 +1,8 @@
 /** How well each group of volumes is protected, for `enxame volume ls`, the status and the alerts. Pure. */
 import { formatSpan, serviceLabels, type ClusterView } from '#libs/model';
-import { isSameNode, promotions, resolveNode, standbys, type Standby } from '#libs/orchestrator';
+import { isSameNode, leases, promotions, resolveNode, standbys, type Standby } from '#libs/orchestrator';
 import { about, advice, onNode, problem, type Found, type Identified } from '#libs/status';
+import { chooseSuccessor, confirmedLeaseOf, failoverMs, judgeFailover } from './failover-rules.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
 import { takesTasks, whyTooOld } from './standby-nodes.js';
 import {
@@ -28,10 +29,14 @@ export interface StandbyState {
   standby?: Readonly<Standby> | undefined;
   condition: (typeof standbyConditions)[number];
   reason?: string | undefined;
+  /** Set if a service asks for an automatic failover. `reason` is absent while the home has yet to confirm its lease. */
+  failover?: { isReady: boolean; reason?: string | undefined };
 }
 
 /** A round may take this much longer than the interval before the copy is late. */
 const graceMsMin = 30_000;
+/** A home needs two renewals to confirm a new lease. */
+const confirmationMsMax = 30_000;
 
 export function standbyStates(view: ClusterView, nowMs: number): StandbyState[] {
   const rows = newestFirst([...standbys.rows(view).all()].filter(({ isDiscarded }) => !isDiscarded));
@@ -44,7 +49,8 @@ export function standbyStates(view: ClusterView, nowMs: number): StandbyState[] 
     const standby = own.find(({ node }) => node !== undefined);
     const unplaced = own.find(({ node }) => node === undefined);
     const state = { volumes: group.volumes, group, source, standby };
-    return { ...state, ...judge(view, { ...state, unplaced }, nowMs) };
+    const failover = group.maxLossMs === undefined ? undefined : failoverOf(view, state, nowMs);
+    return { ...state, ...judge(view, { ...state, unplaced }, nowMs), ...(failover && { failover }) };
   });
   const unlabelled = rows
     .filter((row) => row.copy !== undefined && !groups.some((group) => overlap(row, group)))
@@ -54,6 +60,32 @@ export function standbyStates(view: ClusterView, nowMs: number): StandbyState[] 
       return [{ volumes: standby.volumes, source, standby, condition: 'needed', reason: source.reason }];
     });
   return [...ofGroups, ...unlabelled];
+}
+
+function failoverOf(
+  view: ClusterView,
+  { group, source, standby }: Pick<StandbyState, 'source' | 'standby'> & { group: VolumeGroup },
+  nowMs: number,
+): NonNullable<StandbyState['failover']> {
+  const not = (reason?: string) => ({ isReady: false, reason });
+  if (source.state === 'unclear') return not();
+  if (source.state === 'missing') return not(`node ${source.home.hostname} is up`);
+  const lease = confirmedLeaseOf(view, group.volumes, source.home);
+  if (source.state !== 'usable') {
+    if (source.state === 'busy') return { isReady: lease !== undefined };
+    const { reason } = judgeFailover(view, group, { home: source.home, nowMs });
+    return reason === undefined ? { isReady: true } : not(reason);
+  }
+  const { reason } = chooseSuccessor(view, group, source.node);
+  if (reason !== undefined || standby?.copy === undefined) return not(reason);
+  if (
+    Math.max(stretchedIntervalMs(standby, group) + failoverMs, nowMs - standby.copy.atMs) > group.maxLossMs!
+  )
+    return not(`its copy can be older than ${serviceLabels.standby.maxLossMs.name} allows`);
+  if (lease !== undefined) return { isReady: true };
+  const offered = [...leases.rows(view).all()].find((each) => overlap(each, group));
+  const isOverdue = offered !== undefined && nowMs > offered.createdAtMs + confirmationMsMax;
+  return not(isOverdue ? `node ${source.home.hostname} has not confirmed its lease` : undefined);
 }
 
 function judge(
@@ -102,7 +134,7 @@ export function standbyFindings(view: ClusterView, nowMs: number): Identified[] 
 }
 
 function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found | undefined {
-  const { volumes, group, source, standby, condition, reason } = state;
+  const { volumes, group, source, standby, condition, reason, failover } = state;
   const subject = `${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')}`;
   const [hostname, node] = [standby?.node?.hostname, standby?.node && resolveNode(view, standby.node)];
   const age = standby?.copy && formatSpan(Math.max(0, nowMs - standby.copy.atMs));
@@ -112,6 +144,13 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
     source.state === 'down' ? source.home.hostname : node?.status.state === 'down' ? hostname : undefined;
   switch (condition) {
     case 'needed':
+      if (failover?.isReady)
+        return {
+          ...problem(`The standby of ${subject} is taking over, because ${reason}.`, list),
+          details,
+          causeNode: downNode,
+        };
+      if (failover?.reason) details.push(`It does not take over by itself, because ${failover.reason}.`);
       return {
         ...problem(
           `The standby of ${subject} can take over, because ${reason}.`,
@@ -148,6 +187,11 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
         return advice(
           `The standby of ${subject} is on ${hostname}, which takes no tasks, so the services could not start there.`,
           `docker node update --availability active ${hostname}`,
+        );
+      if (failover?.reason)
+        return problem(
+          `The standby of ${subject} would not take over by itself, because ${failover.reason}.`,
+          list,
         );
       const intervalMs = stretchedIntervalMs(standby!, group!);
       if (!takesTasks(node) || intervalMs < 2 * group!.intervalMs) return undefined;

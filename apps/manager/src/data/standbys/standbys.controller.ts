@@ -122,7 +122,7 @@ const presentAge = (atMs: number, nowMs: number): { copiedAt: string; ageSeconds
 });
 
 function presentStandby(
-  { volumes, group, source, standby, condition, reason }: StandbyState,
+  { volumes, group, source, standby, condition, reason, failover }: StandbyState,
   ages: CopyAges,
   nowMs: number,
 ): StandbyDto {
@@ -139,6 +139,7 @@ function presentStandby(
       sentBytes: copy.sentBytes,
     }),
     intervalSeconds: standby && group && Math.ceil(stretchedIntervalMs(standby, group) / 1_000),
+    isAutomatic: failover?.isReady,
     epoch: standby?.epoch,
   };
 }

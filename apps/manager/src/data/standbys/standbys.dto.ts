@@ -21,6 +21,11 @@ export class StandbyDto {
   @Field('integer', { optional: true, description: 'How long the last round paused the services' })
   pauseMs?: number;
   @Field('integer', { optional: true, description: 'What the last round sent' }) sentBytes?: number;
+  @Field('boolean', {
+    optional: true,
+    description: 'Whether it would take over by itself now. Omitted unless a service asks for that',
+  })
+  isAutomatic?: boolean;
   @Field('integer', { optional: true, description: 'Grows with each promotion' }) epoch?: number;
 }
 

@@ -33,6 +33,8 @@ export interface VolumeGroup {
   owner: Readonly<Service>;
   intervalMs: number;
   maxPauseMs: number;
+  /** Set if a service asks for an automatic failover. The lowest limit counts. */
+  maxLossMs?: number;
 }
 
 const intervalOf = ({ spec }: Readonly<Service>): number => settingsOf(spec).standby.intervalMs ?? Infinity;
@@ -69,8 +71,15 @@ export function groupsOf(view: ClusterView): VolumeGroup[] {
     }
     const volumes = [...names].filter((name) => dataNodesOf(view, name).length > 0).sort();
     const { maxPauseMs } = settingsOf(owner.spec).backup;
-    if (volumes.length > 0)
-      groups.push({ volumes, services: [...services], owner, intervalMs: intervalOf(owner), maxPauseMs });
+    const limits = [...services]
+      .map(({ spec }) => settingsOf(spec).standby)
+      .flatMap(({ failover, maxLossMs }) => (failover === 'auto' ? maxLossMs : []));
+    const settings = {
+      intervalMs: intervalOf(owner),
+      maxPauseMs,
+      ...(limits.length > 0 && { maxLossMs: Math.min(...limits) }),
+    };
+    if (volumes.length > 0) groups.push({ volumes, services: [...services], owner, ...settings });
   }
   return groups;
 }

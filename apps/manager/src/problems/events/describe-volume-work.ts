@@ -52,11 +52,11 @@ function ofMove({ before, after }: RowChange<VolumeMove>): VolumeWork[] {
 
 function ofPromotion({ before, after }: RowChange<Promotion>): VolumeWork[] {
   if (after === undefined || after.state === before?.state || after.state === 'running') return [];
-  const { volumes, from, to, state, error = '', loss } = after;
+  const { volumes, from, to, state, error = '', loss, isAutomatic } = after;
   const volume = volumes[0]!;
   const subject = `The standby of ${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')} on ${to.hostname}`;
   if (state === 'failed') return [{ volume, message: `${subject} could not be promoted.`, error }];
-  const promoted = `${subject} has taken over from ${from.hostname}.`;
+  const promoted = `${subject} has taken over from ${from.hostname}${isAutomatic ? ' by itself, because that node is down' : ''}.`;
   if (loss === undefined) return [{ volume, message: `${promoted} Nothing was lost.` }];
   const since = new Date(loss.sinceMs).toISOString().replace(/\.\d+/, '');
   const message = `${promoted} At most ${lostSecondsOf(loss)} seconds of writes were lost, those since ${since}.`;

@@ -2,6 +2,7 @@
  * The real planner, jobs, lock and orchestrator, on simulated nodes. A database and its uploads get each write together,
  * and the checks know what was written.
  */
+import { Grants, Witness } from '#libs/leases';
 import {
   EnxameError,
   isWanted,
@@ -13,13 +14,21 @@ import {
   type NodeId,
   type ServiceSpec,
 } from '#libs/model';
-import { completeStandbysOf, homeOf, promotions, volumeLocks, type NodeReference } from '#libs/orchestrator';
+import {
+  completeStandbysOf,
+  homeOf,
+  leases,
+  promotions,
+  volumeLocks,
+  type NodeReference,
+} from '#libs/orchestrator';
 import { expect } from 'chai';
 import { World } from '../../../cluster/leader/testing/world.js';
 import type { NodeVolumes } from '../../volumes/node-volumes.js';
 import { VolumeLocks } from '../../volumes/volume-locks.js';
 import { CopyAges } from '../copy-ages.js';
 import { divergedVolumes } from '../diverged-items.js';
+import { answerRenewal, remainingMsOf } from '../lease-renewals.js';
 import { mayGoOn, planStandbys, type Job } from '../plan-standbys.js';
 import { planRequest, type Consent } from '../promotion-rules.js';
 import { StandbyJobs } from '../standby-jobs.js';
@@ -32,6 +41,7 @@ interface Machine {
   volumes: Volumes;
   copies: Map<string, { complete?: Volumes; received?: Volumes; isPromoted?: true }>;
   freeBytes: number;
+  witness: Witness;
 }
 
 export const names = ['rows', 'uploads'];
@@ -57,6 +67,7 @@ export class StandbyWorld {
   clockErrorMs = 0;
   readonly #clock = { nowMs: () => this.world.nowMs + this.clockErrorMs };
   readonly #steadyClock = { nowMs: () => this.world.nowMs };
+  readonly #grants = new Grants(0);
   readonly #ages = new CopyAges(this.#clock, this.#steadyClock);
 
   constructor(nodes: readonly string[]) {
@@ -99,6 +110,12 @@ export class StandbyWorld {
       clock,
       steadyClock: this.#steadyClock,
       ages: this.#ages,
+      remainingMs: (lease) => remainingMsOf(this.#grants, lease, world.nowMs),
+      sleep: async (ms, signal) => {
+        this.#pass(ms);
+        this.#step('after a wait');
+        signal.throwIfAborted();
+      },
       newId,
     });
   }
@@ -107,7 +124,21 @@ export class StandbyWorld {
     const id = this.world.addNode(name);
     const description = { ...this.world.view.nodes.get(id)!.description, features: [...features] };
     this.world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
-    this.machines.set(name, { volumes: new Map(), copies: new Map(), freeBytes: 1e9 - this.machines.size });
+    this.machines.set(name, {
+      volumes: new Map(),
+      copies: new Map(),
+      freeBytes: 1e9 - this.machines.size,
+      witness: new Witness(new Grants(0)),
+    });
+  }
+
+  setManagers(names: readonly string[]): void {
+    this.world.commit(
+      Array.from(this.world.view.nodes.all(), ({ id }): Change => {
+        const manager = names.includes(id) ? { raftId: id, address: id } : undefined;
+        return { op: 'patch', table: 'nodes', id, fields: { manager } } as Change;
+      }),
+    );
   }
 
   /** Only the database has the label. The web server mounts its volume too, and so belongs to its group. */
@@ -255,11 +286,24 @@ export class StandbyWorld {
     }
     world.runFor(ms);
     this.#setDivergedAside();
+    this.#renewLeases();
     const strays = [...world.view.tasks.all()].filter(
       (task) => isWanted(task) && task.status.state === 'running' && task.nodeId !== this.home,
     );
     if (strays.length > 0)
       this.#violations.push(new Error(`a task runs on ${strays[0]!.nodeId}, away from its data`));
+  }
+
+  #renewLeases(): void {
+    const { world } = this;
+    for (const { id, holderId: nodeId, volumes, standbyId } of leases.rows(world.view).all()) {
+      if (world.agents.isDead(nodeId)) continue;
+      const request = { nodeId, renewal: { held: [id], volumes, isLong: false } };
+      world.commit(
+        answerRenewal(world.view, { ...request, grants: this.#grants, nowMs: world.nowMs }).changes,
+      );
+      this.machines.get(this.standby ?? '')?.witness.renew(standbyId, world.nowMs);
+    }
   }
 
   #checkPromotion(formerHome: string): void {
@@ -316,14 +360,16 @@ export class StandbyWorld {
   #answer(node: NodeReference, path: string, body: unknown): unknown {
     const [, id = '', , step = 'discard'] = path.split('/');
     if (id === 'standby') return null;
-    const { volumes, copies, freeBytes } = this.machines.get(node.id)!;
-    const request = body as { volumes: never[]; sourceId: NodeId; suffix: string };
+    const { volumes, copies, freeBytes, witness } = this.machines.get(node.id)!;
+    const request = body as { volumes: never[]; sourceId: NodeId; suffix: string; afterLease?: boolean };
     if (step === 'offer' && !volumes.has('rows')) throw new EnxameError('not-found', 'no such volume: rows');
     if (step === 'offer')
       return {
         ticket: '',
         volumes: request.volumes.map((name) => ({ name, labels: {}, ...volumes.get(name)! })),
       };
+    if (step === 'revoke') return witness.revoke(id, this.world.nowMs);
+    if (request?.afterLease) witness.requireEnded(id, this.world.nowMs);
     if (step === 'discard') return copies.delete(id);
     const copy = copies.get(id) ?? {};
     copies.set(id, copy);

@@ -1,0 +1,151 @@
+/** Renews this node's leases with the leader and with the nodes of the standbys. It does nothing on a node without leases. */
+import { Turns } from '#libs/concurrency';
+import { send } from '#libs/http';
+import { LeaseHolder, renewEveryMs, type LeaseTerms } from '#libs/leases';
+import type { Log } from '#libs/log';
+import { volumeCopies } from '#libs/model';
+import type { ContainerRuntime } from '#libs/runtime';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ClusterAccess } from '../../node/cluster-access.js';
+import { connectToSource } from '../volumes/live-move-routes.js';
+import { readLeases, writeLeases } from './lease-file.js';
+
+interface KeeperOptions {
+  stateDir: string;
+  fences: ContainerRuntime['fences'];
+  cluster: ClusterAccess;
+  log: Log;
+}
+
+const witnessWaitMs = 5_000;
+const handoverWaitMs = 60_000;
+/** Longer than an election. */
+const leaderWaitMs = 10_000;
+const pollMs = 250;
+
+export class LeaseKeeper {
+  readonly #options: KeeperOptions;
+  readonly #renewals = new Turns();
+  readonly #saves = new Turns();
+  /** What is under way, and what has failed since it last succeeded. */
+  readonly #busy = new Set<string>();
+  readonly #failing = new Set<string>();
+  #holder!: LeaseHolder;
+  #isOffered = false;
+  #isStopped = false;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(options: KeeperOptions) {
+    this.#options = options;
+  }
+
+  /** Call it before any container can start. */
+  start(): void {
+    const { stateDir, fences } = this.#options;
+    this.#holder = new LeaseHolder(fences, readLeases(stateDir), (volume) => fences.isWritten(volume));
+    this.renewNow();
+  }
+
+  /** The deadlines stay. */
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+  }
+
+  /** Call it whenever the leader's list of this node's leases changes. */
+  follow(isOffered: boolean): void {
+    this.#isOffered = isOffered;
+    this.renewNow();
+  }
+
+  /** A slow leader, standby or disk holds up only its own step. */
+  renewNow(): void {
+    clearTimeout(this.#timer);
+    const holder = this.#holder;
+    const hasWork =
+      this.#isOffered || !holder.isSaved || holder.renewal(() => true, false).volumes.length > 0;
+    if (this.#isStopped || !hasWork) return;
+    this.#timer = setTimeout(() => this.renewNow(), renewEveryMs).unref();
+    this.#attempt('renew the leases with the leader', () => this.#askLeader(false));
+    for (const lease of holder.leases)
+      this.#attempt(`renew the lease of volume ${lease.volumes[0]} with its standby`, () =>
+        this.#askWitness(lease),
+      );
+  }
+
+  /** Asks for leases that last through a slow restart. Without a leader, the ordinary ones must do. */
+  async beforeRestart(): Promise<void> {
+    if (this.#holder.leases.length > 0) await this.#askLeader(true);
+  }
+
+  /** Keeps a machine that shuts down running until its standbys have the last changes, and have taken over. */
+  async untilHandedOver(): Promise<void> {
+    let leaderlessMs = 0;
+    for (let waitedMs = 0; waitedMs < handoverWaitMs && leaderlessMs < leaderWaitMs; waitedMs += pollMs) {
+      if (!this.#isOffered) return;
+      await sleep(pollMs);
+      leaderlessMs = this.#options.cluster.session?.connected ? 0 : leaderlessMs + pollMs;
+    }
+  }
+
+  /** For a node that has left its cluster and removed its tasks. */
+  async clear(): Promise<void> {
+    this.#isOffered = false;
+    await this.#renewals.take(async () => {
+      const renewal = this.#holder.renewal(() => true, false);
+      this.#holder.leaderAnswered({ granted: [], released: renewal.volumes }, renewal, 0);
+    });
+    await this.#save();
+  }
+
+  #attempt(what: string, work: () => Promise<void>): void {
+    if (this.#busy.has(what)) return;
+    this.#busy.add(what);
+    void work()
+      .then(
+        () => this.#failing.delete(what),
+        (error: unknown) => {
+          if (!this.#failing.has(what)) this.#options.log('warn', `cannot ${what}`, { error });
+          this.#failing.add(what);
+        },
+      )
+      .finally(() => this.#busy.delete(what));
+  }
+
+  #askLeader(isLong: boolean): Promise<void> {
+    const { fences, cluster } = this.#options;
+    return this.#renewals.take(async () => {
+      const unguarded = await fences.guardWriters();
+      const renewal = this.#holder.renewal((volume) => !unguarded.has(volume), isLong);
+      const sentAtMs = fences.nowMs();
+      const answer = await cluster.session?.renewLeases(renewal);
+      if (answer === undefined) throw new Error('no leader has answered');
+      this.#holder.leaderAnswered(answer, renewal, sentAtMs);
+      this.#attempt('save the leases', () => this.#save());
+    });
+  }
+
+  async #askWitness({ id, standbyId, witness: { nodeId, host, port } }: LeaseTerms): Promise<void> {
+    const { fences, cluster } = this.#options;
+    if (cluster.identity === undefined) return;
+    const sentAtMs = fences.nowMs();
+    const connection = await connectToSource(cluster, { sourceId: nodeId, host, port });
+    try {
+      const [path, signal] = [`${volumeCopies}/${standbyId}/lease`, AbortSignal.timeout(witnessWaitMs)];
+      const { statusCode } = (await send({ connection, method: 'POST', path, signal })).resume();
+      if (statusCode !== 204) throw new Error(`the standby's node answered with status ${statusCode}`);
+      this.#holder.witnessGranted(id, sentAtMs);
+    } finally {
+      connection.destroy();
+    }
+  }
+
+  #save(): Promise<void> {
+    return this.#saves.take(async () => {
+      const { leases, isSaved } = this.#holder;
+      if (isSaved) return;
+      await writeLeases(this.#options.stateDir, leases);
+      this.#holder.markSaved(leases);
+    });
+  }
+}

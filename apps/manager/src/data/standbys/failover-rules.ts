@@ -1,0 +1,153 @@
+/** Decides which homes hold a lease, and when a standby takes over by itself. Pure. */
+import { failoverFeature } from '#libs/leases';
+import {
+  features,
+  formatDuration,
+  formatSpan,
+  managersWithout,
+  serviceLabels,
+  type Change,
+  type ClusterView,
+  type IdSource,
+  type Node,
+} from '#libs/model';
+import {
+  completeStandbysOf,
+  isNode,
+  leases,
+  promotions,
+  referenceTo,
+  resolveNode,
+  standbys,
+  type Lease,
+  type NodeReference,
+  type Promotion,
+  type Standby,
+} from '#libs/orchestrator';
+import { whyUnsuitable } from './standby-nodes.js';
+import { isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
+
+export const managersMin = 3;
+/** A copy ages by about this much between the loss of its home and the failover. */
+export const failoverMs = 60_000;
+
+export const whyNoLeases = ({ description }: Readonly<Node>): string | undefined =>
+  description.features?.includes(failoverFeature)
+    ? undefined
+    : `node ${description.hostname} needs Enxame ${features[failoverFeature]} or newer`;
+
+/** A restored cluster has one manager, so this also ends the leases in its backup, which may be out of date. */
+function whyClusterCannot(view: ClusterView): string | undefined {
+  if (view.managers().length < managersMin) return 'the cluster has fewer than three managers';
+  const [old] = managersWithout(view, failoverFeature);
+  return old && whyNoLeases(old);
+}
+
+function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<Standby>): string | undefined {
+  const node = row.node && resolveNode(view, row.node);
+  const isComplete = group.volumes.every((name) => Object.hasOwn(row.copy?.volumes ?? {}, name));
+  if (node === undefined || row.isDiscarded || !isComplete) return 'there is no complete copy';
+  const { hostname } = node.description;
+  // A node that only reconnects still counts, so that a new leader or a restart does not end the lease.
+  if (node.status.state === 'down') return `node ${hostname} is down`;
+  if (node.spec.Availability !== 'active' || node.status.stopping !== undefined)
+    return `node ${hostname} takes no tasks`;
+  if (row.imageError !== undefined) return `node ${hostname} lacks an image`;
+  const unsuitable = whyUnsuitable(view, group.services, node);
+  return whyNoLeases(node) ?? (unsuitable && `the services cannot run on ${hostname}: ${unsuitable}`);
+}
+
+/** Returns the standby that could take over from a home that is up, or why there is none. */
+export function chooseSuccessor(
+  view: ClusterView,
+  group: VolumeGroup,
+  home: Readonly<Node>,
+): { standbyId: string; reason?: undefined } | { standbyId?: undefined; reason: string } {
+  const row = completeStandbysOf(view, group.volumes[0]!).find(({ node }) => !isNode(view, node, home.id));
+  if (row === undefined) return { reason: 'there is no complete copy' };
+  const reason = whyClusterCannot(view) ?? whyNoLeases(home) ?? whyStandbyCannot(view, group, row);
+  return reason === undefined ? { standbyId: row.id } : { reason };
+}
+
+/** The lease whose end is certain to stop the writers of all these volumes on that node. */
+export function confirmedLeaseOf(
+  view: ClusterView,
+  volumes: readonly string[],
+  home: Pick<NodeReference, 'id'>,
+): Readonly<Lease> | undefined {
+  return [...leases.rows(view).all()].find(
+    (lease) =>
+      lease.isConfirmed &&
+      lease.holderId === home.id &&
+      volumes.every((name) => lease.volumes.includes(name)),
+  );
+}
+
+/** The lease that must end before this promotion may. A home that has only lost its data stops its tasks when it is told to. */
+export function leaseToOutlast(
+  view: ClusterView,
+  promotion: Readonly<Promotion>,
+): Readonly<Lease> | undefined {
+  if (promotion.cause !== 'failover' || promotion.isDataMissing) return undefined;
+  const lease = confirmedLeaseOf(view, promotion.volumes, promotion.from);
+  return lease?.standbyId === promotion.id ? lease : undefined;
+}
+
+/** True while a failover waits for the lease to end. The leader then neither renews nor releases it. */
+export const isRevoked = (view: ClusterView, lease: Readonly<Lease>): boolean =>
+  [...promotions.rows(view).all()].some(
+    (promotion) => promotion.state === 'running' && leaseToOutlast(view, promotion)?.id === lease.id,
+  );
+
+/** A lease exists only while a failover is possible. Otherwise its end would stop a database for nothing. */
+export function planLeases(view: ClusterView, groups: readonly VolumeGroup[], newId: IdSource): Change[] {
+  const left = new Set(leases.rows(view).all());
+  const revoked = [...left].filter((lease) => isRevoked(view, lease) && left.delete(lease));
+  const changes: Change[] = [];
+  for (const group of groups) {
+    if (group.maxLossMs === undefined || whyClusterCannot(view) !== undefined) continue;
+    if (revoked.some((lease) => overlap(lease, group))) continue;
+    const { volumes } = group;
+    const source = sourceOf(view, volumes);
+    const own = [...left].filter((lease) => lease.holderId === source.home?.id && overlap(lease, group));
+    if (source.state !== 'usable') {
+      for (const lease of own) left.delete(lease);
+      continue;
+    }
+    const { standbyId } = chooseSuccessor(view, group, source.node);
+    const same = own.find(
+      (lease) => lease.standbyId === standbyId && lease.volumes.join() === volumes.join(),
+    );
+    if (same !== undefined) left.delete(same);
+    else if (standbyId !== undefined)
+      changes.push(leases.put({ id: newId(), volumes, holderId: source.home.id, standbyId }));
+  }
+  return [...Array.from(left, ({ id }) => leases.delete(id)), ...changes];
+}
+
+type Verdict = { standbyId: string; to: NodeReference; reason?: undefined } | { reason: string };
+
+/** Says whether the standby may take over by itself from `home`, which is down. The promotion then waits for the lease to end. */
+export function judgeFailover(
+  view: ClusterView,
+  group: VolumeGroup | undefined,
+  { home, nowMs }: { home: NodeReference; nowMs: number },
+): Verdict {
+  if (group?.maxLossMs === undefined) return { reason: 'no service asks for an automatic failover' };
+  const cluster = whyClusterCannot(view);
+  if (cluster !== undefined) return { reason: cluster };
+  const lease = confirmedLeaseOf(view, group.volumes, home);
+  const row = lease && standbys.rows(view).get(lease.standbyId);
+  if (row === undefined) return { reason: `node ${home.hostname} has no lease, so it may still be writing` };
+  if (resolveNode(view, home)?.status.stopping === 'reboot')
+    return { reason: `node ${home.hostname} is rebooting, and has newer data` };
+  const reason = whyStandbyCannot(view, group, row);
+  if (reason !== undefined) return { reason };
+  const node = resolveNode(view, row.node!);
+  if (!isUp(node)) return { reason: `node ${row.node!.hostname} is reconnecting` };
+  const ageMs = nowMs - row.copy!.atMs;
+  if (ageMs <= group.maxLossMs) return { standbyId: row.id, to: referenceTo(node) };
+  return {
+    reason: `the copy is ${formatSpan(ageMs)} old, and ${serviceLabels.standby.maxLossMs.name} allows ${formatDuration(group.maxLossMs)}`,
+  };
+}

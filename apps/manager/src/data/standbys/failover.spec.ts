@@ -1,0 +1,179 @@
+import { failoverFeature, type RenewalAnswer } from '#libs/leases';
+import { supportedFeatures, type Change, type NodeId, type ServiceSpec } from '#libs/model';
+import { leases, promotions } from '#libs/orchestrator';
+import { expect } from 'chai';
+import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
+import { LeaseGrantor } from './lease-grantor.js';
+import { latestPromotionOf, planCancel } from './promotion-rules.js';
+import { failoverRule } from './standby-rule.js';
+import { standbyFindings } from './standby-states.js';
+import { StandbyWorld } from './testing/standby-world.js';
+
+describe('the automatic failover of a database on n1', () => {
+  let cluster: StandbyWorld;
+  const labels = { 'enxame.standby': '10s', 'enxame.failover': 'auto' };
+  const view = () => cluster.world.view;
+  const held = () =>
+    Array.from(leases.rows(view()).all(), (lease) => `${lease.holderId} ${lease.isConfirmed}`);
+  const details = () =>
+    standbyFindings(view(), cluster.world.nowMs)
+      .flatMap((found) => found.details ?? [])
+      .join(' ');
+  const announce = (stopping: 'reboot' | 'poweroff') =>
+    cluster.world.patchNode('n1' as NodeId, { status: { ...view().nodes.get('n1')!.status, stopping } });
+  const makeOld = (id: string) => {
+    const features = supportedFeatures.filter((name) => name !== failoverFeature);
+    const description = { ...view().nodes.get(id)!.description, features };
+    cluster.commit([{ op: 'patch', table: 'nodes', id, fields: { description } } as Change]);
+  };
+
+  beforeEach(async () => {
+    cluster = new StandbyWorld(['n1', 'n2', 'n3', 'n4']);
+    cluster.setManagers(['n1', 'n3', 'n4']);
+    cluster.deploy(labels);
+    cluster.world.runFor(5_000);
+    cluster.commit([]);
+    await cluster.runFor(30_000);
+    expect([held(), cluster.standby, cluster.findings]).to.deep.equal([['n1 true'], 'n2', []]);
+  });
+
+  it('waits for the lease, sends one alert, and protects the new home', async () => {
+    const [killedAtMs, alerts] = [cluster.world.nowMs, [] as string[]];
+    cluster.world.checkers.push((earlier, now) => {
+      for (const after of promotions.rows(now).all()) {
+        const change = { table: promotions.name, before: promotions.rows(earlier).get(after.id), after };
+        for (const { alert, message } of describeVolumeWork(change as never, now))
+          if (alert) alerts.push(message);
+      }
+    });
+    cluster.kill('n1');
+    expect(cluster.findings.join()).to.contain('is taking over, because node n1 is down');
+    await cluster.runFor(90_000);
+    expect([cluster.places, held()]).to.deep.equal([['n2', 'n2'], ['n2 true']]);
+    expect(latestPromotionOf(view(), 'rows')!.loss!.untilMs - killedAtMs).to.be.within(35_000, 42_000);
+    expect(alerts).to.have.length(1);
+    expect(alerts[0]).to.match(/from n1 by itself, because that node is down\. At most \d\d seconds/);
+  });
+
+  it('is given up if the node returns in time', async () => {
+    cluster.kill('n1');
+    cluster.disturb = (step) => {
+      if (step !== 'after a wait') return;
+      expect(() => planCancel(view(), 'rows')).to.throw('enxame.failover=manual');
+      cluster.revive('n1');
+    };
+    await cluster.runFor(90_000);
+    expect([cluster.places, held(), cluster.findings]).to.deep.equal([['n1', 'n1'], ['n1 true'], []]);
+    expect(latestPromotionOf(view(), 'rows')!.error).to.equal('node n1 is back');
+  });
+
+  it('is given up if the label is changed meanwhile', async () => {
+    cluster.kill('n1');
+    cluster.disturb = (step) =>
+      step === 'after a wait' && cluster.deploy({ ...labels, 'enxame.failover': 'manual' });
+    await cluster.runFor(90_000);
+    expect([cluster.home, held()]).to.deep.equal(['n1', []]);
+  });
+
+  it('refuses a copy that is too old, which a user can still promote', async () => {
+    cluster.kill('n1');
+    cluster.world.runFor(300_000);
+    await cluster.runFor(90_000);
+    expect(cluster.home).to.equal('n1');
+    expect(details()).to.contain('old, and enxame.failover.max-loss allows 5m');
+    cluster.promote({ acceptsLoss: true, isOldNodeOff: true });
+    await cluster.runFor(30_000);
+    expect(cluster.home).to.equal('n2');
+  });
+
+  it("makes a user's promotion wait for the lease too", async () => {
+    const killedAtMs = cluster.world.nowMs;
+    cluster.kill('n1');
+    cluster.promote({ acceptsLoss: true, isOldNodeOff: true });
+    await cluster.runFor(60_000);
+    expect(latestPromotionOf(view(), 'rows')!.loss!.untilMs - killedAtMs).to.be.at.least(35_000);
+  });
+
+  for (const reason of ['reboot', 'poweroff'] as const)
+    it(`hands the volumes over without a loss before a ${reason}`, async () => {
+      announce(reason);
+      await cluster.runFor(30_000);
+      expect([cluster.places, latestPromotionOf(view(), 'rows')!.loss]).to.deep.equal([
+        ['n2', 'n2'],
+        undefined,
+      ]);
+    });
+
+  it('waits for a node that has announced its reboot, if the handover came too late', async () => {
+    announce('reboot');
+    cluster.kill('n1');
+    await cluster.runFor(120_000);
+    expect(cluster.home).to.equal('n1');
+    expect(details()).to.contain('n1 is rebooting');
+  });
+
+  const obstacles: Record<string, [change: () => void, finding: string]> = {
+    'the label is removed': [() => cluster.deploy({ 'enxame.standby': '10s' }), ''],
+    "the standby's node is down": [() => cluster.kill('n2'), 'node n2 is down'],
+    "the standby's node is paused": [() => cluster.setAvailability('n2', 'pause'), 'takes no tasks'],
+    "the standby's node is too old": [() => makeOld('n2'), 'by itself, because node n2 needs Enxame 0.8.0'],
+    'two managers are left': [() => cluster.setManagers(['n1', 'n3']), 'fewer than three managers'],
+  };
+  for (const [title, [change, finding]] of Object.entries(obstacles))
+    it(`ends the lease, and does not happen, if ${title}`, async () => {
+      change();
+      await cluster.runFor(10_000);
+      expect(held()).to.deep.equal([]);
+      expect(cluster.findings.join()).to.contain(finding);
+      cluster.kill('n1');
+      await cluster.runFor(90_000);
+      expect(cluster.home).to.equal('n1');
+    });
+
+  it('does not happen if the label is added while the node is down', async () => {
+    cluster.deploy({ 'enxame.standby': '10s' });
+    await cluster.runFor(10_000);
+    cluster.kill('n1');
+    cluster.deploy(labels);
+    await cluster.runFor(90_000);
+    expect(cluster.home).to.equal('n1');
+    expect(details()).to.contain('n1 has no lease');
+  });
+
+  it('gets renewals only from a leader that a quorum has confirmed in its own term', async () => {
+    let status = { role: 'leader', term: 1 };
+    let readIndex = async (): Promise<number> => 1;
+    const grantor = new LeaseGrantor({
+      store: { view, watch: () => () => undefined, propose: () => Promise.reject(new Error('not stored')) },
+      raft: { status: () => status, readIndex: () => readIndex() },
+      steadyClock: { nowMs: () => 0 },
+    });
+    const renew = (isLong = false): Promise<number | string> =>
+      grantor
+        .answer('n1' as NodeId, Buffer.from(JSON.stringify({ held: [], volumes: [], isLong })))
+        .then((body) => (JSON.parse(String(body)) as RenewalAnswer).granted.length, String);
+    grantor.start(1);
+    expect([await renew(), await renew(true)]).to.deep.equal([1, 'Error: not stored']);
+    readIndex = () => Promise.reject(new Error('no quorum'));
+    expect(await renew()).to.contain('no quorum');
+    for (const role of ['follower', 'leader']) {
+      readIndex = async () => (status = { role, term: 2 }).term;
+      expect(await renew()).to.contain('not the leader');
+    }
+  });
+
+  it('is refused where it could never happen', () => {
+    const objections = (Labels: ServiceSpec['Labels']): string =>
+      Array.from(
+        failoverRule({ view: view(), spec: { Name: 'new', Labels, TaskTemplate: {} } } as never),
+        String,
+      ).join();
+    expect(objections(labels)).to.equal('');
+    expect(objections({ ...labels, 'enxame.standby': 'off' })).to.contain('it needs a standby');
+    expect(objections({ ...labels, 'enxame.standby': '5m' })).to.contain('max-loss to at least 6m');
+    makeOld('n2');
+    expect(objections(labels)).to.match(/^service new cannot fail over .* n2 needs Enxame 0.8.0/);
+    cluster.setManagers(['n1']);
+    expect(objections(labels)).to.contain('it needs three managers');
+  });
+});

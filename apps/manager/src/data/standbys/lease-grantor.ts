@@ -1,0 +1,76 @@
+/** Renews the nodes' leases while this manager leads. It starts before NestJS, like the sessions that carry the renewals. */
+import { failoverFeature, Grants, type LeaseItem, type Renewal } from '#libs/leases';
+import { EnxameError, type ClusterStore, type NodeId } from '#libs/model';
+import { leases, type Lease } from '#libs/orchestrator';
+import type { RaftNode } from '#libs/raft';
+import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
+import type { Clock } from '../../timing/clock.js';
+import { answerRenewal, remainingMsOf } from './lease-renewals.js';
+
+interface GrantorOptions {
+  /** The leader's store. */
+  store: ClusterStore;
+  raft: Pick<RaftNode, 'readIndex'> & { status(): { role: string; term: number } };
+  steadyClock: Clock;
+}
+
+export const offeredLeases: ItemKind = {
+  kind: 'volume-failover/lease',
+  ids: (view) => Array.from(leases.rows(view).all(), ({ id }) => id),
+  build(view, id): LeaseItem | undefined {
+    const lease = leases.rows(view).get(id);
+    return lease && { kind: 'volume-failover/lease', id, nodeId: lease.holderId };
+  },
+  onChange({ table, id }, _view, rebuild) {
+    if (table === leases.name) rebuild(id);
+  },
+  audience: ({ description }) => description.features?.includes(failoverFeature) === true,
+};
+
+export class LeaseGrantor {
+  readonly #options: GrantorOptions;
+  #leading: { term: number; grants: Grants } | undefined;
+
+  constructor(options: GrantorOptions) {
+    this.#options = options;
+  }
+
+  start(term: number): void {
+    this.#leading = { term, grants: new Grants(this.#options.steadyClock.nowMs()) };
+  }
+
+  stop(): void {
+    this.#leading = undefined;
+  }
+
+  remainingMs(lease: Readonly<Lease>): number {
+    const nowMs = this.#options.steadyClock.nowMs();
+    return this.#leading === undefined ? Infinity : remainingMsOf(this.#leading.grants, lease, nowMs);
+  }
+
+  /** Takes a `Renewal` and returns a `RenewalAnswer`, both as JSON. */
+  async answer(nodeId: NodeId, body: Buffer): Promise<Buffer> {
+    const { store, raft, steadyClock } = this.#options;
+    const { held, volumes, isLong } = JSON.parse(body.toString()) as Renewal;
+    const renewal = { held: held.map(String), volumes: volumes.map(String), isLong: isLong === true };
+    await raft.readIndex();
+    // A deposed leader gets its read index from the next one, which would not wait for this grant.
+    const { role, term } = raft.status();
+    if (role !== 'leader' || term !== this.#leading?.term)
+      throw new EnxameError('not-manager', 'this manager is not the leader');
+    const { grants } = this.#leading;
+    const { answer, changes } = answerRenewal(store.view(), {
+      nodeId,
+      renewal,
+      grants,
+      nowMs: steadyClock.nowMs(),
+    });
+    if (changes.length > 0) {
+      const stored = store.propose(changes);
+      // The next renewal repeats the changes of an ordinary one.
+      if (renewal.isLong) await stored;
+      else stored.catch(() => undefined);
+    }
+    return Buffer.from(JSON.stringify(answer));
+  }
+}

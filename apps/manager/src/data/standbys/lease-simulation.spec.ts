@@ -1,0 +1,161 @@
+import type { Change, ClusterView } from '#libs/model';
+import { leases } from '#libs/orchestrator';
+import { SeededRandom } from '#libs/sim';
+import { expect } from 'chai';
+import type { Machine } from './testing/lease-machines.js';
+import { LeaseWorld, maxLossMs, type Flaw } from './testing/lease-world.js';
+import { StandbyWorld } from './testing/standby-world.js';
+
+const firstSeed = Number(process.env['SEED'] ?? 1);
+const seeds = Number(process.env['SEEDS'] ?? 60);
+const labels = { 'enxame.standby': '10s', 'enxame.failover.max-loss': `${maxLossMs / 1_000}s` };
+
+let start: { view: ClusterView; nowMs: number };
+
+function setFailover(world: LeaseWorld, failover: string): void {
+  const { id, spec } = world.view.serviceByName('db')!;
+  const fields = { spec: { ...spec, Labels: { ...spec.Labels, 'enxame.failover': failover } } };
+  world.commit([{ op: 'patch', table: 'services', id, fields }]);
+}
+
+const isProtected = ({ view, home }: LeaseWorld): boolean =>
+  home.database !== undefined &&
+  [...leases.rows(view).all()].some(({ holderId, isConfirmed }) => isConfirmed && holderId === home.id);
+
+function runUntilProtected(world: LeaseWorld): void {
+  for (let waitedMs = 0; !isProtected(world); waitedMs += 2_000) {
+    if (waitedMs > 600_000) throw new Error('the database does not run with a lease');
+    world.runFor(2_000);
+  }
+}
+
+function restartAgent(world: LeaseWorld, machine: Machine, isAnnounced: boolean, awayMs: number): void {
+  if (isAnnounced && machine.isAwake) world.renew(machine, true);
+  // The agent waits for the answer, and renews nothing meanwhile.
+  if (machine.agent) machine.agent.askedAtMs = Infinity;
+  world.runFor(4_000);
+  machine.agent = undefined;
+  world.network.after(awayMs, () => machine.startAgent());
+}
+
+/** Returns the number of failovers. */
+function simulateFaults(seed: number, flaw?: Flaw): number {
+  const random = new SeededRandom(seed);
+  const world = new LeaseWorld(start, random, flaw);
+  const { network, machines } = world;
+  const pick = <T>(choices: readonly T[]): T => choices[random.below(choices.length)]!;
+  const any = (): Machine =>
+    pick([world.home, world.home, world.witness, world.leader?.machine]) ?? pick(machines);
+  const someMs = (): number => random.below(pick([10, 45, 120])) * 1_000;
+  const cut = (pairs: [Machine, Machine][], ms = someMs()): void => {
+    const keys = pairs.flatMap(([from, to]) => (from === to ? [] : `${from.id}>${to.id}`));
+    for (const key of keys) network.cuts.add(key);
+    network.after(ms, () => keys.forEach((key) => network.cuts.delete(key)));
+  };
+  const reboot = (machine: Machine): void => {
+    machine.powerOff();
+    world.stopping.delete(machine);
+    network.after(someMs(), () => machine.boot());
+  };
+  const faults: ((machine: Machine) => unknown)[] = [
+    (machine) => cut([[machine, any()]]),
+    (machine) => cut(machines.map((other) => [machine, other])),
+    (machine) => cut(machines.map((other) => [other, machine])),
+    (machine) => cut(machines.flatMap((other) => (other === world.witness ? [] : [[machine, other]]))),
+    (machine) => world.witness && cut([[machine, world.witness]], 120_000),
+    (machine) => ((machine.isFrozen = true), network.after(someMs(), () => (machine.isFrozen = false))),
+    (machine) => restartAgent(world, machine, random.below(2) === 0, someMs()),
+    reboot,
+    (machine) => {
+      world.stopping.set(machine, pick(['reboot', 'reboot', 'poweroff'] as const));
+      network.after(random.below(8) * 1_000, () => reboot(machine));
+    },
+    (machine) => ((machine.isDiskFull = true), network.after(someMs(), () => (machine.isDiskFull = false))),
+    () => ((world.leader = undefined), (world.electionAtMs = network.nowMs + pick([0, someMs()]))),
+    () => (
+      setFailover(world, 'manual'), network.after(random.below(8) * 1_000, () => setFailover(world, 'auto'))
+    ),
+  ];
+  world.downAfterMs = pick([2_000, 15_000]);
+  network.slowOneIn = pick([Infinity, 50, 5]);
+  world.runFor(random.below(40) * 1_000);
+  for (let step = 0; step < 10; step++) {
+    pick(faults)(any());
+    world.runFor(pick([0, 2, 10, 30, 50]) * 1_000);
+  }
+  network.slowOneIn = Infinity;
+  runUntilProtected(world);
+  return world.failovers;
+}
+
+/** One at a time, none of these may stop the database. */
+function simulateRoutine(seed: number): void {
+  const random = new SeededRandom(seed);
+  const world = new LeaseWorld(start, random);
+  const { network } = world;
+  runUntilProtected(world);
+  world.runFor(4_000);
+  const [home, witness, { database }] = [world.home, world.witness!, world.home];
+  const loseLeader = (ms: number) => ((world.leader = undefined), (world.electionAtMs = network.nowMs + ms));
+  const events = [
+    () => loseLeader(random.below(120) * 1_000),
+    () => restartAgent(world, home, false, random.below(10) * 1_000),
+    () => {
+      restartAgent(world, home, true, random.below(55) * 1_000);
+      // The sessions wait this long for an announced restart. A leader that restarts hands its role on.
+      world.downAfterMs = 60_000;
+      if (world.leader?.machine === home) loseLeader(0);
+    },
+    () => restartAgent(world, witness, true, random.below(120) * 1_000),
+    () => witness.powerOff(),
+    () => (setFailover(world, 'manual'), world.runFor(10_000), witness.powerOff(), loseLeader(120_000)),
+  ];
+  events[random.below(events.length)]!();
+  world.runFor(120_000);
+  expect([world.home === home, home.database === database, home.kills]).to.deep.equal([true, true, 0]);
+}
+
+function eachSeed(simulate: (seed: number) => number | void): number {
+  let sum = 0;
+  for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
+    try {
+      sum += simulate(seed) ?? 0;
+    } catch (cause) {
+      throw new Error(`SEED=${seed}: ${(cause as Error).message}`, { cause });
+    }
+  return sum;
+}
+
+describe('leases in a simulated cluster', function () {
+  this.timeout(120_000 + seeds * 1_000);
+
+  before(() => {
+    const cluster = new StandbyWorld(['n1', 'n2', 'n3', 'n4']);
+    const { world } = cluster;
+    cluster.setManagers(['n1', 'n2', 'n3']);
+    cluster.deploy({ ...labels, 'enxame.failover': 'auto' });
+    world.runFor(5_000);
+    // The simulated machines start the database themselves.
+    world.commit(
+      Array.from(world.view.tasks.all(), ({ id }): Change => ({ op: 'delete', table: 'tasks', id })),
+    );
+    start = { view: world.view, nowMs: world.nowMs };
+  });
+
+  it('never allow two writers or an incomplete copy, lose no more than is reported, and recover', () => {
+    const failovers = eachSeed(simulateFaults);
+    expect(failovers, 'failovers').to.be.at.least(Math.floor(seeds / 5));
+    if (process.env['SEEDS']) console.log(`      ${seeds} seeds, ${failovers} failovers`);
+  });
+
+  it('stop no database for a new leader, a lost quorum, a restart or a lost standby', () => {
+    eachSeed(simulateRoutine);
+  });
+
+  for (const flaw of ['leader', 'witness'] as const)
+    it(`allow two writers if the ${flaw} does not wait for its grants`, () => {
+      expect(() => {
+        for (let seed = 1; seed <= 1_000; seed++) simulateFaults(seed, flaw);
+      }).to.throw('two writers');
+    });
+});

@@ -1,0 +1,329 @@
+/**
+ * A cluster that runs the real planner, renewals and promotion on the real store tables. Raft is reduced to its promise:
+ * only the latest leader, while it reaches a majority, reads or writes. The jobs are impatient, so safety depends on the
+ * checks in the product's pure code alone.
+ */
+import { Grants, renewEveryMs } from '#libs/leases';
+import { isEnxameError, type Change, type ClusterView, type MachineStop, type NodeState } from '#libs/model';
+import { homeOf, leases, promotions, referenceTo, standbys, type StandbyCopy } from '#libs/orchestrator';
+import type { SeededRandom } from '#libs/sim';
+import { applyChanges } from '#libs/store';
+import { leaseToOutlast } from '../failover-rules.js';
+import { answerRenewal, remainingMsOf } from '../lease-renewals.js';
+import { planStandbys, type Job } from '../plan-standbys.js';
+import { planPromoted, type Promoted } from '../promotion-rules.js';
+import { candidatesOf } from '../standby-nodes.js';
+import { Machine, Network, tickMs } from './lease-machines.js';
+
+/** Leaves out the wait of one grantor, to show that the simulation notices. */
+export type Flaw = 'leader' | 'witness';
+
+class ForgetfulGrants extends Grants {
+  override remainingMs(): number {
+    return 0;
+  }
+}
+
+interface Leader {
+  machine: Machine;
+  grants: Grants;
+  sinceMs: number;
+  heardAtMs: Map<Machine, number>;
+}
+
+export const maxLossMs = 120_000;
+const driftMax = 0.05;
+const rebootWaitMs = 300_000;
+
+export class LeaseWorld {
+  view: ClusterView;
+  readonly network: Network;
+  readonly machines: Machine[];
+  leader: Leader | undefined;
+  /** No leader is elected before this time. */
+  electionAtMs = 0;
+  downAfterMs = 15_000;
+  failovers = 0;
+  /** The machines that have announced their shutdown. */
+  readonly stopping = new Map<Machine, MachineStop>();
+  readonly #random: SeededRandom;
+  readonly #flaw: Flaw | undefined;
+  #jobs: Job[] = [];
+  #plannedIndex = 0;
+  #lastWriteAtMs = 0;
+  #ids = 0;
+
+  constructor(start: { view: ClusterView; nowMs: number }, random: SeededRandom, flaw?: Flaw) {
+    this.view = start.view;
+    this.#random = random;
+    this.#flaw = flaw;
+    this.network = new Network(start.nowMs, random);
+    this.machines = Array.from(start.view.nodes.all(), ({ id }) => {
+      const rate = 1 + driftMax * [-1, 1, 2 * random.fraction() - 1][random.below(3)]!;
+      return new Machine(id, rate, this.network, (atMs) => this.#grants('witness', atMs));
+    });
+  }
+
+  get home(): Machine {
+    return this.#machine(homeOf(this.view, 'rows')!.node!.id);
+  }
+
+  get witness(): Machine | undefined {
+    const row = [...standbys.rows(this.view).all()].find(({ copy, isDiscarded }) => copy && !isDiscarded);
+    return row && this.#machine(row.node!.id);
+  }
+
+  commit(changes: readonly Change[]): void {
+    if (changes.length === 0) return;
+    this.view = applyChanges(this.view, changes, {
+      index: this.view.index + 1,
+      atMs: this.network.nowMs,
+    }).state;
+  }
+
+  runFor(ms: number): void {
+    for (let left = ms; left > 0; left -= tickMs) {
+      this.network.nowMs += tickMs;
+      for (const machine of this.machines) machine.tick();
+      this.#checkWriters();
+      this.#elect();
+      for (const machine of this.machines)
+        if (machine.isAwake && machine.nowMs >= machine.agent!.askedAtMs + renewEveryMs)
+          this.renew(machine, false);
+      if (this.#leads(this.leader)) this.#lead(this.leader);
+      this.network.deliver();
+    }
+  }
+
+  /** What `LeaseKeeper` and `LeaseGrantor` do. */
+  renew(machine: Machine, isLong: boolean): void {
+    const { network, leader } = this;
+    const [agent, sentAtMs] = [machine.agent!, machine.nowMs];
+    const { holder } = agent;
+    agent.askedAtMs = sentAtMs;
+    if (!machine.told.isOffered && machine.deadlines.size + holder.leases.length === 0) return;
+    for (const { id, standbyId, witness } of holder.leases) {
+      const other = this.#machine(witness.nodeId);
+      network.sendToAgent(machine, other, () => {
+        const { untilMs, isPromoted } = other.copies.get(standbyId) ?? {};
+        if (untilMs !== undefined && !isPromoted && other.agent!.witness.renew(standbyId, other.nowMs))
+          network.sendToAgent(other, machine, () => holder.witnessGranted(id, sentAtMs));
+      });
+    }
+    if (machine.database && machine.deadlines.size > 0) machine.database.isGuarded = true;
+    if (leader === undefined) return;
+    const renewal = (agent.query = holder.renewal(() => true, isLong));
+    network.send(machine, leader.machine, () => {
+      if (!this.#leads(leader)) return;
+      const request = { nodeId: machine.id, renewal, grants: leader.grants, nowMs: leader.machine.nowMs };
+      const { answer, changes } = answerRenewal(this.view, request);
+      const send = (): void =>
+        network.sendToAgent(leader.machine, machine, () => {
+          if (agent.query === renewal) holder.leaderAnswered(answer, renewal, sentAtMs);
+        });
+      if (changes.length > 0)
+        network.after(
+          network.delayMs(),
+          () => this.#attempt(leader, () => this.commit(changes)) && isLong && send(),
+        );
+      if (!isLong || changes.length === 0) send();
+    });
+  }
+
+  #machine(id: string): Machine {
+    return this.machines.find((machine) => machine.id === id)!;
+  }
+
+  #grants(grantor: Flaw, startedAtMs: number): Grants {
+    return new (this.#flaw === grantor ? ForgetfulGrants : Grants)(startedAtMs);
+  }
+
+  #hasQuorum(machine: Machine): boolean {
+    const managers = this.view.managers();
+    return (
+      managers.some(({ id }) => id === machine.id) &&
+      managers.some(({ id }) => id !== machine.id && this.network.links(machine, this.#machine(id)))
+    );
+  }
+
+  #leads(leader: Leader | undefined): leader is Leader {
+    return leader !== undefined && leader === this.leader && this.#hasQuorum(leader.machine);
+  }
+
+  #elect(): void {
+    const { nowMs } = this.network;
+    if (this.#leads(this.leader)) return;
+    this.leader = undefined;
+    const machine = this.machines[this.#random.below(this.machines.length)]!;
+    if (nowMs < this.electionAtMs || !this.#hasQuorum(machine)) return;
+    this.leader = {
+      machine,
+      grants: this.#grants('leader', machine.nowMs),
+      sinceMs: nowMs,
+      heardAtMs: new Map(),
+    };
+  }
+
+  #checkWriters(): void {
+    const writers = this.machines.filter(({ database }) => database !== undefined);
+    if (writers.length > 1) throw new Error(`two writers: ${writers.map(({ id }) => id).join(' and ')}`);
+    if (writers.length === 0) return;
+    // The new home could start at any time. With a flaw, the run goes on until it does.
+    if (writers[0] !== this.home && this.#flaw === undefined)
+      throw new Error('a former home is still writing');
+    this.#lastWriteAtMs = this.network.nowMs;
+  }
+
+  /** Returns false if the leader is gone, or the product refuses. */
+  #attempt(leader: Leader, work: () => void): boolean {
+    try {
+      if (this.#leads(leader)) work();
+      return this.#leads(leader);
+    } catch (error) {
+      if (!isEnxameError(error)) throw error;
+      return false;
+    }
+  }
+
+  #lead(leader: Leader): void {
+    const { nowMs } = this.network;
+    for (const machine of this.machines) this.#observe(leader, machine);
+    if (this.view.index !== this.#plannedIndex || nowMs % 4_000 < tickMs) {
+      const newId = () => `id-${++this.#ids}` as never;
+      const { changes, jobs } = planStandbys({ view: this.view, nowMs, newId });
+      this.#plannedIndex = this.view.index;
+      this.#jobs = changes.length === 0 ? jobs : [];
+      this.commit(changes);
+    }
+    for (const job of this.#jobs)
+      if (job.dueAtMs <= nowMs) this.#attempt(leader, () => this.#run(leader, job));
+  }
+
+  /** What the sessions do: the node's state, and its assignments. */
+  #observe(leader: Leader, machine: Machine): void {
+    const { network, view } = this;
+    const { status } = view.nodes.get(machine.id)!;
+    const isHeard = machine.isAwake && network.links(leader.machine, machine);
+    if (isHeard) leader.heardAtMs.set(machine, network.nowMs);
+    const silentMs = network.nowMs - (leader.heardAtMs.get(machine) ?? leader.sinceMs);
+    const isDown = status.state === 'down' || silentMs >= this.downAfterMs;
+    const state: NodeState = isHeard ? 'ready' : isDown ? 'down' : 'disconnected';
+    const isExpected = state !== 'down' || (status.stopping === 'reboot' && silentMs < rebootWaitMs);
+    const stopping = isHeard ? this.stopping.get(machine) : isExpected ? status.stopping : undefined;
+    if (state !== status.state || stopping !== status.stopping) {
+      const fields = { status: { state, message: '', address: '', ...(stopping && { stopping }) } };
+      this.commit([{ op: 'patch', table: 'nodes', id: machine.id, fields }]);
+    }
+    if (!isHeard) return;
+    const isHome = this.home === machine && stopping === undefined;
+    const isOffered = [...leases.rows(view).all()].some(({ holderId }) => holderId === machine.id);
+    const told = { index: view.index, isHome, isOffered };
+    if (
+      isHome === machine.told.isHome &&
+      isOffered === machine.told.isOffered &&
+      (isHome || !machine.database)
+    )
+      return;
+    network.sendToAgent(leader.machine, machine, () => {
+      if (told.index < machine.told.index) return;
+      machine.told = told;
+      if (!isHome) machine.database = undefined;
+    });
+  }
+
+  #run(leader: Leader, job: Job): void {
+    const { network, view } = this;
+    const row = standbys.rows(view).get(job.standbyId)!;
+    if (job.kind === 'place') {
+      const context = { group: job.group, home: view.nodes.get(job.from.id)!, others: [] };
+      const able = candidatesOf(view, context).filter(({ refusal }) => refusal === undefined);
+      const { node } = able[this.#random.below(able.length || 1)] ?? {};
+      return void (node && this.commit([standbys.patch(row, { node: referenceTo(node) })]));
+    }
+    const to = this.#machine(job.to.id);
+    if (job.kind === 'failover') return this.#failOver(leader, job, to);
+    const reaches = (machine: Machine): boolean => machine.isAwake && network.links(leader.machine, machine);
+    if (!reaches(to)) return;
+    if (job.kind === 'discard') {
+      to.copies.delete(row.id);
+      this.commit([standbys.delete(row.id)]);
+    } else if (job.kind === 'take-over') {
+      to.copies.set(row.id, { untilMs: row.handedOver!.atMs });
+      this.commit([standbys.patch(row, { copy: row.handedOver, handedOver: undefined })]);
+    } else if (job.kind === 'check-diverged' && to.database === undefined) {
+      const promotion = promotions.rows(view).get(job.standbyId)!;
+      to.told = { ...to.told, index: view.index, isHome: this.home === to };
+      this.commit([promotions.patch(promotion, { isSetAside: true })]);
+    } else if (job.kind === 'round' || job.kind === 'handover') {
+      const from = this.#machine(job.from.id);
+      const stored = to.copies.get(row.id) ?? {};
+      to.copies.set(row.id, stored);
+      if (stored.isPromoted) return this.commit([standbys.patch(row, { isDiscarded: true })]);
+      // The round is cut, perhaps while it writes the first copy.
+      if (!reaches(from) || !network.links(from, to) || this.#random.below(4) === 0) return;
+      if (job.kind === 'handover') {
+        from.database = undefined;
+        from.told = { ...from.told, index: view.index + 1, isHome: false };
+      }
+      stored.untilMs = network.nowMs;
+      to.agent!.witness.resume(row.id);
+      const volumes = Object.fromEntries(job.group.volumes.map((name) => [name, 1]));
+      const copy: StandbyCopy = { atMs: network.nowMs, volumes, pauseMs: 0, durationMs: 0, sentBytes: 0 };
+      if (job.kind === 'round') this.commit([standbys.patch(row, { copy })]);
+      else this.#finish(leader, job, this.#promoteOn(to, row.id), { lastRound: copy });
+    }
+  }
+
+  /** Asks at every tick, so that late and repeated requests are on their way too. */
+  #failOver(leader: Leader, job: Extract<Job, { kind: 'failover' }>, to: Machine): void {
+    const { network } = this;
+    const lease = leaseToOutlast(this.view, promotions.rows(this.view).get(job.standbyId)!);
+    if (lease === undefined) throw new Error('a failover without a lease');
+    network.sendToAgent(leader.machine, to, () => {
+      try {
+        to.agent!.witness.requireEnded(job.standbyId, to.nowMs);
+      } catch {
+        return;
+      }
+      if (!to.copies.has(job.standbyId)) return;
+      const untilMs = this.#promoteOn(to, job.standbyId);
+      network.send(to, leader.machine, () =>
+        this.#attempt(leader, () => this.#finish(leader, job, untilMs, { endedLeaseId: lease.id })),
+      );
+    });
+  }
+
+  #promoteOn(machine: Machine, standbyId: string): number {
+    const copy = machine.copies.get(standbyId)!;
+    if (copy.untilMs === undefined) throw new Error('an incomplete copy was promoted');
+    copy.isPromoted = true;
+    return copy.untilMs;
+  }
+
+  #finish(
+    { grants, machine }: Leader,
+    job: Pick<Promoted, 'standbyId' | 'from' | 'to'>,
+    copiedUntilMs: number,
+    how: Pick<Promoted, 'lastRound' | 'endedLeaseId'>,
+  ): void {
+    const { standbyId, from } = job;
+    const isRebooting = this.view.nodes.get(from.id)!.status.stopping === 'reboot';
+    this.commit(
+      planPromoted(this.view, {
+        ...job,
+        ...how,
+        nextStandbyId: `id-${++this.#ids}`,
+        nowMs: this.network.nowMs,
+        ages: { timeOf: (_id, { atMs }) => atMs },
+        remainingMs: (lease) => remainingMsOf(grants, lease, machine.nowMs),
+      }),
+    );
+    const { loss } = promotions.rows(this.view).get(standbyId)!;
+    const isReported = loss && loss.sinceMs <= copiedUntilMs && loss.untilMs >= this.#lastWriteAtMs;
+    if (this.#lastWriteAtMs > copiedUntilMs && !isReported) throw new Error('more was lost than is reported');
+    if (loss === undefined) return;
+    if (isRebooting) throw new Error('an announced reboot has lost writes');
+    if (loss.untilMs - loss.sinceMs > maxLossMs) throw new Error('more was lost than max-loss allows');
+    this.failovers++;
+  }
+}

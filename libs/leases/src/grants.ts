@@ -1,0 +1,34 @@
+import { leaseMs } from './terms.js';
+
+/** A grantor waits a sixth longer than a lease lasts. That covers clocks that drift apart by 10%, and the time for the kill. */
+const waitFor = (durationMs: number): number => durationMs + durationMs / 6;
+
+/**
+ * A grantor's memory of when its leases have certainly ended. Times are on its own monotonic clock. It stores nothing,
+ * and instead assumes that its predecessor granted every lease at the last moment.
+ */
+export class Grants {
+  readonly #startedAtMs: number;
+  readonly #endsAtMs = new Map<string, number>();
+
+  constructor(startedAtMs: number) {
+    this.#startedAtMs = startedAtMs;
+  }
+
+  /** Call it before the answer is sent. The holder counts from when it sent the request, which is earlier. */
+  record(id: string, nowMs: number, durationMs = leaseMs): void {
+    for (const [each, atMs] of this.#endsAtMs) if (atMs < nowMs) this.#endsAtMs.delete(each);
+    this.#endsAtMs.set(id, Math.max(this.#endsAtMs.get(id) ?? -Infinity, nowMs + waitFor(durationMs)));
+  }
+
+  /** `inheritedMs`: the longest lease that a predecessor may have granted. */
+  remainingMs(id: string, nowMs: number, inheritedMs = leaseMs): number {
+    const endsAtMs = Math.max(this.#endsAtMs.get(id) ?? -Infinity, this.#startedAtMs + waitFor(inheritedMs));
+    return Math.max(0, endsAtMs - nowMs);
+  }
+
+  /** True if an ordinary lease that is granted now would outlast all earlier ones. */
+  isOrdinary(id: string, nowMs: number, inheritedMs: number): boolean {
+    return this.remainingMs(id, nowMs, inheritedMs) <= waitFor(leaseMs);
+  }
+}

@@ -1,0 +1,72 @@
+import { leaseMs, longLeaseMs, type LeaseTerms, type Renewal, type RenewalAnswer } from './terms.js';
+
+/** By volume: when its writers are killed, on the node's boot clock. The deadlines outlive the agent, but not a reboot. */
+export interface Deadlines {
+  keys(): Iterable<string>;
+  get(volume: string): number | undefined;
+  set(volume: string, untilMs: number): void;
+  delete(volume: string): void;
+}
+
+/** Decides a node's deadlines from the answers to its renewals. Only one renewal may be on its way to the leader at a time. */
+export class LeaseHolder {
+  readonly #deadlines: Deadlines;
+  #leases: readonly LeaseTerms[];
+  #saved: readonly LeaseTerms[];
+
+  /**
+   * After a reboot, no saved volume may be written until its lease is renewed. A volume that is being written without
+   * a deadline was released just before the agent ended.
+   */
+  constructor(deadlines: Deadlines, saved: readonly LeaseTerms[], isWritten: (volume: string) => boolean) {
+    this.#deadlines = deadlines;
+    this.#leases = this.#saved = saved;
+    for (const volume of saved.flatMap(({ volumes }) => volumes))
+      if (deadlines.get(volume) === undefined && !isWritten(volume)) deadlines.set(volume, 0);
+  }
+
+  get leases(): readonly LeaseTerms[] {
+    return this.#leases;
+  }
+
+  get isSaved(): boolean {
+    return JSON.stringify(this.#leases) === JSON.stringify(this.#saved);
+  }
+
+  /** Call it when these leases are on disk. */
+  markSaved(leases: readonly LeaseTerms[]): void {
+    this.#saved = leases;
+  }
+
+  /** `isGuarded`: every writer of the volume would be killed at its deadline. */
+  renewal(isGuarded: (volume: string) => boolean, isLong: boolean): Renewal {
+    const held = this.#leases
+      .filter(({ id }) => this.#saved.some((each) => each.id === id))
+      .filter(({ volumes }) =>
+        volumes.every((name) => this.#deadlines.get(name) !== undefined && isGuarded(name)),
+      )
+      .map(({ id }) => id);
+    const volumes = new Set([...this.#deadlines.keys(), ...this.#leases.flatMap((each) => each.volumes)]);
+    return { held, volumes: [...volumes], isLong };
+  }
+
+  leaderAnswered({ granted, released }: RenewalAnswer, { isLong }: Renewal, sentAtMs: number): void {
+    const untilMs = sentAtMs + (isLong ? longLeaseMs : leaseMs);
+    for (const { id, volumes } of granted) {
+      // A new lease may shorten the deadline, because nobody waits for the grants of the lease that it replaces.
+      const isNew = !this.#leases.some((each) => each.id === id);
+      for (const volume of volumes)
+        this.#deadlines.set(volume, isNew ? untilMs : Math.max(untilMs, this.#deadlines.get(volume) ?? 0));
+    }
+    for (const volume of released) this.#deadlines.delete(volume);
+    const settled = [...released, ...granted.flatMap(({ volumes }) => volumes)];
+    const kept = this.#leases.filter(({ volumes }) => !volumes.some((name) => settled.includes(name)));
+    this.#leases = [...kept, ...granted];
+  }
+
+  witnessGranted(leaseId: string, sentAtMs: number): void {
+    for (const volume of this.#leases.find(({ id }) => id === leaseId)?.volumes ?? [])
+      if ((this.#deadlines.get(volume) ?? Infinity) < sentAtMs + leaseMs)
+        this.#deadlines.set(volume, sentAtMs + leaseMs);
+  }
+}

@@ -1,0 +1,36 @@
+import { EnxameError } from '#libs/model';
+import type { Grants } from './grants.js';
+
+/** The standby's node renews leases too, so that a lost quorum stops no database. Everything is keyed by the standby's ID. */
+export class Witness {
+  readonly #grants: Grants;
+  readonly #revoked = new Set<string>();
+
+  constructor(grants: Grants) {
+    this.#grants = grants;
+  }
+
+  /** The caller must first check on its disk that the standby exists and has not been promoted. */
+  renew(standbyId: string, nowMs: number): boolean {
+    if (this.#revoked.has(standbyId)) return false;
+    this.#grants.record(standbyId, nowMs);
+    return true;
+  }
+
+  /** Refuses all further renewals. Returns how long the last one may still last. */
+  revoke(standbyId: string, nowMs: number): number {
+    this.#revoked.add(standbyId);
+    return this.#grants.remainingMs(standbyId, nowMs);
+  }
+
+  /** Call it just before the promotion is written to disk. A restart since `revoke` may have allowed new renewals. */
+  requireEnded(standbyId: string, nowMs: number): void {
+    if (this.revoke(standbyId, nowMs) > 0)
+      throw new EnxameError('conflict', "the old node's lease has not ended yet");
+  }
+
+  /** Call it when a round has been committed, which shows that the failover was given up. */
+  resume(standbyId: string): void {
+    this.#revoked.delete(standbyId);
+  }
+}

@@ -1,0 +1,101 @@
+import { eventually } from '#libs/concurrency/testing';
+import { expect } from 'chai';
+import { mkdtempSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ContainerConfig } from '../contract.js';
+import { runtimeOfSuite } from '../testing/runtime-fixture.js';
+
+describe("a volume's deadline", function () {
+  this.timeout(120_000);
+  const fixture = runtimeOfSuite();
+  let source: string;
+  beforeEach(() => void (source = mkdtempSync(join(fixture.folder, 'volume-'))));
+  afterEach(() => fixture.runtime.fences.delete('data'));
+
+  const configOf = (script: string, readOnly = false): ContainerConfig =>
+    fixture.shell(script, {
+      mounts: [{ type: 'volume', name: 'data', source, target: '/data', readOnly, copyUp: false }],
+    });
+  const writer = (): ContainerConfig => configOf('while :; do echo >> /data/log; usleep 10000; done');
+  const written = (): number => statSync(join(source, 'log'), { throwIfNoEntry: false })?.size ?? 0;
+  const endIn = (ms: number): void => fixture.runtime.fences.set('data', fixture.runtime.fences.nowMs() + ms);
+  const read = (file: string): string => {
+    try {
+      return readFileSync(`/proc/${file}`, 'utf8');
+    } catch {
+      return '';
+    }
+  };
+  const guardsOf = (id: string): string[] =>
+    readdirSync('/proc').filter((pid) => new RegExp(`--fence\0[^\0]*${id}`).test(read(`${pid}/cmdline`)));
+
+  it('kills the writers but no reader while this process hangs', async () => {
+    const { runtime } = fixture;
+    const earlier = await fixture.start(writer());
+    const reader = await fixture.start(configOf('sleep 100', true));
+    endIn(600_000);
+    expect([...(await runtime.fences.guardWriters())]).to.deep.equal([]);
+    const later = await fixture.start(writer());
+    const pids = [earlier, later].map((id) => runtime.get(id)!.pid);
+    endIn(300);
+    const untilMs = runtime.fences.get('data')!;
+    const nap = new Int32Array(new SharedArrayBuffer(4));
+    while (pids.some((pid) => read(`${pid}/cmdline`) !== '') && runtime.fences.nowMs() < untilMs + 60_000)
+      Atomics.wait(nap, 0, 0, 20);
+    expect(runtime.fences.nowMs()).to.be.within(untilMs, untilMs + 59_000);
+    expect([(await runtime.wait(earlier)).exitCode, (await runtime.wait(later)).exitCode]).to.deep.equal([
+      137, 137,
+    ]);
+    expect(runtime.get(reader)!.phase).to.equal('running');
+    await eventually('no guard', () => guardsOf(earlier).length === 0);
+  });
+
+  it('kills a writer that is frozen for a snapshot, which the thaw does not bring back', async () => {
+    const { runtime } = fixture;
+    endIn(600_000);
+    const id = await fixture.start(writer());
+    const { pid } = runtime.get(id)!;
+    const { result } = await runtime.freezeWriters(
+      { directories: [source], maxPauseMs: 100_000 },
+      async () => {
+        endIn(0);
+        await eventually('the signal', () => !/^ShdPnd:\s0+$/m.test(read(`${pid}/status`)));
+        return written();
+      },
+    );
+    expect([(await runtime.wait(id)).exitCode, written() - result <= 1]).to.deep.equal([137, true]);
+  });
+
+  it('never lets a program start once it has passed', async () => {
+    const config = writer();
+    endIn(600_000);
+    await fixture.runtime.create(config);
+    // The deadline passes while the container is being set up.
+    const until = eventually('the container', () =>
+      readdirSync(join(fixture.folder, 'run'), { recursive: true }).some((path) =>
+        new RegExp(`${config.id.slice(0, 12)}.*sock`).test(String(path)),
+      ),
+    ).then(() => endIn(0));
+    expect(await fixture.runtime.run(config.id, { until }).catch(String)).to.contain(
+      'has no lease on volume data',
+    );
+    expect(written()).to.equal(0);
+  });
+
+  it('outlives the agent, has one guard for each writer, and ends without a kill', async () => {
+    endIn(600_000);
+    const id = await fixture.start(writer());
+    const [first] = guardsOf(id);
+    await fixture.restart();
+    const { fences } = fixture.runtime;
+    expect(fences.get('data')).to.be.above(fences.nowMs());
+    await fences.guardWriters();
+    await eventually('a successor', () => guardsOf(id).length === 1 && guardsOf(id)[0] !== first);
+    process.kill(Number(guardsOf(id)[0]), 'SIGKILL');
+    await eventually('no guard', () => guardsOf(id).length === 0);
+    await eventually('a new guard', () => fences.guardWriters().then(() => guardsOf(id).length === 1));
+    fences.delete('data');
+    await eventually('no guard', () => guardsOf(id).length === 0);
+    expect(fixture.runtime.get(id)!.phase).to.equal('running');
+  });
+});
