@@ -1,46 +1,36 @@
-/**
- * Measures how long a cluster of three managers accepts no writes after its leader is killed, as seen by a client of a
- * surviving manager.
- */
-import { eventually, TestCluster } from '../harness/cluster.js';
-import { summarize } from './figures.js';
+/** `npm run bench -- failover`: kills, freezes or cuts off the node of a busy PostgreSQL, whose standby takes over by itself. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { FailoverCluster, faults, type Outcome } from '../harness/failover-cluster.js';
+import { machineLoad, spread, summarize } from './figures.js';
 
-const managers = [1, 2, 3] as const;
-const killsDefault = 20;
+const intervalSeconds = 10;
+const aimSeconds = 45;
 
-export async function benchFailover(): Promise<void> {
-  const kills = Number(process.env['FAILOVER_KILLS'] ?? killsDefault);
-  const cluster = new TestCluster('bench-failover', 0, 3);
-  const times: number[] = [];
+/** Fails on a gap in the rows, an unreported loss or two writers. ENXAME_FAILOVERS sets the number of rounds. */
+export async function benchFailover(isQuick: boolean): Promise<void> {
+  const rounds = Number(process.env.ENXAME_FAILOVERS ?? (isQuick ? faults.length : 30));
+  const database = new FailoverCluster('bench-failover', 18_549);
+  const outcomes: Outcome[] = [];
   try {
-    await cluster.up();
-    for (let kill = 0; kill < kills; kill++) {
-      await cluster.allReachable(managers, managers.length);
-      const leader = await cluster.leader(managers);
-      const survivor = managers.find((node) => node !== leader)!;
-      process.kill(cluster.managerPid(leader), 'SIGKILL');
-      const startedAt = performance.now();
-      await eventually('a write through a survivor', 30_000, () => write(cluster, survivor, `kill-${kill}`));
-      times.push(performance.now() - startedAt);
+    await database.start(`${intervalSeconds}s`);
+    for (let round = 0; round < rounds; round++) {
+      const fault = faults[round % faults.length]!;
+      // The faults come at different ages of the copy.
+      await sleep(((round * 7) % intervalSeconds) * 1_000);
+      const role = (await database.cluster.leader([1])) === database.home ? 'the leader' : 'a follower';
+      const outcome = await database.failOver(fault);
+      const { resumedAfterMs, lostRows, lostMs, reportedSeconds } = outcome;
+      outcomes.push(outcome);
+      console.log(
+        `${round + 1}. ${fault} ${role}: writes resume after ${(resumedAfterMs / 1_000).toFixed(1)} s; ${lostRows} rows of ${(lostMs / 1_000).toFixed(1)} s are lost, and at most ${reportedSeconds} s are reported`,
+      );
+      database.repair();
+      await database.untilProtected();
     }
   } finally {
-    await cluster.end();
+    await database.end();
   }
-  const { min, median, max } = summarize(times);
-  console.log(
-    `leader killed, next write acknowledged by a survivor's API, ${kills} kills (ms, min / median / max): ${[min, median, max].map(Math.round).join(' / ')}`,
-  );
-}
-
-async function write(cluster: TestCluster, node: number, Name: string): Promise<boolean> {
-  const { status } = await cluster.ask(node, 'POST', '/services/create', {
-    waitMs: 10_000,
-    body: {
-      Name,
-      TaskTemplate: { ContainerSpec: { Image: 'enxame/demo:1' } },
-      Mode: { Replicated: { Replicas: 0 } },
-    },
-  });
-  // 409 means that an earlier attempt succeeded, but its response was lost.
-  return status === 201 || status === 409;
+  const summary = summarize(outcomes.map(({ resumedAfterMs }) => resumedAfterMs / 1_000));
+  console.log(`${rounds} failovers (load ${machineLoad()}): each left an unbroken prefix, lost no more than it reported, and had one writer`);
+  console.log(`  writes resume after, in s: ${spread(summary)}; aim: under ${aimSeconds}${summary.median < aimSeconds ? '' : ' (not met)'}`);
 }

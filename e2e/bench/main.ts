@@ -16,6 +16,7 @@ import { benchGatewayChanges } from './gateway/changes.js';
 import { benchGatewayReleases } from './gateway/releases.js';
 import { benchGatewaySpeed } from './gateway/speed.js';
 import { benchIdle } from './idle.js';
+import { benchLeaderFailover } from './leader-failover.js';
 import { benchLogs } from './logs.js';
 import { benchPlace } from './place.js';
 import { benchPlan } from './plan.js';
@@ -38,7 +39,8 @@ const benches: Record<string, () => Promise<void>> = {
   ...backupBenches(isQuick),
   containers: benchContainers,
   dashboard: () => benchDashboard(isQuick),
-  failover: benchFailover,
+  failover: () => benchFailover(isQuick),
+  'leader-failover': benchLeaderFailover,
   'raft-restart': benchRaftRestart,
   raft: () => benchRaft(isQuick),
   logs: () => benchLogs(isQuick),

@@ -200,7 +200,25 @@ async function fillOperations(cluster: TestCluster): Promise<void> {
   ]);
   await enxame(cluster, 'volume backup rows');
   await fillDeployments(cluster);
+  await fillStandby(cluster);
   await enxame(cluster, 'backup now');
+}
+
+/** A standby that takes over by itself, so that the cluster and a node have stored a lease. */
+async function fillStandby(cluster: TestCluster): Promise<void> {
+  const labels = '-l enxame.standby=1m -l enxame.failover=auto';
+  await cluster.docker(
+    `service create -d --no-resolve-image --name ledger ${labels} --mount source=ledger,target=/ledger enxame/demo:1`.split(' '),
+  );
+  await untilAutomatic(cluster);
+}
+
+export async function untilAutomatic(cluster: TestCluster): Promise<void> {
+  await eventually('an automatic standby', 60_000, async () => {
+    const { body } = await cluster.ask<{ standbys: Thing[] }>(1, 'GET', '/enxame/v1/volume-standbys');
+    return body.standbys[0]?.['isAutomatic'] === true;
+  });
+  await cluster.allRunning('ledger', 1, 60_000);
 }
 
 /** Two deployments of one stack, so that a later version has one to undo. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { unpack } from './archive.js';
-import { claimIndex, enxame, look, storedCluster, storedManagers, storedRow, webPort } from './contents.js';
+import { claimIndex, enxame, look, storedCluster, storedManagers, storedRow, untilAutomatic, webPort } from './contents.js';
 import { lostMembers } from './lost-members.js';
 import { eventually, run, TestCluster } from '../harness/cluster.js';
 
@@ -38,6 +38,7 @@ describe('stored state in', function () {
     [4, 'f7b8baba'],
     [5, '5159433f'],
     [6, '8061365f'],
+    [7, 'FORMAT7'],
   ] as const) {
     it(`format ${format} (${commit}) loads completely: three managers with expired certificates`, async () => {
       await cluster.purge();
@@ -76,6 +77,7 @@ describe('stored state in', function () {
           'enxame/demo:1',
         );
       }
+      if (format >= 7) await untilAutomatic(cluster);
       expect(await cluster.docker(['service', 'rollback', '--detach', 'web'])).to.contain('web');
       await eventually('the service is back at its first version', 60_000, async () => {
         const answer = await run('curl', ['-sS', '--max-time', '5', `http://127.0.0.1:${webPort}/`]);

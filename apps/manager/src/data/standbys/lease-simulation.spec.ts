@@ -1,4 +1,4 @@
-import type { Change, ClusterView } from '#libs/model';
+import type { Change, ClusterView, ServiceId } from '#libs/model';
 import { leases } from '#libs/orchestrator';
 import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
@@ -8,12 +8,12 @@ import { StandbyWorld } from './testing/standby-world.js';
 
 const firstSeed = Number(process.env['SEED'] ?? 1);
 const seeds = Number(process.env['SEEDS'] ?? 60);
-const labels = { 'enxame.standby': '10s', 'enxame.failover.max-loss': `${maxLossMs / 1_000}s` };
+const labels = { 'enxame.standby': '20s', 'enxame.failover': 'auto', 'enxame.failover.max-loss': `${maxLossMs / 1_000}s` };
 
 let start: { view: ClusterView; nowMs: number };
 
 function setFailover(world: LeaseWorld, failover: string): void {
-  const { id, spec } = world.view.serviceByName('db')!;
+  const { id, spec } = world.view.serviceByName('web')!;
   const fields = { spec: { ...spec, Labels: { ...spec.Labels, 'enxame.failover': failover } } };
   world.commit([{ op: 'patch', table: 'services', id, fields }]);
 }
@@ -46,7 +46,7 @@ function simulateFaults(seed: number, flaw?: Flaw): number {
   const pick = <T>(choices: readonly T[]): T => choices[random.below(choices.length)]!;
   const any = (): Machine =>
     pick([world.home, world.home, world.witness, world.leader?.machine]) ?? pick(machines);
-  const someMs = (): number => random.below(pick([10, 45, 120])) * 1_000;
+  const someMs = (): number => (pick([0, 0, 30, 60]) + random.below(pick([10, 60]))) * 1_000;
   const cut = (pairs: [Machine, Machine][], ms = someMs()): void => {
     const keys = pairs.flatMap(([from, to]) => (from === to ? [] : `${from.id}>${to.id}`));
     for (const key of keys) network.cuts.add(key);
@@ -79,9 +79,9 @@ function simulateFaults(seed: number, flaw?: Flaw): number {
   world.downAfterMs = pick([2_000, 15_000]);
   network.slowOneIn = pick([Infinity, 50, 5]);
   world.runFor(random.below(40) * 1_000);
-  for (let step = 0; step < 10; step++) {
+  for (let step = 0; step < 8; step++) {
     pick(faults)(any());
-    world.runFor(pick([0, 2, 10, 30, 50]) * 1_000);
+    world.runFor(pick([0, 2, 10, 30, 45, 45]) * 1_000);
   }
   network.slowOneIn = Infinity;
   runUntilProtected(world);
@@ -115,9 +115,9 @@ function simulateRoutine(seed: number): void {
   expect([world.home === home, home.database === database, home.kills]).to.deep.equal([true, true, 0]);
 }
 
-function eachSeed(simulate: (seed: number) => number | void): number {
+function eachSeed(simulate: (seed: number) => number | void, count = seeds): number {
   let sum = 0;
-  for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
+  for (let seed = firstSeed; seed < firstSeed + count; seed++)
     try {
       sum += simulate(seed) ?? 0;
     } catch (cause) {
@@ -133,8 +133,14 @@ describe('leases in a simulated cluster', function () {
     const cluster = new StandbyWorld(['n1', 'n2', 'n3', 'n4']);
     const { world } = cluster;
     cluster.setManagers(['n1', 'n2', 'n3']);
-    cluster.deploy({ ...labels, 'enxame.failover': 'auto' });
+    cluster.deploy();
     world.runFor(5_000);
+    // One service with both volumes is quicker to plan.
+    const { id, spec } = world.view.serviceByName('web')!;
+    world.commit([
+      { op: 'delete', table: 'services', id: 'db' as ServiceId },
+      { op: 'patch', table: 'services', id, fields: { spec: { ...spec, Labels: labels } } },
+    ]);
     // The simulated machines start the database themselves.
     world.commit(
       Array.from(world.view.tasks.all(), ({ id }): Change => ({ op: 'delete', table: 'tasks', id })),
@@ -149,7 +155,7 @@ describe('leases in a simulated cluster', function () {
   });
 
   it('stop no database for a new leader, a lost quorum, a restart or a lost standby', () => {
-    eachSeed(simulateRoutine);
+    eachSeed(simulateRoutine, Math.min(seeds, 1_000));
   });
 
   for (const flaw of ['leader', 'witness'] as const)

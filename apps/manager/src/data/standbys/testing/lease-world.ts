@@ -107,7 +107,7 @@ export class LeaseWorld {
       network.sendToAgent(machine, other, () => {
         const { untilMs, isPromoted } = other.copies.get(standbyId) ?? {};
         if (untilMs !== undefined && !isPromoted && other.agent!.witness.renew(standbyId, other.nowMs))
-          network.sendToAgent(other, machine, () => holder.witnessGranted(id, sentAtMs));
+          network.sendToAgent(other, machine, () => machine.agent === agent && holder.witnessGranted(id, sentAtMs));
       });
     }
     if (machine.database && machine.deadlines.size > 0) machine.database.isGuarded = true;
@@ -119,7 +119,7 @@ export class LeaseWorld {
       const { answer, changes } = answerRenewal(this.view, request);
       const send = (): void =>
         network.sendToAgent(leader.machine, machine, () => {
-          if (agent.query === renewal) holder.leaderAnswered(answer, renewal, sentAtMs);
+          if (machine.agent?.query === renewal) holder.leaderAnswered(answer, renewal, sentAtMs);
         });
       if (changes.length > 0)
         network.after(
@@ -188,7 +188,7 @@ export class LeaseWorld {
   #lead(leader: Leader): void {
     const { nowMs } = this.network;
     for (const machine of this.machines) this.#observe(leader, machine);
-    if (this.view.index !== this.#plannedIndex || nowMs % 4_000 < tickMs) {
+    if (this.view.index !== this.#plannedIndex || nowMs % 10_000 < tickMs) {
       const newId = () => `id-${++this.#ids}` as never;
       const { changes, jobs } = planStandbys({ view: this.view, nowMs, newId });
       this.#plannedIndex = this.view.index;

@@ -1,0 +1,71 @@
+/** A standby takes over by itself from a node whose agent hangs, and a healthy database is never stopped. */
+import { leaseMs } from '#libs/leases';
+import { expect } from 'chai';
+import { HttpReceiver } from '../harness/alert-receivers.js';
+import { enxameMain, eventually, run } from '../harness/cluster.js';
+import { FailoverCluster, waitMs } from '../harness/failover-cluster.js';
+
+describe('a database with an automatic failover', function () {
+  this.timeout(900_000);
+  const database = new FailoverCluster('e2e-auto-failover', 18_550);
+  const { cluster } = database;
+  let alerts: HttpReceiver;
+  const enxame = async (line: string): Promise<string> =>
+    (await run(process.execPath, [enxameMain, ...line.split(' ')], { env: cluster.dockerEnvironment() })).stdout;
+
+  before(async () => {
+    alerts = await HttpReceiver.start('127.0.0.1');
+    await database.start('5s');
+    await enxame(`alert add ops --webhook ${alerts.url} --after 1h`);
+  });
+
+  after(async () => {
+    await database.end();
+    await alerts.close();
+  });
+
+  it('outlives its lease without a quorum, because the standby renews it', async () => {
+    expect(await enxame('volume ls')).to.match(/ s old, automatic$/m);
+    const { Pid: pid } = await database.database();
+    database.freeze([1, 2, 3].map((node) => cluster.managerPid(node)));
+    const untilMs = Date.now() + leaseMs + 1_000;
+    await eventually('a row after the lease', waitMs, async () => (await database.nextRow()).atMs > untilMs);
+    database.repair();
+    await database.untilProtected();
+    expect((await database.database()).Pid).to.equal(pid);
+  });
+
+  it('is killed on a node whose agent hangs, before it starts on the standby', async () => {
+    const old = database.home;
+    const { lostRows, reportedSeconds } = await database.failOver('freeze');
+    expect(lostRows).to.be.above(0);
+    database.repair();
+    await database.untilProtected();
+    expect(database.home).to.equal(5 - old);
+    await eventually('the diverged volume', waitMs, async () =>
+      /^data-diverged-\d{14}$/.test(await cluster.docker(['volume', 'ls', '-q'], { node: old })),
+    );
+    const promoted = () => alerts.notices().filter(({ key }) => key.startsWith('promoted/'));
+    await eventually('the alert', waitMs, () => promoted().length > 0);
+    expect(promoted()).to.have.length(1);
+    expect(promoted()[0]!.message).to.contain(`by itself, because that node is down. At most ${reportedSeconds} seconds`);
+  });
+
+  it("runs on through its agent's restart, which gets a longer lease", async () => {
+    const { Pid: pid } = await database.database();
+    const agent = cluster.agentPid(database.home);
+    process.kill(agent, 'SIGTERM');
+    await eventually('a long lease', waitMs, () => database.leaseLeftMs()! > leaseMs);
+    await eventually('a new agent', waitMs, () => cluster.agentPid(database.home) !== agent);
+    await database.untilProtected();
+    expect((await database.database()).Pid).to.equal(pid);
+  });
+
+  it('needs no lease once the label is changed', async () => {
+    const { Pid: pid } = await database.database();
+    await cluster.docker('service update -d --no-resolve-image --label-add enxame.failover=manual db'.split(' '));
+    await eventually('no lease', waitMs, () => database.leaseLeftMs() === undefined);
+    await database.nextRow();
+    expect((await database.database()).Pid).to.equal(pid);
+  });
+});
