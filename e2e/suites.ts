@@ -92,7 +92,11 @@ export const releaseFiles = [
  */
 export const coveredPaths: Readonly<Record<string, readonly string[]>> = {
   'api-versions': ['libs/docker-api/', 'apps/agent/src/engine/front-door/'],
-  'automatic-failover': ['libs/leases/', 'apps/agent/src/engine/standbys/', 'apps/manager/src/data/standbys/'],
+  'automatic-failover': [
+    'libs/leases/',
+    'apps/agent/src/engine/standbys/',
+    'apps/manager/src/data/standbys/',
+  ],
   'build-sources': ['apps/agent/src/engine/build/'],
   buildkit: ['apps/agent/src/engine/buildkit/'],
   certificates: ['libs/pki/', 'apps/manager/src/cluster/rotation/'],

@@ -31,6 +31,10 @@ export async function benchFailover(isQuick: boolean): Promise<void> {
     await database.end();
   }
   const summary = summarize(outcomes.map(({ resumedAfterMs }) => resumedAfterMs / 1_000));
-  console.log(`${rounds} failovers (load ${machineLoad()}): each left an unbroken prefix, lost no more than it reported, and had one writer`);
-  console.log(`  writes resume after, in s: ${spread(summary)}; aim: under ${aimSeconds}${summary.median < aimSeconds ? '' : ' (not met)'}`);
+  console.log(
+    `${rounds} failovers (load ${machineLoad()}): each left an unbroken prefix, lost no more than it reported, and had one writer`,
+  );
+  console.log(
+    `  writes resume after, in s: ${spread(summary)}; aim: under ${aimSeconds}${summary.median < aimSeconds ? '' : ' (not met)'}`,
+  );
 }

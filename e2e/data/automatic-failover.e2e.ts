@@ -11,7 +11,8 @@ describe('a database with an automatic failover', function () {
   const { cluster } = database;
   let alerts: HttpReceiver;
   const enxame = async (line: string): Promise<string> =>
-    (await run(process.execPath, [enxameMain, ...line.split(' ')], { env: cluster.dockerEnvironment() })).stdout;
+    (await run(process.execPath, [enxameMain, ...line.split(' ')], { env: cluster.dockerEnvironment() }))
+      .stdout;
 
   before(async () => {
     alerts = await HttpReceiver.start('127.0.0.1');
@@ -48,7 +49,9 @@ describe('a database with an automatic failover', function () {
     const promoted = () => alerts.notices().filter(({ key }) => key.startsWith('promoted/'));
     await eventually('the alert', waitMs, () => promoted().length > 0);
     expect(promoted()).to.have.length(1);
-    expect(promoted()[0]!.message).to.contain(`by itself, because that node is down. At most ${reportedSeconds} seconds`);
+    expect(promoted()[0]!.message).to.contain(
+      `by itself, because that node is down. At most ${reportedSeconds} seconds`,
+    );
   });
 
   it("runs on through its agent's restart, which gets a longer lease", async () => {
@@ -63,7 +66,9 @@ describe('a database with an automatic failover', function () {
 
   it('needs no lease once the label is changed', async () => {
     const { Pid: pid } = await database.database();
-    await cluster.docker('service update -d --no-resolve-image --label-add enxame.failover=manual db'.split(' '));
+    await cluster.docker(
+      'service update -d --no-resolve-image --label-add enxame.failover=manual db'.split(' '),
+    );
     await eventually('no lease', waitMs, () => database.leaseLeftMs() === undefined);
     await database.nextRow();
     expect((await database.database()).Pid).to.equal(pid);

@@ -208,7 +208,9 @@ async function fillOperations(cluster: TestCluster): Promise<void> {
 async function fillStandby(cluster: TestCluster): Promise<void> {
   const labels = '-l enxame.standby=1m -l enxame.failover=auto';
   await cluster.docker(
-    `service create -d --no-resolve-image --name ledger ${labels} --mount source=ledger,target=/ledger enxame/demo:1`.split(' '),
+    `service create -d --no-resolve-image --name ledger ${labels} --mount source=ledger,target=/ledger enxame/demo:1`.split(
+      ' ',
+    ),
   );
   await untilAutomatic(cluster);
 }

@@ -4,7 +4,16 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { unpack } from './archive.js';
-import { claimIndex, enxame, look, storedCluster, storedManagers, storedRow, untilAutomatic, webPort } from './contents.js';
+import {
+  claimIndex,
+  enxame,
+  look,
+  storedCluster,
+  storedManagers,
+  storedRow,
+  untilAutomatic,
+  webPort,
+} from './contents.js';
 import { lostMembers } from './lost-members.js';
 import { eventually, run, TestCluster } from '../harness/cluster.js';
 

@@ -45,7 +45,10 @@ export class FailoverCluster {
     const script = `docker import ${postgresChanges} ${directory}/image.tar enxame/postgres:1
       docker service create -d --no-resolve-image --name db --constraint node.hostname!=node-1 --mount src=data,dst=/data \\
         -l enxame.standby=${interval} -l enxame.failover=auto -p mode=host,published=${this.#port},target=5432 enxame/postgres:1`;
-    const { code, stderr } = await run('sh', ['-ec', script], { env: cluster.dockerEnvironment(), timeoutMs: waitMs });
+    const { code, stderr } = await run('sh', ['-ec', script], {
+      env: cluster.dockerEnvironment(),
+      timeoutMs: waitMs,
+    });
     rmSync(directory, { recursive: true });
     expect(code, stderr).to.equal(0);
     this.writer.start([cluster.addressOf(2), cluster.addressOf(3)], this.#port);
@@ -73,7 +76,9 @@ export class FailoverCluster {
   nextRow(node?: number): Promise<RowWriter['acknowledged'][number]> {
     const [{ acknowledged }, host] = [this.writer, node && this.cluster.addressOf(node)];
     const known = acknowledged.length;
-    return eventually('a new row', waitMs, () => acknowledged.slice(known).find((row) => !host || row.host === host));
+    return eventually('a new row', waitMs, () =>
+      acknowledged.slice(known).find((row) => !host || row.host === host),
+    );
   }
 
   async database(node = this.home): Promise<{ Pid: number; StartedAt: string }> {
@@ -87,7 +92,9 @@ export class FailoverCluster {
     const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
     const file = `/run/enxame/${this.cluster.name}/node-${this.home}/fences/${boot}/deadlines/data`;
     try {
-      return Number(readFileSync(file, 'utf8')) - 1_000 * Number.parseFloat(readFileSync('/proc/uptime', 'utf8'));
+      return (
+        Number(readFileSync(file, 'utf8')) - 1_000 * Number.parseFloat(readFileSync('/proc/uptime', 'utf8'))
+      );
     } catch {
       return undefined;
     }
@@ -123,7 +130,10 @@ export class FailoverCluster {
     expect(lastOld.atMs, "the old node's last row, and the new node's start").to.be.below(startedAtMs);
     if (fault !== 'kill') expect(lastOld.atMs, 'rows after the fault').to.be.above(faultAtMs + 1_000);
     const expected = writer.acknowledged.filter(({ id }) => !this.#lost.has(id));
-    const reader = new RecordingClient(`${cluster.addressOf(5 - home)} port=${this.#port}`, (program, ...args) => run(program, args));
+    const reader = new RecordingClient(
+      `${cluster.addressOf(5 - home)} port=${this.#port}`,
+      (program, ...args) => run(program, args),
+    );
     const stored = new Set((await reader.query('select id from rows')).split('\n').map(Number));
     const lost = expected.filter(({ id }) => !stored.has(id));
     const before = expected.filter(({ atMs }) => atMs < startedAtMs);
@@ -131,9 +141,12 @@ export class FailoverCluster {
     for (const { id } of lost) this.#lost.add(id);
 
     type Promotion = Operations['getVolumePromotion']['response'];
-    const { lostSince, lostSeconds = 0 } = (await cluster.ask<Promotion>(1, 'GET', '/enxame/v1/volumes/data/promotion')).body;
+    const { lostSince, lostSeconds = 0 } = (
+      await cluster.ask<Promotion>(1, 'GET', '/enxame/v1/volumes/data/promotion')
+    ).body;
     const sinceMs = Date.parse(lostSince!);
-    for (const { atMs } of lost) expect(atMs, 'the time of a lost row').to.be.within(sinceMs, sinceMs + lostSeconds * 1_000);
+    for (const { atMs } of lost)
+      expect(atMs, 'the time of a lost row').to.be.within(sinceMs, sinceMs + lostSeconds * 1_000);
     return {
       resumedAfterMs: first.atMs - faultAtMs,
       lostRows: lost.length,
@@ -145,7 +158,11 @@ export class FailoverCluster {
   /** The database's clients still reach the node. */
   #cutOff(node: number): void {
     const nft = (input: string): void =>
-      void execFileSync('ip', ['netns', 'exec', `enxame-${this.cluster.name}-node-${node}`, 'nft', '-f', '-'], { input });
+      void execFileSync(
+        'ip',
+        ['netns', 'exec', `enxame-${this.cluster.name}-node-${node}`, 'nft', '-f', '-'],
+        { input },
+      );
     nft(`table inet cut {
       chain in { type filter hook input priority -300; iifname eth0 tcp dport ${this.#port} accept; iifname eth0 drop; }
       chain out { type filter hook output priority 300; oifname eth0 tcp sport ${this.#port} accept; oifname eth0 drop; }

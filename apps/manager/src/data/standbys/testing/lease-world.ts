@@ -107,7 +107,11 @@ export class LeaseWorld {
       network.sendToAgent(machine, other, () => {
         const { untilMs, isPromoted } = other.copies.get(standbyId) ?? {};
         if (untilMs !== undefined && !isPromoted && other.agent!.witness.renew(standbyId, other.nowMs))
-          network.sendToAgent(other, machine, () => machine.agent === agent && holder.witnessGranted(id, sentAtMs));
+          network.sendToAgent(
+            other,
+            machine,
+            () => machine.agent === agent && holder.witnessGranted(id, sentAtMs),
+          );
       });
     }
     if (machine.database && machine.deadlines.size > 0) machine.database.isGuarded = true;
