@@ -82,7 +82,7 @@ class ShimRuntime implements ContainerRuntime {
     this.fences = new Fences({
       runDir: options.runDir,
       launcherPath: options.launcherPath,
-      records: () => Array.from(this.#containers.values(), ({ record }) => record),
+      containers: () => [...this.#containers.values()],
       cgroupOf: (config) =>
         memberDirectories(this.#startedNode().cgroups, cgroupParentOf(this.#world(), config), config.id)[0]!,
       log: (error, what) => this.#log(error, what),

@@ -54,6 +54,8 @@ export class Container {
   readonly roots = new Users();
   /** PID of the first process; 0 when the container does not run. */
   pid = 0;
+  /** Unlike the record's `launching`, this never outlasts a launch that threw. */
+  isLaunching = false;
   /** Serialises changes to this container. */
   readonly #turns: Turns;
   readonly #files: ContainerFiles;
@@ -205,7 +207,10 @@ export class Container {
   }
 
   #start(change: Partial<ContainerRecord>, options: RunOptions = {}): Promise<void> {
-    return this.world.gate.pass(this.config, () => this.#launch(change, options));
+    return this.world.gate.pass(this.config, () => {
+      this.isLaunching = true;
+      return this.#launch(change, options).finally(() => (this.isLaunching = false));
+    });
   }
 
   async #launch(change: Partial<ContainerRecord>, options: RunOptions): Promise<void> {

@@ -8,12 +8,11 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ContainerConfig, VolumeFences } from '../contract.js';
-import type { ContainerRecord } from './container-record.js';
 
 interface FenceOptions {
   runDir: string;
   launcherPath: string;
-  records(): Pick<ContainerRecord, 'config' | 'phase' | 'launching'>[];
+  containers(): { config: ContainerConfig; isRunning: boolean; isLaunching: boolean }[];
   /** The cgroup that has all processes of the container. */
   cgroupOf(config: ContainerConfig): string;
   log(error: unknown, what: string): void;
@@ -85,10 +84,10 @@ export class Fences implements VolumeFences {
     const unguarded = new Set<string>();
     const writers = this.#writers().filter(({ config }) => this.appliesTo(config));
     await Promise.all(
-      writers.map(async ({ config, launching }) => {
+      writers.map(async ({ config, isLaunching }) => {
         try {
           // A launch that began before the deadline was set gets its guard once it has a cgroup.
-          if (!launching) return await (this.#guards.get(config.id)?.ready ?? this.#guard(config));
+          if (!isLaunching) return await (this.#guards.get(config.id)?.ready ?? this.#guard(config));
         } catch (error) {
           this.#options.log(error, `cannot guard container ${config.id}`);
         }
@@ -157,8 +156,8 @@ export class Fences implements VolumeFences {
     return ready;
   }
 
-  #writers(): ReturnType<FenceOptions['records']> {
-    return this.#options.records().filter(({ phase, launching }) => phase === 'running' || launching);
+  #writers(): ReturnType<FenceOptions['containers']> {
+    return this.#options.containers().filter(({ isRunning, isLaunching }) => isRunning || isLaunching);
   }
 
   #fencedOf(config: Pick<ContainerConfig, 'mounts'>): string[] {

@@ -8,7 +8,11 @@ import { StandbyWorld } from './testing/standby-world.js';
 
 const firstSeed = Number(process.env['SEED'] ?? 1);
 const seeds = Number(process.env['SEEDS'] ?? 60);
-const labels = { 'enxame.standby': '20s', 'enxame.failover': 'auto', 'enxame.failover.max-loss': `${maxLossMs / 1_000}s` };
+const labels = {
+  'enxame.standby': '20s',
+  'enxame.failover': 'auto',
+  'enxame.failover.max-loss': `${maxLossMs / 1_000}s`,
+};
 
 let start: { view: ClusterView; nowMs: number };
 
