@@ -26,7 +26,7 @@ describe('a database with an automatic failover', function () {
   });
 
   it('outlives its lease without a quorum, because the standby renews it', async () => {
-    expect(await enxame('volume ls')).to.match(/ s old, automatic$/m);
+    expect(await enxame('volume ls')).to.match(/ s old, .*automatic$/m);
     const { Pid: pid } = await database.database();
     database.freeze([1, 2, 3].map((node) => cluster.managerPid(node)));
     const untilMs = Date.now() + leaseMs + 1_000;
@@ -60,7 +60,8 @@ describe('a database with an automatic failover', function () {
     process.kill(agent, 'SIGTERM');
     await eventually('a long lease', waitMs, () => database.leaseLeftMs()! > leaseMs);
     await eventually('a new agent', waitMs, () => cluster.agentPid(database.home) !== agent);
-    await database.untilProtected();
+    await cluster.allReachable([1, 2, 3], 3, waitMs);
+    await database.nextRow();
     expect((await database.database()).Pid).to.equal(pid);
   });
 

@@ -35,6 +35,8 @@ const otherCluster =
   'the manager and this node belong to different copies of the cluster (restoring a backup created a second copy). This node stays in its own copy, which is still running';
 /** Errors that the user has to act on, which `docker info` shows. */
 const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
+/** A late answer from a busy leader still extends the lease. */
+const renewalWaitMs = 10_000;
 const registerTimeoutMs = 5_000;
 /**
  * Used for a second consecutive attempt at the same unresponsive manager, because on a slow machine new handshakes only
@@ -261,6 +263,7 @@ export class SessionClient implements LeaderSession {
     if (!this.#registered) return undefined;
     const answer = await this.#questions.ask<session.LeaseMessage>((queryId) =>
       this.#send({ $case: 'leaseRenewal', leaseRenewal: { queryId, body: json(renewal) } }),
+      renewalWaitMs,
     );
     return answer && (JSON.parse(answer.body.toString()) as RenewalAnswer);
   }

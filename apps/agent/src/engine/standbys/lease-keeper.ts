@@ -18,6 +18,8 @@ interface KeeperOptions {
 }
 
 const witnessWaitMs = 5_000;
+/** The agent has 15 seconds to stop. */
+const restartWaitMs = 5_000;
 const handoverWaitMs = 60_000;
 /** Longer than an election. */
 const leaderWaitMs = 10_000;
@@ -75,7 +77,8 @@ export class LeaseKeeper {
 
   /** Asks for leases that last through a slow restart. Without a leader, the ordinary ones must do. */
   async beforeRestart(): Promise<void> {
-    if (this.#holder.leases.length > 0) await this.#askLeader(true);
+    if (this.#holder.leases.length === 0) return;
+    await Promise.race([this.#askLeader(true), sleep(restartWaitMs, undefined, { ref: false })]);
   }
 
   /** Keeps a machine that shuts down running until its standbys have the last changes, and have taken over. */
