@@ -15,7 +15,10 @@ export class Questions {
   #next = 1;
 
   /** Resolves with undefined if no answer arrives in time. `send` must send the query with the given ID. */
-  async ask<T extends Answer>(send: (queryId: number) => void, waitMs = answerWaitMs): Promise<T | undefined> {
+  async ask<T extends Answer>(
+    send: (queryId: number) => void,
+    waitMs = answerWaitMs,
+  ): Promise<T | undefined> {
     const queryId = this.#next++;
     const answer = new Promise<Answer | undefined>((resolve) => {
       const timer = setTimeout(() => resolve(undefined), waitMs);

@@ -261,8 +261,8 @@ export class SessionClient implements LeaderSession {
 
   async renewLeases(renewal: Renewal): Promise<RenewalAnswer | undefined> {
     if (!this.#registered) return undefined;
-    const answer = await this.#questions.ask<session.LeaseMessage>((queryId) =>
-      this.#send({ $case: 'leaseRenewal', leaseRenewal: { queryId, body: json(renewal) } }),
+    const answer = await this.#questions.ask<session.LeaseMessage>(
+      (queryId) => this.#send({ $case: 'leaseRenewal', leaseRenewal: { queryId, body: json(renewal) } }),
       renewalWaitMs,
     );
     return answer && (JSON.parse(answer.body.toString()) as RenewalAnswer);
