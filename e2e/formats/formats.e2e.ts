@@ -47,7 +47,7 @@ describe('stored state in', function () {
     [4, 'f7b8baba'],
     [5, '5159433f'],
     [6, '8061365f'],
-    [7, 'FORMAT7'],
+    [7, '3fa41e9f'],
   ] as const) {
     it(`format ${format} (${commit}) loads completely: three managers with expired certificates`, async () => {
       await cluster.purge();
