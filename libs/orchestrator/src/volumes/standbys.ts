@@ -152,6 +152,19 @@ export function planStandbysKept(view: ClusterView, volume: string): Change[] {
   );
 }
 
+/** A promotion that cannot wait for a backup or an export, because the home is lost or is shutting down. */
+export function urgentPromotionOf(
+  view: ClusterView,
+  volumes: readonly string[],
+): Readonly<Promotion> | undefined {
+  return [...promotions.rows(view).all()].find(
+    ({ state, isAutomatic, from, volumes: own }) =>
+      state === 'running' &&
+      (isAutomatic || view.nodes.get(from.id)?.status.stopping !== undefined) &&
+      own.some((name) => volumes.includes(name)),
+  );
+}
+
 /** True if a task on a drained node keeps running until a standby has caught up with its volumes. */
 export function awaitsHandover(view: ClusterView, task: Readonly<Task>): boolean {
   const rows = standbys.rows(view);

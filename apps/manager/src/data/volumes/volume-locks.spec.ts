@@ -1,8 +1,9 @@
 import { eventually } from '#libs/concurrency/testing';
-import { supportedFeatures } from '#libs/model';
+import { describeError, supportedFeatures, type Change } from '#libs/model';
 import {
   locationsOfVolume,
   operationOn,
+  promotions,
   volumeLocations,
   volumeLocks,
   volumeMoves,
@@ -60,6 +61,44 @@ describe('the lock of a volume', () => {
     await waiting;
     expect(steps).to.deep.equal(['backup', 'import']);
   });
+
+  for (const [operation, why, makesWay] of [
+    ['backup', 'an automatic failover', true],
+    ['export', 'an automatic failover', true],
+    ['backup', 'a shutdown', true],
+    ['backup', 'a drain', false],
+    ['restore', 'an automatic failover', false],
+  ] as const)
+    it(`${makesWay ? 'ends' : 'keeps'} a running ${operation} for ${why}`, async () => {
+      const status = { ...store.view().nodes.get(first.id)!.status, stopping: 'poweroff' } as const;
+      if (why === 'a shutdown')
+        await store.propose([{ op: 'patch', table: 'nodes', id: first.id, fields: { status } }]);
+      const cause =
+        why === 'an automatic failover'
+          ? ({ cause: 'failover', isAutomatic: true } as const)
+          : ({ cause: 'drain' } as const);
+      const promotion = promotions.put({
+        id: 's',
+        volumes: ['data'],
+        from: first,
+        to: second,
+        state: 'running',
+        ...cause,
+      });
+      const outcomeAfter = (changes: Change[]): Promise<string> =>
+        locks
+          .hold({ volumes: ['data'], operation, signal }, async (lock) => {
+            if (changes.length > 0) await store.propose(changes);
+            lock.signal.throwIfAborted();
+            return 'done';
+          })
+          .catch(describeError);
+      const expected = makesWay
+        ? `the ${operation} was given up, because the standby must take over from node-1`
+        : 'done';
+      // The second one was ahead of the promotion in the queue.
+      expect([await outcomeAfter([promotion]), await outcomeAfter([])]).to.deep.equal([expected, expected]);
+    });
 
   it('is refused during a move', async () => {
     const move = {

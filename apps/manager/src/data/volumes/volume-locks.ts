@@ -20,6 +20,7 @@ import {
   operationOn,
   planFound,
   transfersFeature,
+  urgentPromotionOf,
   volumeLocks,
   volumeMoves,
   volumeOperations,
@@ -71,7 +72,7 @@ export interface Swap {
 }
 
 export interface HeldLock {
-  /** Also aborts when the lock is lost. */
+  /** Also aborts when the lock is lost, or must make way for a failover. */
   signal: AbortSignal;
   /**
    * Stops the volume's tasks, makes the staged directory the volume, and records that the volume is on that node. Earlier files there
@@ -125,7 +126,20 @@ export class VolumeLocks {
           ),
         );
     };
-    const unwatch = this.store.watch(check);
+    // A backup or an export only reads, and may take hours or wait for ever for a lost node.
+    const makeWay = (): void => {
+      const urgent =
+        ['backup', 'export'].includes(operation) && urgentPromotionOf(this.store.view(), volumes);
+      if (urgent)
+        lost.abort(
+          new EnxameError(
+            'unavailable',
+            `the ${operation} was given up, because the standby must take over from ${urgent.from.hostname}`,
+          ),
+        );
+    };
+    const unwatch = this.store.watch(() => (check(), makeWay()));
+    makeWay();
     const renewal = setInterval(
       () => void change((row) => volumeLocks.patch(row, { renewals: row.renewals + 1 })),
       renewEveryMs,
