@@ -99,6 +99,12 @@ export const isRevoked = (view: ClusterView, lease: Readonly<Lease>): boolean =>
     (promotion) => promotion.state === 'running' && leaseToOutlast(view, promotion)?.id === lease.id,
   );
 
+/** The node of the lease's standby. Undefined if either is gone. */
+export function witnessOf(view: ClusterView, { standbyId }: Readonly<Lease>): Readonly<Node> | undefined {
+  const reference = standbys.rows(view).get(standbyId)?.node;
+  return reference && resolveNode(view, reference);
+}
+
 /** A lease exists only while a failover is possible. Otherwise its end would stop a database for nothing. */
 export function planLeases(view: ClusterView, groups: readonly VolumeGroup[], newId: IdSource): Change[] {
   const left = new Set(leases.rows(view).all());
@@ -111,7 +117,8 @@ export function planLeases(view: ClusterView, groups: readonly VolumeGroup[], ne
     const source = sourceOf(view, volumes);
     const own = [...left].filter((lease) => lease.holderId === source.home?.id && overlap(lease, group));
     if (source.state !== 'usable') {
-      for (const lease of own) left.delete(lease);
+      // Nobody renews a lease without a witness, so keeping it would stop the tasks that can still run.
+      for (const lease of own) if (witnessOf(view, lease) !== undefined) left.delete(lease);
       continue;
     }
     const { standbyId } = chooseSuccessor(view, group, source.node);

@@ -1,9 +1,11 @@
 import { failoverFeature, type RenewalAnswer } from '#libs/leases';
 import { supportedFeatures, type Change, type NodeId, type ServiceSpec } from '#libs/model';
-import { leases, promotions } from '#libs/orchestrator';
+import { leases, lostVolumes, promotions, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
+import { isRevoked } from './failover-rules.js';
 import { LeaseGrantor } from './lease-grantor.js';
+import { planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planCancel } from './promotion-rules.js';
 import { failoverRule } from './standby-rule.js';
 import { standbyFindings } from './standby-states.js';
@@ -67,6 +69,58 @@ describe('the automatic failover of a database on n1', () => {
     expect(latestPromotionOf(view(), 'rows')!.error).to.equal('node n1 is back');
   });
 
+  for (const by of ['itself', 'a user'])
+    it(`renews the lease of a node that returns during a failover by ${by}, while the standby's node reconnects`, () => {
+      const { world } = cluster;
+      const plan = () =>
+        cluster.commit(planStandbys({ view: view(), nowMs: world.nowMs, newId: world.newId }).changes);
+      const revoked = () => Array.from(leases.rows(view()).all(), (lease) => isRevoked(view(), lease));
+      cluster.kill('n1');
+      if (by === 'itself') plan();
+      else cluster.promote({ acceptsLoss: true, isOldNodeOff: true });
+      expect(revoked()).to.deep.equal([true]);
+      world.patchNode('n2' as NodeId, {
+        status: { ...view().nodes.get('n2')!.status, state: 'disconnected' },
+      });
+      cluster.revive('n1');
+      plan();
+      expect(revoked()).to.deep.equal([false]);
+    });
+
+  it("sends a round as soon as it is given up, so that the standby's node renews the lease again", async () => {
+    cluster.deploy({ ...labels, 'enxame.standby': '4m' });
+    const copiedAtMs = () => [...standbys.rows(view()).all()][0]!.copy!.atMs;
+    cluster.kill('n1');
+    const killedAtMs = cluster.world.nowMs;
+    cluster.disturb = (step) => step === 'after a wait' && cluster.revive('n1');
+    await cluster.runFor(30_000);
+    const first = copiedAtMs();
+    expect(first).to.be.above(killedAtMs);
+    await cluster.runFor(60_000);
+    expect(copiedAtMs(), 'the interval counts again').to.equal(first);
+  });
+
+  it("ends a lease whose standby's node is removed while a volume is missing", async () => {
+    cluster.commit([lostVolumes.put({ id: 'uploads', restoreId: 'restore' })]);
+    await cluster.runFor(10_000);
+    expect(held()).to.deep.equal(['n1 true']);
+    cluster.commit([{ op: 'delete', table: 'nodes', id: 'n2' as NodeId }]);
+    await cluster.runFor(10_000);
+    expect(held()).to.deep.equal([]);
+  });
+
+  it('says why an attempt has failed', async () => {
+    cluster.kill('n1');
+    cluster.disturb = (step) => {
+      if (step === 'before promote') throw new Error('a container uses the volume');
+    };
+    await cluster.runFor(60_000);
+    expect(details()).to.contain('The last attempt failed: a container uses the volume.');
+    cluster.disturb = () => undefined;
+    await cluster.runFor(30_000);
+    expect(cluster.home).to.equal('n2');
+  });
+
   it('is given up if the label is changed meanwhile', async () => {
     cluster.kill('n1');
     cluster.disturb = (step) =>
@@ -115,7 +169,10 @@ describe('the automatic failover of a database on n1', () => {
   const obstacles: Record<string, [change: () => void, finding: string]> = {
     'the label is removed': [() => cluster.deploy({ 'enxame.standby': '10s' }), ''],
     "the standby's node is down": [() => cluster.kill('n2'), 'node n2 is down'],
-    "the standby's node is paused": [() => cluster.setAvailability('n2', 'pause'), 'takes no tasks'],
+    "the standby's node is paused": [
+      () => cluster.setAvailability('n2', 'pause'),
+      'by itself, because node n2 takes no tasks',
+    ],
     "the standby's node is too old": [() => makeOld('n2'), 'by itself, because node n2 needs Enxame 0.8.0'],
     'two managers are left': [() => cluster.setManagers(['n1', 'n3']), 'fewer than three managers'],
   };

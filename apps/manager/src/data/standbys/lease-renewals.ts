@@ -1,16 +1,8 @@
 /** The leader's answer to a node that renews its leases. Pure. */
 import { leaseMs, longLeaseMs, type Grants, type Renewal, type RenewalAnswer } from '#libs/leases';
 import type { Change, ClusterView, NodeId } from '#libs/model';
-import {
-  dataNodesOf,
-  isNode,
-  leases,
-  promotions,
-  resolveNode,
-  standbys,
-  type Lease,
-} from '#libs/orchestrator';
-import { isRevoked } from './failover-rules.js';
+import { dataNodesOf, isNode, leases, promotions, type Lease } from '#libs/orchestrator';
+import { isRevoked, witnessOf } from './failover-rules.js';
 
 /** How long the holder may still write, by what this leader and the earlier ones have granted. */
 export const remainingMsOf = (grants: Grants, { id, isExtended }: Readonly<Lease>, nowMs: number): number =>
@@ -31,8 +23,7 @@ export function answerRenewal(
   const [answer, changes]: [RenewalAnswer, Change[]] = [{ granted: [], released }, []];
   for (const lease of own) {
     const { id, volumes, standbyId } = lease;
-    const reference = standbys.rows(view).get(standbyId)?.node;
-    const node = reference && resolveNode(view, reference);
+    const node = witnessOf(view, lease);
     if (node === undefined || isRevoked(view, lease)) continue;
     const fields = {
       ...(!lease.isConfirmed && renewal.held.includes(id) && { isConfirmed: true as const }),

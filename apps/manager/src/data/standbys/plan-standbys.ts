@@ -171,20 +171,22 @@ function planRunning(
   if (source.state === 'unclear') return fail(source.reason);
   if (!isSameNode(view, source.home, promotion.from))
     return fail(`the volumes are now on ${source.home.hostname}`);
-  if (source.state === 'busy' || !isUp(node)) return;
+  if (source.state === 'busy') return;
+  // A failover withholds the home's lease, so it ends when the home is back, even while the standby's node reconnects.
+  if (promotion.isAutomatic && source.state !== 'down') return fail(`node ${source.home.hostname} is back`);
+  // The old node is usable, so do a handover, which loses no data, even if a failover was requested.
+  // That node writes again, so the user's confirmation that it is off must not count if it disappears once more.
+  if (cause === 'failover' && source.state === 'usable' && !promotion.isDataMissing)
+    return void plan.changes.push(promotions.patch(promotion, { cause: 'request' }));
+  if (!isUp(node)) return;
   const job = { standbyId, from: source.home, to: referenceTo(node), dueAtMs: 0 };
   const group = groups.find((each) => overlap(each, promotion));
   if (promotion.isAutomatic) {
-    if (source.state !== 'down') return fail(`node ${source.home.hostname} is back`);
     const { reason } = judgeFailover(view, group, { home: source.home, nowMs });
     if (reason !== undefined) return fail(reason);
   }
-  if (cause === 'failover' && (source.state !== 'usable' || promotion.isDataMissing))
-    return void plan.jobs.push({ ...job, kind: 'failover' });
+  if (cause === 'failover') return void plan.jobs.push({ ...job, kind: 'failover' });
   if (source.state !== 'usable') return fail(source.reason);
-  // The old node is usable, so do a handover, which loses no data, even if a failover was requested.
-  // That node writes again, so the user's confirmation that it is off must not count if it disappears once more.
-  if (cause === 'failover') return void plan.changes.push(promotions.patch(promotion, { cause: 'request' }));
   if (group === undefined) return fail('no service asks for a standby any longer');
   if (cause === 'drain' && !mustHandOver(view, source.node, volumes))
     return fail(`node ${source.home.hostname} is no longer drained`);
@@ -283,8 +285,18 @@ function planGroup(
       group,
       from,
       to,
-      dueAtMs: nextRoundAtMs(updated, group, nowMs),
+      dueAtMs: nextRoundAtMs(
+        updated,
+        hasGivenUpFailover(input, updated) ? { ...group, intervalMs: 0 } : group,
+        nowMs,
+      ),
     });
+}
+
+/** The standby's node then renews no lease until it has committed another round. */
+function hasGivenUpFailover({ view, nowMs }: Input, { id, copy }: Readonly<Standby>): boolean {
+  const { cause, updatedAtMs = 0 } = promotions.rows(view).get(id) ?? {};
+  return cause === 'failover' && copy !== undefined && copy.atMs < updatedAtMs && updatedAtMs <= nowMs;
 }
 
 function planAutomatic({ view, nowMs }: Input, group: VolumeGroup, from: NodeReference): Change[] {

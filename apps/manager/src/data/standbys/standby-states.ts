@@ -144,6 +144,8 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
     source.state === 'down' ? source.home.hostname : node?.status.state === 'down' ? hostname : undefined;
   switch (condition) {
     case 'needed':
+      if (failover?.isReady && standby?.failure)
+        details.push(`The last attempt failed: ${standby.failure.error}.`);
       if (failover?.isReady)
         return {
           ...problem(`The standby of ${subject} is taking over, because ${reason}.`, list),
@@ -183,15 +185,17 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
     case 'copying':
       return advice(`The first copy for the standby of ${subject} is being made.`, list);
     case 'ready': {
-      if (isUp(node) && node.spec.Availability !== 'active')
-        return advice(
-          `The standby of ${subject} is on ${hostname}, which takes no tasks, so the services could not start there.`,
-          `docker node update --availability active ${hostname}`,
-        );
+      const isInactive = isUp(node) && node.spec.Availability !== 'active';
+      const activate = `docker node update --availability active ${hostname}`;
       if (failover?.reason)
         return problem(
           `The standby of ${subject} would not take over by itself, because ${failover.reason}.`,
-          list,
+          isInactive ? activate : list,
+        );
+      if (isInactive)
+        return advice(
+          `The standby of ${subject} is on ${hostname}, which takes no tasks, so the services could not start there.`,
+          activate,
         );
       const intervalMs = stretchedIntervalMs(standby!, group!);
       if (!takesTasks(node) || intervalMs < 2 * group!.intervalMs) return undefined;
