@@ -99,7 +99,7 @@ describe('leaving nothing behind', function () {
   };
 
   beforeEach(async () => {
-    await cluster.purge();
+    await cluster.down('--purge');
     before = await picture();
   });
   after(() => cluster.end());
@@ -112,7 +112,7 @@ describe('leaving nothing behind', function () {
       /already running \(process \d+\)\. Stop it with: npx enxame dev down --name e2e-left/,
     );
     await cluster.allRunning('web', 4);
-    await cluster.purge();
+    await cluster.down('--purge');
     expect(await picture()).to.deep.equal(before);
   });
 
@@ -125,7 +125,7 @@ describe('leaving nothing behind', function () {
     for (const { pid } of killed) process.kill(pid, 'SIGKILL');
     // Three agents, three launchers and one manager.
     expect(killed).to.have.length(7);
-    await cluster.purge();
+    await cluster.down('--purge');
     expect(await picture()).to.deep.equal(before);
   });
 

@@ -124,6 +124,8 @@ export class TestCluster {
 
   async purge(): Promise<void> {
     await this.down('--purge');
+    // Tests keep files of their own there, which the command leaves alone.
+    rmSync(this.stateDir, { recursive: true, force: true });
   }
 
   async down(...options: string[]): Promise<void> {

@@ -7,13 +7,14 @@ import { keys, networkSets, setOf } from './element-set.js';
 import type { Ipv6Program } from './program.js';
 import { switchedForwarding, switchedInput, switchedSets } from './switched-networks.js';
 import { translations } from './translations.js';
-import { masquerade, tableName, withoutRedirects, type Ruleset } from './ruleset.js';
+import { masquerade, natPriority, tableName, withoutRedirects, type Ruleset } from './ruleset.js';
 
 function fixedChains(program: Ipv6Program): string {
   const container = `"${program.containerPrefix}*"`;
   const bridges = [`${program.bridgePrefix}*`, ...program.bridges].map((name) => `"${name}"`);
   const outwards = [container, ...bridges.slice(1)].map((name) => `oifname != ${name}`).join(' ');
   const published = 'fib daddr type local ip6 daddr != fe80::/10 meta l4proto . th dport';
+  const priority = program.isGuest ? natPriority + 1 : natPriority;
   return `${withoutRedirects(program.bridges, 'icmpv6 type nd-redirect')}
   chain guard {
     type filter hook prerouting priority raw; policy accept;
@@ -25,13 +26,13 @@ function fixedChains(program: Ipv6Program): string {
   }
 ${switchedInput('ip6', bridges)}
   chain balance_incoming {
-    type nat hook prerouting priority -105; policy accept;
+    type nat hook prerouting priority ${priority}; policy accept;
     ip6 saddr @subnets ip6 daddr vmap @virtual_addresses
     ip6 daddr . meta l4proto . th dport vmap @published_addresses
     ${published} vmap @published_ports
   }
   chain balance_local {
-    type nat hook output priority -105; policy accept;
+    type nat hook output priority ${priority}; policy accept;
     # A container's reply cannot be routed back to ::1, which only the loopback device may have, so enxame-ports relays
     # these connections instead. ::1 is also the source of connections to addresses that are local only through a route.
     ip6 saddr ::1 return

@@ -141,6 +141,8 @@ export interface BalancerProgram {
   lostBackends?: readonly string[];
   portLimits?: readonly PortLimits[];
   keptPorts?: readonly KeptPort[];
+  /** See `NodeConfig`. */
+  guest?: 'public' | 'private';
   /**
    * The machine is shutting down. It still serves traffic, but ignores probes so that the other nodes stop using it.
    */
@@ -163,5 +165,7 @@ export interface Ipv6Program {
   localBackends: readonly string[];
   dataPathPort: number;
   blocksOutside?: boolean;
+  /** The ports of the machine's own node come first. */
+  isGuest?: boolean;
   lostBackends?: readonly string[];
 }

@@ -104,6 +104,55 @@ function marksOf({ markBase }: BalancerProgram): {
   };
 }
 
+/** Before dockerd's and other programs' translations, which have priority -100. */
+export const natPriority = -105;
+
+/**
+ * The chains that translate new connections. The first table that translates or refuses a connection decides, so a guest
+ * handles its own addresses before the machine's node does, and all other addresses after it.
+ */
+function balancing(program: BalancerProgram, inside: string): string {
+  const { guest, linkLocalGateway: gateway } = program;
+  const port = 'meta l4proto . th dport';
+  const dns = `ip daddr ${gateway} meta l4proto { tcp, udp } th dport 53 dnat to ${gateway}:${dnsServerPort}`;
+  const dnsOnly = `ip daddr ${gateway} ip saddr != @subnets accept
+    ip daddr ${gateway} ip saddr @internal_subnets accept`;
+  // The route lookup comes last, because it costs more than all the other matches.
+  const published = (match: string, everywhere = match): string =>
+    `${match}ip daddr . ${port} @addresses_taken jump published_at_address
+    ${everywhere}${port} @ports_taken ip daddr . ${port} != @kept_ports fib daddr type local goto published_everywhere`;
+  const first = published(guest === undefined ? '' : `ip daddr { ${program.address}, ${gateway} } `);
+  const priority = guest === undefined ? natPriority : natPriority - 1;
+  const chains = `  chain balance_incoming {
+    type nat hook prerouting priority ${priority}; policy accept;
+    meta mark ${inside} ip daddr @vips goto to_service
+    ${dns}
+    # Every container has a route to the gateway, but those on internal, macvlan and ipvlan networks may only use its DNS.
+    ${dnsOnly}
+    ${first}
+  }
+  chain balance_local {
+    type nat hook output priority ${priority}; policy accept;
+    # When a sleeping service has started, the agent resends the first packet that a container sent to it.
+    meta mark ${inside} ct mark 0 ip saddr @subnets ip daddr @vips ct mark set ${inside} goto to_service
+    oifname "${program.devicePrefix.overlay}*" ip daddr @vips goto to_service
+    ${dns}
+    ${first}
+  }`;
+  if (guest === undefined) return chains;
+  const rest = published('', guest === 'private' ? 'ip daddr 127.0.0.0/8 ' : '');
+  return `${chains}
+  chain guest_incoming {
+    type nat hook prerouting priority ${natPriority + 1}; policy accept;
+    ${dnsOnly}
+    ${rest}
+  }
+  chain guest_local {
+    type nat hook output priority ${natPriority + 1}; policy accept;
+    ${rest}
+  }`;
+}
+
 /**
  * The base chains. A connection is translated once, when it is new, and conntrack applies that translation to all its
  * packets. So an endpoint that is removed from a map keeps its open connections but gets no new ones.
@@ -120,10 +169,7 @@ function fixedChains(program: BalancerProgram): string {
   const each = (text: (device: string) => string, devices = inner): string =>
     devices.map(text).join('\n    ');
   const port = 'meta l4proto . th dport';
-  // The route lookup comes last, because it costs more than all the other matches.
-  const published = `${port} @ports_taken ip daddr . ${port} != @kept_ports fib daddr type local`;
   const gateway = program.linkLocalGateway;
-  const dns = `ip daddr ${gateway} meta l4proto { tcp, udp } th dport 53 dnat to ${gateway}:${dnsServerPort}`;
   const noteUnanswered = `meta l4proto tcp ct state new ct status dnat ct status confirmed update @${unansweredSetName} { ip daddr }`;
   const { inside, translated, mask, isOurs, isNotOurs } = marksOf(program);
   const outside = hex(program.outsideMark);
@@ -198,25 +244,7 @@ function fixedChains(program: BalancerProgram): string {
     type filter hook input priority mangle; policy accept;
     ct mark 0 ct direction original ip saddr @exclusive_subnets ${['"lo"', overlay, ...inner].map((device) => `iifname != ${device}`).join(' ')} ct mark set ${outside}
   }
-  chain balance_incoming {
-    type nat hook prerouting priority -105; policy accept;
-    meta mark ${inside} ip daddr @vips goto to_service
-    ${dns}
-    # Every container has a route to the gateway, but those on internal, macvlan and ipvlan networks may only use its DNS.
-    ip daddr ${gateway} ip saddr != @subnets accept
-    ip daddr ${gateway} ip saddr @internal_subnets accept
-    ip daddr . ${port} @addresses_taken jump published_at_address
-    ${published} goto published_everywhere
-  }
-  chain balance_local {
-    type nat hook output priority -105; policy accept;
-    # When a sleeping service has started, the agent resends the first packet that a container sent to it.
-    meta mark ${inside} ct mark 0 ip saddr @subnets ip daddr @vips ct mark set ${inside} goto to_service
-    oifname ${overlay} ip daddr @vips goto to_service
-    ${dns}
-    ip daddr . ${port} @addresses_taken jump published_at_address
-    ${published} goto published_everywhere
-  }
+${balancing(program, inside)}
   # If the service has no endpoint, refuse the connection, so that the client does not wait for a timeout.
   chain to_service {
     jump to_container

@@ -122,6 +122,12 @@ export interface NodeConfig {
      * addresses.
      */
     siteNetworks?: string[];
+    /**
+     * Set on the first node of a local cluster, which shares the network namespace of the machine's own node. A port that
+     * both publish goes to the machine's node, except at `address`. With `private`, the ports are not published at the
+     * machine's other addresses either, except for IPv4 loopback.
+     */
+    guest?: 'public' | 'private';
     own?: OwnNetworkDefaults;
   };
   /** Engine labels such as `disk=ssd`, which constraints can refer to. */

@@ -175,6 +175,8 @@ export interface NodeNetworkOptions {
    * at these addresses. Defaults to the private range (RFC 1918, 6598) that the machine's address is in.
    */
   siteNetworks?: readonly string[];
+  /** See `NodeConfig`. */
+  guest?: 'public' | 'private';
   /** The administrator's settings for the node's own networks. */
   own?: OwnNetworkDefaults;
   /** Underlay address of this node. */

@@ -8,11 +8,16 @@ describe('the directory of a new local cluster', () => {
   it('may be missing or hold the log of a failed start, but no other files', () => {
     const root = mkdtempSync(join(tmpdir(), 'enxame-dev-'));
     try {
-      for (const name of ['failed', 'backups']) mkdirSync(join(root, name));
+      for (const name of ['failed', 'backups', 'copies/node-1'])
+        mkdirSync(join(root, name), { recursive: true });
       for (const file of ['failed/supervisor.log', 'backups/dump.sql', 'notes'])
         writeFileSync(join(root, file), '');
-      const names = ['missing', 'failed', 'backups', 'notes'];
-      expect(names.filter((name) => holdsOtherData(join(root, name)))).to.deep.equal(['backups', 'notes']);
+      const names = ['missing', 'failed', 'backups', 'copies', 'notes'];
+      expect(names.filter((name) => holdsOtherData(join(root, name)))).to.deep.equal([
+        'backups',
+        'copies',
+        'notes',
+      ]);
     } finally {
       rmSync(root, { recursive: true });
     }
@@ -20,21 +25,24 @@ describe('the directory of a new local cluster', () => {
 });
 
 describe('purging a local cluster', () => {
-  function leftOf(name: string): string[] {
+  function purgeWith(others: string[]): { reported: string[]; left: string[] } {
     const root = mkdtempSync(join(tmpdir(), 'enxame-dev-'));
     try {
-      for (const path of ['node-1/raft', '4f3a9c']) mkdirSync(join(root, name, path), { recursive: true });
-      for (const file of ['cluster.json', 'supervisor.log', 'underlay.nft'])
-        writeFileSync(join(root, name, file), '');
-      removeClusterData(join(root, name));
-      return readdirSync(root, { recursive: true, encoding: 'utf8' });
+      for (const path of ['node-1/raft', ...others]) mkdirSync(join(root, 'blue', path), { recursive: true });
+      for (const file of ['cluster.json', 'supervisor.log', 'supervisor.log.1', 'underlay.nft'])
+        writeFileSync(join(root, 'blue', file), '');
+      const reported = removeClusterData(join(root, 'blue'), ['node-1', 'node-2']);
+      return { reported, left: readdirSync(root, { recursive: true, encoding: 'utf8' }).sort() };
     } finally {
       rmSync(root, { recursive: true });
     }
   }
 
-  it('removes its directory', () => expect(leftOf('blue')).to.deep.equal([]));
+  it('removes its directory', () => expect(purgeWith([])).to.deep.equal({ reported: [], left: [] }));
 
-  it("keeps the plugins of the machine's node when it has their directory's name", () =>
-    expect(leftOf('plugins')).to.deep.equal(['plugins', 'plugins/4f3a9c']));
+  it("keeps what the user or the machine's node has put there, also under similar names", () => {
+    const others = ['4f3a9c', 'cluster.json.bak', 'node-1.old', 'node-3', 'volumes'];
+    const left = ['blue', ...others.map((name) => `blue/${name}`)];
+    expect(purgeWith(others)).to.deep.equal({ reported: others, left });
+  });
 });

@@ -1,26 +1,27 @@
 /**
- * Removes a local cluster's data. Its directory is next to the directories of this machine's own node, and earlier
- * versions allowed it to have the same name as one of those.
+ * Removes a local cluster's data. Its directory is next to the directories of this machine's own node, and may also hold
+ * files of that node or of the user.
  */
-import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { takenFolders } from './layout.js';
 
-/** Matches the entries that a local cluster creates in its directory, including temporary and rotated files. */
-const ownEntry = /^(node-\d+$|cluster\.json|supervisor\.log|underlay\.nft)/;
+/** What a start leaves behind if it fails before it has stored the cluster's record. */
+const earlyFiles = ['supervisor.log', 'supervisor.log.1', 'cluster.json.new'];
 
-/** True if the path holds anything that a local cluster did not create, which a purge would delete. */
+/** True if a new cluster would share the path with other files. */
 export function holdsOtherData(path: string): boolean {
   if (!existsSync(path)) return false;
-  return !statSync(path).isDirectory() || readdirSync(path).some((name) => !ownEntry.test(name));
+  return !statSync(path).isDirectory() || readdirSync(path).some((name) => !earlyFiles.includes(name));
 }
 
-/** If the machine's node uses the directory too, removes only the cluster's own files. */
-export function removeClusterData(directory: string): void {
-  const paths = takenFolders.includes(basename(directory))
-    ? readdirSync(directory)
-        .filter((name) => ownEntry.test(name))
-        .map((name) => join(directory, name))
-    : [directory];
-  for (const path of paths) rmSync(path, { recursive: true, force: true });
+/** Removes only what the cluster created, and returns the names of the entries that remain. */
+export function removeClusterData(directory: string, nodeNames: readonly string[]): string[] {
+  // The record goes last, so that an interrupted purge can be repeated.
+  for (const name of [...nodeNames, ...earlyFiles, 'underlay.nft', 'cluster.json'])
+    rmSync(join(directory, name), { recursive: true, force: true });
+  const others = readdirSync(directory).sort();
+  // Earlier versions allowed a cluster to have the name of one of the node's directories.
+  if (others.length === 0 && !takenFolders.includes(basename(directory))) rmdirSync(directory);
+  return others;
 }

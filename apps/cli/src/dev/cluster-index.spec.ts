@@ -12,4 +12,7 @@ describe('the index of a new local cluster', () => {
     expect(usableIndexes(sockets).slice(0, 3)).to.deep.equal([1, 3, 4]);
     expect(usableIndexes('')).to.have.lengthOf(16);
   });
+
+  it("leaves the default port to the machine's node, also before that has opened it", () =>
+    expect(usableIndexes('', true)[0]).to.equal(1));
 });

@@ -40,7 +40,12 @@ export async function down(options: { name: string; purge: boolean }): Promise<v
     await sweep(layout);
   }
   if (options.purge) {
-    removeClusterData(layout.stateDir);
+    const others = removeClusterData(
+      layout.stateDir,
+      layout.nodes.map(({ name }) => name),
+    );
+    if (others.length > 0)
+      console.log(`kept what is not the cluster's in ${layout.stateDir}: ${others.join(', ')}`);
     releaseClusterIndex(layout.index);
   }
   await lock.release();

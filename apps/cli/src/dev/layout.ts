@@ -11,6 +11,8 @@ export interface DevClusterOptions {
   telemetryUrl?: string;
   usernsRemap?: string;
   heartbeatPeriodMs: number;
+  /** The machine has a node of its own. */
+  isBesideNode?: boolean;
 }
 
 export interface DevNode {
@@ -138,7 +140,9 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
           markBase: (0x0e0 + index) << 20,
           // Except on node 1, the default route leads to the host, so the node's local network is only the underlay
           // subnet.
-          ...(first ? {} : { siteNetworks: [`${underlay}.0/24`] }),
+          ...(first
+            ? { guest: options.isBesideNode ? 'private' : 'public' }
+            : { siteNetworks: [`${underlay}.0/24`] }),
         },
         insecureRegistries: [`${underlay}.0/24`],
         ...(options.telemetryUrl ? { telemetryUrl: options.telemetryUrl } : {}),

@@ -20,6 +20,7 @@ import {
 } from './cluster-index.js';
 import { waitFor } from './engine-client.js';
 import { clusterNamePattern, devNodesMax, runRoot, stateRoot, takenFolders } from './layout.js';
+import { findOwnNode } from './own-node.js';
 import { lockCluster, Supervisor } from './supervisor.js';
 import { UserError } from '../user-error.js';
 
@@ -71,6 +72,21 @@ export function checkUpOptions(options: UpOptions): void {
       `--workers ${options.workers}: must be between 0 and ${devNodesMax - options.managers}`,
     );
   }
+  if (findOwnNode() === 'member') requireOwnOverlayPort(options);
+}
+
+/** A node drops the VXLAN packets of strangers, so a local cluster on the default port would cut the machine's overlay. */
+function requireOwnOverlayPort({ name, bare }: UpOptions): void {
+  if (bare) {
+    throw new UserError(
+      '--bare: this machine is a node of a cluster, and "docker swarm init" in the local cluster could take its VXLAN port. Leave out --bare, or use another machine',
+    );
+  }
+  if (readClusterRecord(name)?.index === 0) {
+    throw new UserError(
+      `cluster "${name}" uses the default VXLAN port, which this machine's own node needs. Start a new local cluster with another --name`,
+    );
+  }
 }
 
 export async function up(options: UpOptions): Promise<void> {
@@ -80,12 +96,13 @@ export async function up(options: UpOptions): Promise<void> {
   if (!lock) throw new UserError(alreadyRunning(options.name));
   // A detached supervisor writes to its own log file, so limit that file's size.
   if (process.env['ENXAME_DETACHED'] === '1') new LogLimiter(supervisorLog(options.name)).start();
-  if (existsSync(`${stateRoot}/certificates/node-identity.pem`)) {
+  const record = prepareRecord(options);
+  const supervisor = new Supervisor(record, lock, (line) => console.log(line));
+  if (record.isBesideNode) {
     console.log(
-      'Warning: this machine is a node of another cluster. Do not publish a port that the other cluster uses: the local cluster would take over its traffic on this machine.',
+      `This machine has a node of its own, which keeps its ports. Reach the local cluster's published ports at ${supervisor.layout.bridgeAddress}.`,
     );
   }
-  const supervisor = new Supervisor(prepareRecord(options), lock, (line) => console.log(line));
   const stopped = new Promise<void>((resolve) => {
     const end = (): void => {
       console.log('\nStopping ...');
@@ -126,9 +143,11 @@ function prepareRecord(options: UpOptions): ClusterRecord {
       `cluster "${options.name}" was created with ${before.managers} managers and ${before.workers} workers${before.bare ? ' (--bare)' : ''}; use the same options, or delete the cluster first: npx enxame dev down --purge --name ${options.name}`,
     );
   }
+  const isBesideNode = findOwnNode() !== 'none';
   const record: ClusterRecord = {
     name: options.name,
-    index: claimClusterIndex(options.name),
+    index: claimClusterIndex(options.name, isBesideNode),
+    ...(isBesideNode ? { isBesideNode } : {}),
     managers: options.managers,
     workers: options.workers,
     heartbeatPeriodMs: options.heartbeatMs,

@@ -194,7 +194,7 @@ export function ipv6ProgramOf(
   program: Pick<NetworkProgram, 'networks'>,
   balancer: Pick<
     BalancerProgram,
-    'virtualAddresses' | 'localBackends' | 'lostBackends' | 'dataPathPort' | 'blocksOutside'
+    'virtualAddresses' | 'localBackends' | 'lostBackends' | 'dataPathPort' | 'blocksOutside' | 'guest'
   >,
 ): Ipv6Program {
   const overlays = program.networks.filter(({ ipv6Subnet }) => ipv6Subnet !== undefined);
@@ -205,6 +205,7 @@ export function ipv6ProgramOf(
     containerPrefix: containerPrefix(tag),
     dataPathPort: balancer.dataPathPort,
     ...(balancer.blocksOutside ? { blocksOutside: true } : {}),
+    ...(balancer.guest === undefined ? {} : { isGuest: true }),
     bridgePrefix: bridgePrefix(tag),
     bridges: namedBridges(tag, networks),
     networks: [
@@ -242,7 +243,7 @@ export function ipv6ProgramOf(
 
 export function balancerProgramOf(
   program: NetworkProgram,
-  options: Pick<NodeNetworkOptions, 'tag' | 'linkLocalGateway' | 'markBase' | 'address'>,
+  options: Pick<NodeNetworkOptions, 'tag' | 'linkLocalGateway' | 'markBase' | 'address' | 'guest'>,
   withdrawn: ReadonlySet<string>,
   local: LocalProgram & {
     bridge?: string | undefined;
@@ -301,6 +302,7 @@ export function balancerProgramOf(
     address: options.address,
     linkLocalGateway: options.linkLocalGateway,
     markBase: options.markBase,
+    ...(options.guest === undefined ? {} : { guest: options.guest }),
     outsideMark: linkMarks(options.markBase).plain,
     ...(local.adoptsConnections ? { adoptsConnections: true } : {}),
     ...(local.flowTable === undefined ? {} : { flowTable: local.flowTable }),

@@ -106,7 +106,9 @@ export class NetworkReconciler {
     );
     this.#relayGuard = new RelayGuard(node.tag, this.#nft);
     this.#underlayGuard = new UnderlayGuard(node.tag, this.#nft);
-    if (node.ports !== undefined && hasOwnIpv6()) this.#ipv6Ports = new Ipv6Ports(node.ports, warn);
+    // The relay listens on all addresses, so a private guest's relay would keep ports from the machine's own node.
+    if (node.ports !== undefined && node.guest !== 'private' && hasOwnIpv6())
+      this.#ipv6Ports = new Ipv6Ports(node.ports, warn);
     this.#refused = new RefusedOverlays(
       node.tag,
       warn,

@@ -192,4 +192,28 @@ describe('published ports on the kernel', function () {
       .send({ verb: 'countConnections', address: taskAddress(1), idleMs: 60_000 });
     expect(count).to.have.property('active').that.is.at.least(2);
   });
+
+  it("keeps the node's ports when a local cluster on the same machine publishes them too", async () => {
+    const own = '10.98.0.1';
+    await cluster.run(machine, 'ip', 'addr', 'add', `${own}/32`, 'dev', 'lo');
+    await cluster.apply({ endpoints: [1], ports: [port(8080)] });
+    await until('web1', cluster.client, node, 8080);
+    for (const [guest, other] of [
+      ['public', 8091],
+      ['private', 8092],
+    ] as const) {
+      const local = await cluster.startGuest(guest, own, [port(8080), port(other)]);
+      await world.serve(machine, other, 'program');
+      await until('web1', cluster.client, node, 8080);
+      await until('web1', cluster.client, '2001:db8::1', 8080);
+      await until('web1', machine, '127.0.0.1', 8080);
+      // The local cluster's service has no tasks, so it refuses the connections that it gets.
+      expect(await who(machine, own, 8080), guest).to.equal(undefined);
+      expect(await who(machine, '127.0.0.1', other), guest).to.equal(undefined);
+      if (guest === 'private') await until('program', cluster.client, node, other);
+      else expect(await who(cluster.client, node, other)).to.equal(undefined);
+      await local.send({ verb: 'destroy' });
+      await local.end();
+    }
+  });
 });

@@ -104,6 +104,27 @@ export class WebCluster {
     this.#nodes.set(number, await this.world.restart(`n${number}`, this.#nodeOptions(number)));
   }
 
+  /** Starts a local cluster's node in the namespace of node 1. It publishes the ports for a service without tasks. */
+  async startGuest(
+    guest: 'public' | 'private',
+    address: string,
+    ports: ServiceEndpoint['ports'],
+  ): Promise<TestNode> {
+    const node = await this.world.restart('n1', {
+      ...this.#nodeOptions(0),
+      tag: 'guest',
+      linkLocalGateway: '169.254.77.1',
+      markBase: 0x0e100000,
+      address,
+      guest,
+    });
+    const own = this.#program(1, { endpoints: [], ports });
+    const settings = { ...own.settings, dataPathPort: 4790 };
+    const peers = [{ ...own.peers[0]!, address }];
+    await node.send({ verb: 'apply', program: { ...own, settings, peers, networks: [] } });
+    return node;
+  }
+
   async apply(state: ClusterState = {}, nodes: readonly number[] = this.numbers): Promise<void> {
     this.#generation++;
     await Promise.all(
