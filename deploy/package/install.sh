@@ -77,6 +77,35 @@ advise() {
   fi
 }
 
+# True while the agent, a container or a local cluster runs. This needs none of Enxame's files, which may be broken or gone.
+is_running() {
+  if [ -d /run/systemd/system ] && systemctl is-active --quiet enxame.service; then return 0; fi
+  grep -qs ' /run/enxame/' /proc/net/unix || grep -qs ':/enxame/' /proc/[0-9]*/cgroup
+}
+
+purge_data() {
+  if is_running; then
+    echo 'enxame: no data was deleted, because a node, a container or a local cluster still runs. Stop it or reboot, then purge again.' >&2
+    exit 1
+  fi
+  # Deleting through a mount could reach files that are not Enxame's, such as those of an NFS server.
+  mounts=$(grep -so ' /var/lib/enxame/[^ ]*' /proc/self/mounts || true)
+  if [ -n "$mounts" ]; then
+    echo 'enxame: no data was deleted. Unmount these directories, then purge again:' $mounts >&2
+    exit 1
+  fi
+  # A data-root may be shared with other programs, so it is only reported.
+  if grep -qs '"data-root"' /etc/enxame/config.json; then
+    echo "enxame: the directory that is set as $(grep -o '"data-root"[^,}]*' /etc/enxame/config.json) is kept, with the node's volumes and keys. Delete it yourself." >&2
+  elif grep -qs '"data-root"' /etc/docker/daemon.json; then
+    echo "enxame: if the data-root of /etc/docker/daemon.json has a directory named enxame, that is kept, with the node's volumes and keys. Delete it yourself." >&2
+  fi
+  rm -rf /etc/enxame
+  # The directory may be a mount point.
+  if [ -d /var/lib/enxame ]; then find /var/lib/enxame -mindepth 1 -delete; fi
+  rmdir /var/lib/enxame 2>/dev/null || true
+}
+
 case "${1:-}" in
   '')
     for command in nft ip conntrack mount setpriv choom ionice; do
@@ -118,12 +147,7 @@ case "${1:-}" in
     if [ -d /run/systemd/system ]; then systemctl disable --quiet enxame.service || true; fi
     rm -f $(entries ! -type d)
     rm -rf $own_directories
-    if [ "$1" = --purge ]; then
-      rm -rf /etc/enxame
-      # The directory may be a mount point.
-      if [ -d /var/lib/enxame ]; then find /var/lib/enxame -mindepth 1 -delete; fi
-      rmdir /var/lib/enxame 2>/dev/null || true
-    fi
+    if [ "$1" = --purge ]; then purge_data; fi
     ;;
   *)
     echo "usage: ./install.sh [--remove | --purge | --repair]" >&2

@@ -115,6 +115,39 @@ describe('install.sh', function () {
     expect(lines).to.deep.equal(['enxame runs']);
   });
 
+  describe("and the package's scripts", () => {
+    const data = `mkdir -p /var/lib/enxame /etc/enxame /proc/net /proc/self /proc/7; touch /var/lib/enxame/data
+      try() { "$@" > /dev/null 2> /tmp/errors && printf 'succeeds' || printf 'fails'; echo " $(ls /var/lib/enxame/data 2> /dev/null)."; }`;
+    // The copy's /proc is a plain directory.
+    const obstacles = {
+      'the agent runs': `echo '0: 2 0 10000 1 01 9 /run/enxame/docker.sock.enxame' > /proc/net/unix`,
+      'a container runs': `echo '0::/enxame/node/4f3a' > /proc/7/cgroup`,
+      'a volume is mounted': `echo 'nas:/ /var/lib/enxame/volumes/a/_data nfs rw 0 0' > /proc/self/mounts`,
+    };
+    for (const [name, obstacle] of Object.entries(obstacles)) {
+      it(`delete no data while ${name}`, () => {
+        for (const purge of ['sh /tmp/package/debian/postrm purge', './install.sh --purge']) {
+          const lines = inCopyOfMachine(`${data}; ${obstacle}; try ${purge}
+            rm -f /proc/net/unix /proc/7/cgroup /proc/self/mounts; try ${purge}`);
+          expect(lines, purge).to.deep.equal(['fails /var/lib/enxame/data.', 'succeeds .']);
+        }
+      });
+    }
+
+    it('keep the package if the node cannot be stopped', () => {
+      const remove = 'try sh /tmp/package/debian/prerm remove';
+      const lines = inCopyOfMachine(`${data}; ./install.sh > /dev/null; echo 'exit 1' >> /usr/bin/enxame
+        ${obstacles['the agent runs']}; ${remove}; rm /proc/net/unix; ${remove}`);
+      expect(lines).to.deep.equal(['fails /var/lib/enxame/data.', 'succeeds /var/lib/enxame/data.']);
+    });
+
+    it('name a data-root that a purge keeps', () => {
+      const lines = inCopyOfMachine(`${data}; echo '{"data-root": "/data"}' > /etc/enxame/config.json
+        sh /tmp/package/debian/postrm purge 2>&1`);
+      expect(lines.join()).to.contain('"data-root": "/data" is kept');
+    });
+  });
+
   it('names a missing program before it changes anything', () => {
     for (const missing of needed) {
       const { status, stderr } = installWith(needed.filter((name) => name !== missing));

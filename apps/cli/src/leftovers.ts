@@ -19,6 +19,19 @@ export interface Traces {
 
 const cgroupRoot = '/sys/fs/cgroup';
 
+/** Gives containers whose agent is gone the chance to save their data: sends them SIGTERM, and waits for them to exit. */
+export async function terminateContainersOf(traces: Traces, graceMs: number): Promise<void> {
+  const isFirstOfContainer = (pid: number): boolean =>
+    /^NSpid:(\t\d+)+\t1$/m.test(readProcessFile(pid, 'status'));
+  const find = (): number[] =>
+    [...new Set(cgroupFolders(traces).flatMap(processesIn))].filter(isFirstOfContainer);
+  for (const pid of find()) signal(pid, 'SIGTERM');
+  // The caller kills those that remain.
+  await waitFor('the containers', graceMs, async () => find().length === 0 || undefined).catch(
+    () => undefined,
+  );
+}
+
 export async function endProcessesOf(traces: Traces): Promise<void> {
   await endProcesses(() => [...processesOf(traces), ...cgroupFolders(traces).flatMap(processesIn)]);
 }

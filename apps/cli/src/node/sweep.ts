@@ -3,15 +3,22 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { machineNode } from '#libs/configuration';
-import { removeDeadSocket } from '#libs/files';
+import { isServed, removeDeadSocket } from '#libs/files';
 import { listClusterRecords } from '../dev/cluster-index.js';
 import { tryCommand } from '../dev/command.js';
 import { down } from '../dev/down.js';
-import { callEngine } from '../dev/engine-client.js';
+import { callEngine, waitFor } from '../dev/engine-client.js';
 import { runRoot, takenFolders } from '../dev/layout.js';
-import { endProcessesOf, removeMountsAndCgroupsOf, removeNetworkOf } from '../leftovers.js';
+import {
+  endProcessesOf,
+  removeMountsAndCgroupsOf,
+  removeNetworkOf,
+  terminateContainersOf,
+} from '../leftovers.js';
 import { UserError } from '../user-error.js';
 
+const usualGraceMs = 10_000;
+/** How long the agent may take to shut down, besides its containers' grace period. */
 const shutdownTimeoutMs = 60_000;
 
 export async function sweepNode(): Promise<void> {
@@ -21,7 +28,8 @@ export async function sweepNode(): Promise<void> {
   for (const { name } of listClusterRecords()) {
     if (isRunByThisProgram(name)) await down({ name, purge: false });
   }
-  await endContainers(config.apiSocket);
+  const graceMs = config.shutdownTimeoutMs ?? usualGraceMs;
+  await endContainers(config.apiSocket, graceMs);
   // Otherwise systemd would restart the node.
   spawnSync('systemctl', ['stop', 'enxame.service'], { stdio: 'ignore' });
   const ownFolders = takenFolders.map((folder) => `${config.stateDir}/${folder}/`);
@@ -29,7 +37,11 @@ export async function sweepNode(): Promise<void> {
     places: [`${config.runDir}/`, `${config.stateDir}/manager.json`, ...ownFolders],
     cgroup: config.cgroupParent,
   };
+  await terminateContainersOf(traces, graceMs);
   await endProcessesOf(traces);
+  await waitFor(`the agent at ${config.apiSocket} to exit`, shutdownTimeoutMs, async () =>
+    (await isServed(config.apiSocket)) ? undefined : true,
+  );
   await removeNetworkOf(config);
   await removeMountsAndCgroupsOf(traces);
   rmSync(config.runDir, { recursive: true, force: true });
@@ -43,13 +55,13 @@ export async function sweepNode(): Promise<void> {
 }
 
 /**
- * Stops the containers with their own stop signals and grace periods. If the agent is not running, the caller kills
+ * Stops the containers with their own stop signals and grace periods. If the agent is not running, the caller ends
  * them afterwards.
  */
-async function endContainers(socketPath: string): Promise<void> {
+async function endContainers(socketPath: string, graceMs: number): Promise<void> {
   try {
     const path = '/_enxame/shutdown?containers=stop';
-    await callEngine({ socketPath, method: 'POST', path, timeoutMs: shutdownTimeoutMs });
+    await callEngine({ socketPath, method: 'POST', path, timeoutMs: graceMs + shutdownTimeoutMs });
   } catch {
     // The agent is already stopped, but its containers may still be running.
   }
