@@ -171,7 +171,11 @@ export class SelfTest {
       run.results.set(step, { step, result: 'failed' });
       const error = describeError(cause);
       const settings = await readSettings(containerPrefix(this.#options.config.network.tag));
-      run.failures.push({ step, error, suspects: suspectsOf(step, error, settings) });
+      run.failures.push({
+        step,
+        error,
+        suspects: suspectsOf(step, error, settings, this.#options.config.stateDir),
+      });
       return false;
     }
   }

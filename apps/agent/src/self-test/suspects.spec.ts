@@ -30,11 +30,14 @@ describe('the likely cause of a failed self-test', () => {
     ];
   for (const [step, error, settings, reasons] of cases) {
     it(`${step}: ${reasons.join(', ')}`, () => {
-      const suspects = suspectsOf(step, error, { ...healthy, ...settings });
+      const suspects = suspectsOf(step, error, { ...healthy, ...settings }, '/data');
       expect(suspects).to.have.length(reasons.length);
       suspects.forEach(({ reason }, index) => expect(reason).to.match(reasons[index]!));
     });
   }
+
+  it("names the node's own data directory", () =>
+    expect(suspectsOf('start', 'mount overlay', healthy, '/data')[0]?.command).to.equal('findmnt -T /data'));
 
   it("finds other programs' chains that drop by policy, by rule or in a chain they jump to", () => {
     const chain = (table: string, policy = 'accept') => ({

@@ -17,29 +17,34 @@ export interface MachineSettings {
 
 type Suspects = SelfTestFailure['suspects'];
 
-const byMessage: readonly [RegExp, reason: string, command: string][] = [
+const byMessage = (dataRoot: string): [RegExp, reason: string, command: string][] => [
   [/apparmor/i, 'AppArmor does not accept the default container profile', 'journalctl -b -g apparmor'],
   [
     /unknown device type/i,
     "the kernel lacks a module, such as vxlan or veth. Install Ubuntu's linux-modules-extra or RHEL's kernel-modules-extra, or reboot if the kernel was upgraded",
     'modprobe -a vxlan veth bridge',
   ],
-  [/no space|ENOSPC/i, 'the disk is full', 'df -h /var/lib/enxame'],
+  [/no space|ENOSPC/i, 'the disk is full', `df -h ${dataRoot}`],
   [
     /overlay/i,
     'the data directory must be on ext4, xfs or btrfs, and the kernel needs overlayfs',
-    'findmnt -T /var/lib/enxame',
+    `findmnt -T ${dataRoot}`,
   ],
   [/cgroup/i, 'cgroups are missing or read-only, as in some VPS containers', 'findmnt -R /sys/fs/cgroup'],
   [/seccomp/i, 'the seccomp profile is invalid, or the kernel lacks seccomp', 'cat /etc/enxame/config.json'],
 ];
 
 /** Pure. */
-export function suspectsOf(step: SelfTestStep, error: string, settings: MachineSettings): Suspects {
+export function suspectsOf(
+  step: SelfTestStep,
+  error: string,
+  settings: MachineSettings,
+  dataRoot: string,
+): Suspects {
   const isTraffic = step === 'dns' || step === 'outgoing' || step === 'published-port';
   const suspects = isTraffic
     ? trafficSuspects(step === 'dns' ? ['input', 'output'] : ['forward'], settings)
-    : byMessage
+    : byMessage(dataRoot)
         .filter(([pattern]) => pattern.test(error))
         .map(([, reason, command]) => ({ reason, command }));
   if (settings.securityModule === 'selinux')
