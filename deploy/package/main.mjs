@@ -33,7 +33,12 @@ const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 /** Every file in a package gets the time of the newest commit. */
 const builtAtSeconds = Number(run('git', ['log', '-1', '--format=%ct'], { cwd: root }).trim());
 
-for (const name of wanted.length > 0 ? wanted : Object.keys(architectures)) {
+const names = wanted.length > 0 ? wanted : Object.keys(architectures);
+// npm passes the architectures only to this script, so the set-up before it cannot know whether it needs this.
+if (names.includes('arm64'))
+  run(process.execPath, [join(root, 'deploy/setup/setup.mjs'), '--cross-compiler']);
+
+for (const name of names) {
   const architecture = architectures[name];
   const folder = join(output, name);
   mkdirSync(folder, { recursive: true });

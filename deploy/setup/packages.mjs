@@ -63,7 +63,7 @@ export const condaPackages = [
   { name: 'zstd', commands: ['zstd'], why: "unpacks conda-forge's packages" },
 ];
 
-/** For `npm run package`. */
+/** For the arm64 packages. */
 export const packagingPackages = [
   {
     name: 'gcc-aarch64-linux-gnu',

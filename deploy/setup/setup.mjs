@@ -70,7 +70,6 @@ const packages = [
   ...(forQuickTests ? testPackages : []),
   ...(forTests ? [browserPackage] : []),
   ...(forBench ? benchPackages : []),
-  ...(forPackage ? packagingPackages : []),
 ];
 const tools = [
   ...(forQuickTests ? testTools : []),
@@ -436,6 +435,8 @@ async function main() {
   appendFileSync(logFile, `\n=== set-up on ${new Date().toISOString()}\n`);
   console.log('Setting up');
   try {
+    if (process.argv.includes('--cross-compiler'))
+      return await finish(['cross compiler', () => installDebianPackages(packagingPackages)]);
     await finish(['Debian packages', () => installDebianPackages(packages)]);
     const alongside = Promise.all(longSteps.map(finish));
     // The `await` below reports a failure. Until then, it must not count as an unhandled rejection.
