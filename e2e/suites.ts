@@ -51,6 +51,7 @@ export const mainFiles = ['first-use', 'managers'];
 export const releaseFiles = [
   'api-versions',
   'automatic-failover',
+  'beside-node',
   'build-sources',
   'buildkit',
   'certificates',

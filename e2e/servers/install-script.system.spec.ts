@@ -36,13 +36,13 @@ as_other() { setpriv --reuid 4322 --regid 4322 --clear-groups sh -c "$1" 2>&1 ||
 
 /**
  * Runs a script as root in a throwaway copy of this machine: an overlay in a private mount namespace, whose changes go to
- * memory. It has an empty /run, so install.sh finds no systemd and no node.
+ * memory. It has an empty /run and /var/lib/enxame, so install.sh finds no systemd and no node.
  */
 function inCopyOfMachine(commands: string): string[] {
   const place = mkdtempSync(join(tmpdir(), 'enxame-install-'));
   const enter = `umask 022; mount -t tmpfs none "$0"; cd "$0"; mkdir upper work root
     mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
-    for empty in tmp run dev; do mount -t tmpfs none root/$empty; done
+    for empty in tmp run dev var/lib/enxame; do mkdir -p root/$empty; mount -t tmpfs none root/$empty; done
     mknod -m 666 root/dev/null c 1 3; cp -r "$1" root/tmp/package
     exec chroot root sh -ec "$2"`;
   try {
