@@ -95,8 +95,10 @@ purge_data() {
     exit 1
   fi
   # A data-root may be shared with other programs, so it is only reported.
-  if grep -qs '"data-root"' /etc/enxame/config.json; then
-    echo "enxame: the directory that is set as $(grep -o '"data-root"[^,}]*' /etc/enxame/config.json) is kept, with the node's volumes and keys. Delete it yourself." >&2
+  data_root=$(grep -so '"data-root"[^,}]*' /etc/enxame/config.json || true)
+  if [ -n "$data_root" ]; then
+    echo "$data_root" | grep -q '"/var/lib/enxame["/]' ||
+      echo "enxame: the directory that is set as $data_root is kept, with the node's volumes and keys. Delete it yourself." >&2
   elif grep -qs '"data-root"' /etc/docker/daemon.json; then
     echo "enxame: if the data-root of /etc/docker/daemon.json has a directory named enxame, that is kept, with the node's volumes and keys. Delete it yourself." >&2
   fi
