@@ -216,10 +216,10 @@ export const repeatableFiles = [
 ];
 
 /**
- * These files boot machines, which can time out on a busy host. They may be run again, but not after a failed
- * assertion.
+ * These files boot machines or whole clusters again and again, which can time out on a busy host. They may be run
+ * again, but not after a failed assertion.
  */
-export const repeatableUnlessAsserted = ['machines', 'migrate', 'stock-server', 'up', 'upgrade'];
+export const repeatableUnlessAsserted = ['formats', 'machines', 'migrate', 'stock-server', 'up', 'upgrade'];
 
 /** If more files than this fail, a slow machine is not the cause, and none is repeated. */
 const repeatedFilesMax = 3;

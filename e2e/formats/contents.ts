@@ -237,8 +237,8 @@ async function fillDeployments(cluster: TestCluster): Promise<void> {
 }
 
 async function firstRun(cluster: TestCluster): Promise<Thing | undefined> {
-  const { body } = await cluster.ask<{ items?: Thing[] }>(1, 'GET', '/enxame/v1/cron/leap-day/runs');
-  return body.items?.find(({ trigger }) => trigger === 'manual');
+  const { items } = await read<{ items?: Thing[] }>(cluster, '/enxame/v1/cron/leap-day/runs');
+  return items?.find(({ trigger }) => trigger === 'manual');
 }
 
 async function updated(cluster: TestCluster, service: string): Promise<void> {
@@ -252,37 +252,44 @@ async function updated(cluster: TestCluster, service: string): Promise<void> {
   });
 }
 
+/** Repeats a request that the cluster cannot answer yet, as during an election just after its start. */
+async function read<T>(cluster: TestCluster, path: string, node = 1): Promise<T> {
+  const answer = await eventually(`an answer to ${path}`, 60_000, async () => {
+    const { status, body } = await cluster.ask<T>(node, 'GET', path);
+    if (status !== 200 && status !== 404) throw new Error(`${status} ${JSON.stringify(body)}`);
+    return { body };
+  });
+  return answer.body;
+}
+
 /** Reads everything that must be the same whichever version reports it. */
 export async function look(cluster: TestCluster): Promise<Record<string, unknown>> {
-  const ask = async (path: string, node = 1): Promise<Thing[]> =>
-    (await cluster.ask<Thing[]>(node, 'GET', path)).body;
+  const ask = <T = Thing[]>(path: string, node = 1): Promise<T> => read<T>(cluster, path, node);
   const services = await ask('/services');
   const networks = (await ask('/networks')).filter(({ Name }) =>
     ['back', 'inner', 'own'].includes(String(Name)),
   );
-  const { Volumes: volumes } = (await cluster.ask<{ Volumes: Thing[] }>(1, 'GET', '/volumes')).body;
+  const { Volumes: volumes } = await ask<{ Volumes: Thing[] }>('/volumes');
   const containers = await Promise.all(
-    ['running', 'attached', 'ended', 'created'].map(
-      async (name) => (await cluster.ask<Container>(1, 'GET', `/containers/${name}/json`)).body,
-    ),
+    ['running', 'attached', 'ended', 'created'].map((name) => ask<Container>(`/containers/${name}/json`)),
   );
   const items = async (route: string): Promise<Thing[]> =>
-    (await cluster.ask<{ items: Thing[] }>(1, 'GET', `/enxame/v1/${route}`)).body.items;
+    (await ask<{ items: Thing[] }>(`/enxame/v1/${route}`)).items;
   return {
-    destinations: (
-      await cluster.ask<{ destinations: Thing[] }>(1, 'GET', '/enxame/v1/alerts')
-    ).body.destinations.map((each) => pick(each, 'name', 'kind', 'stacks')),
+    destinations: (await ask<{ destinations: Thing[] }>('/enxame/v1/alerts')).destinations.map((each) =>
+      pick(each, 'name', 'kind', 'stacks'),
+    ),
     tokens: await items('tokens'),
-    deployments: (await cluster.ask(1, 'GET', '/enxame/v1/stacks/blog/deployments')).body,
+    deployments: await ask<Thing>('/enxame/v1/stacks/blog/deployments'),
     history: await items('services/web/history'),
     routes: (await items('routes')).map((each) => pick(each, 'name', 'rule', 'service')),
-    gatewayCa: (await cluster.ask(1, 'GET', '/enxame/v1/gateway/ca')).body,
+    gatewayCa: await ask<Thing>('/enxame/v1/gateway/ca'),
     autoscaling: (await items('autoscaling')).map((each) => pick(each, 'name', 'replicas', 'decisions')),
     run: await firstRun(cluster),
-    volumeLocations: (await cluster.ask(1, 'GET', '/enxame/v1/volume-locations')).body,
-    volumeHomes: (await cluster.ask(1, 'GET', '/enxame/v1/volume-homes')).body,
+    volumeLocations: await ask<Thing>('/enxame/v1/volume-locations'),
+    volumeHomes: await ask<Thing>('/enxame/v1/volume-homes'),
     jobs: (await items('cron')).map((each) => pick(each, 'pausedAt')),
-    traefik: pick((await cluster.ask<Thing>(1, 'GET', '/enxame/v1/gateway/traefik')).body, 'options'),
+    traefik: pick(await ask<Thing>('/enxame/v1/gateway/traefik'), 'options'),
     services: sorted(
       services.map((each) => pick(each, 'ID', 'CreatedAt', 'Spec', 'PreviousSpec', 'Endpoint')),
     ),

@@ -34,7 +34,7 @@ function withImagesById(seen: Record<string, unknown>): object {
 }
 
 describe('stored state in', function () {
-  this.timeout(120_000);
+  this.timeout(300_000);
   const cluster = new TestCluster(storedCluster, 0, storedManagers);
   afterEach(() => cluster.purge());
   after(() => cluster.end());
