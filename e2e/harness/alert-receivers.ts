@@ -18,6 +18,14 @@ export interface ReceivedNotice {
   manager: string;
 }
 
+/** What each service answers to a message that it has posted, by the first word of the request's path. */
+const confirmations: Readonly<Record<string, string>> = {
+  slack: 'ok',
+  mattermost: 'ok',
+  discord: '{"id":"1","channel_id":"2"}',
+  ntfy: '{"id":"1","event":"message"}',
+};
+
 export class HttpReceiver {
   /** The requests that were answered with 200. */
   readonly requests: { path: string; headers: IncomingHttpHeaders; body: string }[] = [];
@@ -29,7 +37,8 @@ export class HttpReceiver {
       (body) => {
         if (this.answer === 200)
           this.requests.push({ path: request.url ?? '', headers: request.headers, body });
-        if (this.answer !== 'never') response.writeHead(this.answer).end();
+        if (this.answer !== 'never')
+          response.writeHead(this.answer).end(confirmations[/\w+/.exec(request.url ?? '')?.[0] ?? '']);
       },
       () => response.destroy(),
     );

@@ -66,7 +66,7 @@ export async function testDestinations(only: string | undefined, { json }: Outpu
   const counts = { passed: 0, failed: 0, 'not-tested': 0 };
   for (const { name, delivered, result = delivered ? 'passed' : 'failed', error, note } of results) {
     const lines = {
-      passed: `Delivered to ${name}.`,
+      passed: note === undefined ? `Delivered to ${name}.` : `Accepted by ${name}: ${note}.`,
       failed: `Not delivered to ${name}: ${error}`,
       'not-tested': `Delivery to ${name} was not tested: ${note}.`,
     };

@@ -83,7 +83,7 @@ export interface AlertTest {
   delivered: boolean;
   /** Omitted before 0.7.0 */
   result?: 'passed' | 'failed' | 'not-tested';
-  /** What could not be tested */
+  /** What the test could not show */
   note?: string;
   error?: string;
 }

@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks';
 import { api } from '../../api/session.js';
 import { ask, type Question } from '../../components/dialog.js';
 import { shownPlan } from '../../components/plan.js';
+import { sentence } from '../../format.js';
 
 type Kind = AlertDestination['kind'];
 
@@ -117,11 +118,14 @@ export async function testQuestion(name: string): Promise<Question> {
     ...shownPlan(await api.call('planAlertTest', { params: { name } })),
     confirm: 'Send a test',
     async run() {
-      const { delivered, error, note } = await api.call('testAlertDestination', { params: { name } });
+      const { delivered, result, error, note } = await api.call('testAlertDestination', { params: { name } });
       if (!delivered) throw new Error(`not delivered: ${error}`);
       return note === undefined
         ? `Delivered to ${name}`
-        : { title: `Delivery to ${name} was not tested`, text: `${note}.` };
+        : {
+            title: result === 'passed' ? `Accepted by ${name}` : `Delivery to ${name} was not tested`,
+            text: `${sentence(note)}.`,
+          };
     },
   };
 }

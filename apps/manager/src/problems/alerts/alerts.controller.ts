@@ -45,6 +45,13 @@ import { QuorumAlarm } from './quorum-alarm.js';
 
 const destinationsMax = 50;
 
+/** What a passed test shows about the destinations that do not confirm that a message has reached its readers. */
+const acceptances: Partial<Record<Destination['kind'], string>> = {
+  webhook: 'it answered with a 2xx status, which does not show what it did with the message',
+  heartbeat: 'it answered with a 2xx status. Look in the monitor to see that it counted the request',
+  email: 'the mail server took the message. Look for it in the mailbox',
+};
+
 @Controller('enxame/v1/alerts')
 export class AlertsController {
   constructor(
@@ -153,7 +160,8 @@ export class AlertsController {
         'Teams accepted the request, but does not report whether it posts it. Look for the message in the channel';
       return { delivered: true, result: 'not-tested', note };
     }
-    if (failure === undefined) return { delivered: true, result: 'passed' };
+    if (failure === undefined)
+      return { delivered: true, result: 'passed', note: acceptances[destination.kind] };
     return {
       delivered: false,
       result: 'failed',

@@ -94,7 +94,7 @@ export class AlertTestDto {
     description: 'Omitted before 0.7.0',
   })
   result?: 'passed' | 'failed' | 'not-tested';
-  @Field('string', { optional: true, description: 'What could not be tested' }) note?: string;
+  @Field('string', { optional: true, description: 'What the test could not show' }) note?: string;
   @Field('string', { optional: true }) error?: string;
 }
 

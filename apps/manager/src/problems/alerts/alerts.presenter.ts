@@ -12,6 +12,7 @@ import {
   type Mute,
 } from './alert-tables.js';
 import type { AlertListDto, AlertMuteDto } from './alerts.dto.js';
+import { unconfirmed } from './answers.js';
 
 const timeOf = (ms: number): string => new Date(ms).toISOString();
 
@@ -24,8 +25,10 @@ export function presentAlerts(view: ClusterView, access: Access, nowMs: number):
     .map(({ id: key, subject, sinceMs, sentAtMs }) => {
       const untilMs = mutedUntilMs(view, subject);
       const told = all.filter(
-        ({ id, queue }) =>
-          id in sentAtMs && !queue.some(({ notice }) => notice.key === key && notice.type !== 'reminder'),
+        ({ id, queue, failure }) =>
+          id in sentAtMs &&
+          failure !== unconfirmed &&
+          !queue.some(({ notice }) => notice.key === key && notice.type !== 'reminder'),
       );
       return {
         key,

@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import { createServer as createPlainServer } from 'node:http';
 import { createServer } from 'node:https';
 import { SMTPServer } from 'smtp-server';
+import { unconfirmed } from './answers.js';
 import { deliver, greetingName } from './deliver.js';
 import type { Notice } from './notice.js';
 
@@ -27,7 +28,7 @@ for (const proxy of ['http', 'https'] as const)
     afterEach(() => network.leave());
 
     it('reach a webhook', async () => {
-      const server = createServer(network.certificate, (_request, response) => response.end());
+      const server = createServer(network.certificate, (_request, response) => response.end('ok'));
       const url = `https://server.test:${await listenOnLoopback(server)}`;
       const failure = await deliver({ kind: 'slack', url }, notice, origin);
       server.close().closeAllConnections();
@@ -61,6 +62,7 @@ for (const proxy of ['http', 'https'] as const)
 describe("a server's answer to an alert", function () {
   this.timeout(30_000);
 
+  const page = 'it answered with a web page, so its address is probably wrong';
   for (const [kind, status, body, reason, isRejected] of [
     ['heartbeat', 200, 'OK', undefined, undefined],
     ['heartbeat', 200, 'OK (not found)', 'the monitor does not know this check', undefined],
@@ -73,7 +75,21 @@ describe("a server's answer to an alert", function () {
     ],
     ['teams', 202, '', undefined, undefined],
     ['telegram', 200, '{"ok":true,"result":{}}', undefined, undefined],
-    ['telegram', 200, '<html>', 'its answer does not confirm the message', undefined],
+    ['telegram', 200, '<html>', page, undefined],
+    ['teams', 200, '<!DOCTYPE html>', page, undefined],
+    ['heartbeat', 200, '<!DOCTYPE html>', page, undefined],
+    ['heartbeat', 200, '{"ok":false}', 'its answer reports an error', undefined],
+    ['webhook', 200, '<html>', undefined, undefined],
+    ['slack', 200, 'ok', undefined, undefined],
+    ['slack', 200, '{"success":true}', undefined, undefined],
+    ['slack', 200, '{"ok":false,"error":"invalid_auth"}', 'its answer reports an error', undefined],
+    ['slack', 200, '', unconfirmed, undefined],
+    ['mattermost', 200, 'ok', undefined, undefined],
+    ['mattermost', 200, '<html>', page, undefined],
+    ['discord', 200, '{"id":"1","channel_id":"2"}', undefined, undefined],
+    ['discord', 204, '', unconfirmed, undefined],
+    ['ntfy', 200, '{"id":"a","event":"message"}', undefined, undefined],
+    ['ntfy', 200, 'null', unconfirmed, undefined],
     ['telegram', 400, '{"description":"Bad Request: chat not found"}', 'it answered with status 400', false],
     [
       'telegram',
@@ -92,6 +108,7 @@ describe("a server's answer to an alert", function () {
       );
       server.close().closeAllConnections();
       expect([failure?.reason, failure?.isRejected]).to.deep.equal([reason, isRejected]);
+      expect(failure?.mayBePosted === true).to.equal(reason === unconfirmed);
     });
 
   for (const [responseCode, reason, isRejected] of [

@@ -14,6 +14,7 @@ import { hostname } from 'node:os';
 import { domainToASCII, urlToHttpOptions } from 'node:url';
 import { shortened } from '../events/event-record.js';
 import type { Destination } from './alert-tables.js';
+import { doubtAbout } from './answers.js';
 import { postOf, textOf, titleOf, type Origin } from './formats.js';
 import type { Notice } from './notice.js';
 
@@ -25,6 +26,8 @@ export interface DeliveryFailure {
   retryAfterMs?: number;
   /** The server rejected this particular message, and may accept others. */
   isRejected?: boolean;
+  /** The message is not sent again. See `Doubt`. */
+  mayBePosted?: true;
 }
 
 type Address = Pick<Destination, 'kind' | 'url' | 'secret' | 'mail'>;
@@ -78,13 +81,12 @@ async function call(
     ? sendOutside(url, request)
     : send({ ...urlToHttpOptions(url), ...request }));
   const { statusCode: status = 0, headers } = response;
-  // The status code determines the outcome, even if the body never ends.
-  const body = await readBytes(response, 16_384).catch(() => undefined);
+  const body = await readBytes(response, 65_536).catch(() => undefined);
   const answer = body?.toString().trim() ?? '';
   const detail = shortened(answer, 300);
   if (status >= 200 && status < 300) {
-    const reason = hiddenFailure(kind, answer);
-    return reason === undefined ? undefined : { reason, detail, retryAfterMs: 60_000 };
+    const doubt = doubtAbout(kind, body && answer, headers['content-type']);
+    return doubt && { ...doubt, detail, retryAfterMs: 60_000 };
   }
   const after = headers['retry-after'] ?? '';
   const waitMs = /^[\d.]+$/.test(after) ? Number(after) * 1_000 : Date.parse(after) - nowMs;
@@ -96,17 +98,6 @@ async function call(
     isRejected:
       [400, 413, 422].includes(status) && !(kind === 'telegram' && /chat|thread|topic|rights/i.test(answer)),
   };
-}
-
-/** Some services answer 200 although they did nothing. */
-function hiddenFailure(kind: Address['kind'], answer: string): string | undefined {
-  // Healthchecks.io, also when it is self-hosted.
-  if (answer === 'OK (not found)') return 'the monitor does not know this check';
-  if (answer === 'OK (rate limited)') return 'the monitor ignored the request because it gets too many';
-  if (kind === 'telegram' && !/"ok": ?true/.test(answer)) return 'its answer does not confirm the message';
-  // The retired Office 365 connectors.
-  if (kind === 'teams' && /delivery failed/i.test(answer)) return 'Teams did not post the message';
-  return undefined;
 }
 
 /** The name for SMTP's EHLO. Google's relay refuses the `[127.0.0.1]` that nodemailer sends for a host without a domain. */

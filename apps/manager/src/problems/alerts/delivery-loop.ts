@@ -19,6 +19,7 @@ import type { EventHistory } from '../events/event-history.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { destinations, queuedMessages, queueOf, type Destination } from './alert-tables.js';
 import { AlertSender } from './alert-sender.js';
+import { unconfirmed } from './answers.js';
 import type { Notice } from './notice.js';
 
 const heartbeatIntervalMs = 60_000;
@@ -100,18 +101,23 @@ export class DeliveryLoop extends LeaderLoop {
     if (!this.reconciler.isOn || (!message && destination.kind !== 'heartbeat')) return 0;
     const isDelivered = message !== undefined && message.id === lane.deliveredId;
     const failure = isDelivered ? undefined : await this.sender.send(destination, message?.notice);
-    if (!failure) lane.deliveredId = message?.id;
-    lane.failures = failure ? lane.failures + 1 : 0;
+    const isSent = !failure || failure.mayBePosted === true;
+    if (isSent) lane.deliveredId = message?.id;
+    lane.failures = isSent ? 0 : lane.failures + 1;
     lane.rejections = failure?.isRejected ? lane.rejections + 1 : 0;
-    const changes = this.sender.outcomeChanges(destination.id, failure);
-    if (message && (!failure || lane.rejections >= rejectionsMax)) {
-      if (failure) this.#recordDrop(destination, message.notice);
+    // A repeated deletion has no outcome of its own, and must not clear the doubt about the delivery.
+    const changes =
+      isDelivered && destination.failure === unconfirmed
+        ? []
+        : this.sender.outcomeChanges(destination.id, failure);
+    if (message && (isSent || lane.rejections >= rejectionsMax)) {
+      if (!isSent) this.#recordDrop(destination, message.notice);
       lane.rejections = 0;
       changes.push(queuedMessages.delete(message.id));
     }
     // Bypass `leaderStore`: the outcome must be stored even if this manager's term has ended meanwhile.
     if (changes.length > 0) await store.propose(changes);
-    if (!failure) return message ? 0 : heartbeatIntervalMs;
+    if (isSent) return message ? 0 : heartbeatIntervalMs;
     return Math.max(failure.retryAfterMs ?? 0, backoffMs(retryMs, lane.failures));
   }
 
