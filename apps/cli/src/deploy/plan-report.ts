@@ -1,7 +1,7 @@
 /** Formats a plan as text and as JSON. Neither includes the content of a secret or config. */
 import type { Operations } from '#libs/api-client';
 import { consequencesOf, type Plan, type ServicePlan, type Stack, type Warning } from '#libs/compose';
-import { swapConsequences } from '#libs/compose/changes';
+import { takeoverConsequences } from '#libs/compose/changes';
 import { isJob } from '#libs/model';
 import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
@@ -92,7 +92,7 @@ function consequencesIn({ plan }: Report): Map<ServicePlan['service'], string[]>
   return new Map(
     plan.services.map((each, index) => [
       each.service,
-      [...consequencesOf(each), ...swapConsequences(changes[index]!, changes)],
+      [...consequencesOf(each), ...takeoverConsequences(changes[index]!, changes)],
     ]),
   );
 }

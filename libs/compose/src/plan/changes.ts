@@ -5,9 +5,11 @@
 import { settingsOf, type ServiceSpec } from '#libs/model';
 import { mountedDataOf } from '../convert/service-data.js';
 import { writes } from './data.js';
+import { lostGuards } from './label-consequences.js';
 
 export { mountedDataOf };
 export { consequencesOfChange } from './consequences.js';
+export { labelConsequences } from './label-consequences.js';
 export { differences, type Difference } from './differences.js';
 
 /** A spec is undefined if the service does not exist at that time. */
@@ -39,11 +41,21 @@ export function takesSite(taker: SpecChange, giver: SpecChange): boolean {
   );
 }
 
+/** What it means for a service's visitors that it takes routes from other services. */
+export function takeoverConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
+  const unguarded = all
+    .filter((giver) => takesSite(change, giver))
+    .flatMap(({ before }) =>
+      lostGuards(before!, change.after!).map((text) => `takes a route from ${before!.Name}, and ${text}`),
+    );
+  return [...unguarded, ...swapConsequences(change, all)];
+}
+
 /**
  * Warns if services swap routes in a cycle. A service normally gives up a route only when the new owner is up, but in a
  * cycle one of them has to give it up earlier.
  */
-export function swapConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
+function swapConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
   const givers = new Set(all.filter((giver) => takesSite(change, giver)));
   for (const taker of givers) for (const giver of all) if (takesSite(taker, giver)) givers.add(giver);
   return [...givers].some((taker) => takesSite(taker, change))

@@ -5,6 +5,7 @@
 import { isJob, scaleRangeOf, serviceLabels, settingsOf, withinRange, type ServiceSpec } from '#libs/model';
 import { mountedDataOf } from '../convert/service-data.js';
 import type { Difference } from './differences.js';
+import { labelConsequences } from './label-consequences.js';
 import type { ServicePlan } from './service-plan.js';
 
 export interface ServiceChange {
@@ -31,6 +32,9 @@ export function consequencesOf({ live, spec, action, differences }: ServicePlan)
 
 export function consequencesOfChange(change: ServiceChange): string[] {
   const { before, after, tasks } = change;
+  const { schedule } = serviceLabels.cron;
+  if (tasks > 0 && !isJob(before) && !schedule.isSetOn(before) && schedule.isSetOn(after))
+    return ['stops, and then runs only on its schedule', ...labelConsequences(before, after)];
   const from = scaleRangeOf(before) === undefined ? before.Mode?.Replicated?.Replicas : tasks;
   const range = scaleRangeOf(after);
   const to = range === undefined ? after.Mode?.Replicated?.Replicas : withinRange(range, from ?? 0);
@@ -42,7 +46,7 @@ export function consequencesOfChange(change: ServiceChange): string[] {
       hasNewConstraint(change) &&
       'stops on the nodes that do not meet its new constraints',
     to !== 0 && downtimeOf(change, to ?? tasks),
-    isBackedUp(before) && !isBackedUp(after) && 'its volumes are no longer backed up',
+    ...labelConsequences(before, after),
   ].filter((each) => typeof each === 'string');
 }
 

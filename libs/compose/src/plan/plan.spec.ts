@@ -2,7 +2,7 @@ import { plainVolumeLabel, shownServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import type { Stack } from '../convert/stack.js';
 import { stackOf, withWeb } from '../testing/example-project.js';
-import { swapConsequences } from './changes.js';
+import { takeoverConsequences } from './changes.js';
 import type { ClusterState, LiveService, LiveTask } from './cluster.js';
 import { consequencesOf } from './consequences.js';
 import type { Images } from './images.js';
@@ -68,6 +68,13 @@ describe('the consequences of a plan', () => {
   const backedUp = (schedule: string) => `volumes: [data:/data]\nlabels: {enxame.backup: "${schedule}"}`;
   const route = 'labels: {enxame.http: a.test}';
   const startFirst = 'update_config: {order: start-first}';
+  const labelled = (labels: string) => `user: a\ndeploy: {labels: {${labels}}}`;
+  const site = (more: string) => labelled(`enxame.http: a.test, ${more}`);
+  const saved = (more: string) => `volumes: [data:/data]\n${labelled(`enxame.backup: "@daily", ${more}`)}`;
+  const router = (name: string, middlewares: string) =>
+    labelled(
+      `traefik.http.routers.${name}.rule: "Host(\`a.test\`)", traefik.http.routers.${name}.middlewares: "${middlewares}"`,
+    );
   const cases: [before: string, after: string, expected: string[]][] = [
     ['deploy: {replicas: 3}', 'deploy: {replicas: 1}', ['goes from 3 replicas to 1']],
     ['deploy: {replicas: 1}', 'deploy: {replicas: 3}', []],
@@ -104,6 +111,42 @@ describe('the consequences of a plan', () => {
     ['user: a', 'user: a\ndeploy: {mode: global}', ['is down until its new tasks have started']],
     [backedUp('@daily'), backedUp('off'), [only, 'its volumes are no longer backed up']],
     [backedUp('@daily'), backedUp('@daily'), []],
+    ['user: a', labelled('enxame.cron: "@daily"'), ['stops, and then runs only on its schedule']],
+    [site('enxame.http.allow: 10.0.0.0/8'), site(''), ['its sites open to every address']],
+    [
+      site('enxame.http.allow: 10.0.0.0/8'),
+      site('enxame.http.allow: 0.0.0.0/0'),
+      ['its sites open to every address'],
+    ],
+    [
+      site('enxame.http.allow: 10.0.0.1'),
+      site('enxame.http.allow: 10.0.0.0/8'),
+      ['its sites admit 10.0.0.0/8 instead of 10.0.0.1'],
+    ],
+    [site('enxame.http.auth: users'), site(''), ['its sites no longer ask for a login']],
+    [site('enxame.http.auth: users'), labelled(''), ['no longer answers at a.test']],
+    [labelled('enxame.http: "a.test,b.test/x"'), site(''), ['no longer answers at b.test/x']],
+    [labelled('enxame.http: "a.test/x,b.a.test"'), labelled('enxame.http: "a.test,*.a.test"'), []],
+    [
+      router('r', 'zip,login@swarm'),
+      router('r', 'zip'),
+      ['its requests no longer pass the middleware login'],
+    ],
+    [router('r', 'login'), router('renamed', 'login@swarm'), []],
+    [router('r', 'login'), site(''), ['its requests no longer pass the middleware login']],
+    [router('r', 'login'), labelled(''), ['no longer answers at a.test']],
+    [
+      saved(''),
+      saved('enxame.backup.keep: "1"'),
+      ['its older backups may be deleted, because it keeps 1 instead of 24h,7d,4w,6m'],
+    ],
+    [saved('enxame.backup.keep: 7d'), saved(''), []],
+    [
+      saved(''),
+      saved('enxame.backup.exclude: /data/a, enxame.backup.drill: "off"'),
+      ['its backups leave out /data/a', 'its backups are no longer tested'],
+    ],
+    [saved('enxame.standby: 1m'), saved('enxame.standby: "off"'), ['its volumes no longer have a standby']],
   ];
   for (const [before, after, expected] of cases)
     it(`are ${expected.length} for ${JSON.stringify(before)} to ${JSON.stringify(after)}`, () => {
@@ -117,20 +160,29 @@ describe('the consequences of a plan', () => {
       stackOf(withWeb(`labels: {enxame.http: ${host}.test}`)).services[0]!.spec;
     const warned = (...moves: string[]): number[] => {
       const changes = moves.map(([from, to]) => ({ before: specOf(from!), after: specOf(to!) }));
-      return changes.map((change) => swapConsequences(change, changes).length);
+      return changes.map((change) => takeoverConsequences(change, changes).length);
     };
     expect(warned('ab', 'ba', 'cc')).to.deep.equal([1, 1, 0]);
     expect(warned('ab', 'bc', 'ca')).to.deep.equal([1, 1, 1]);
     expect(warned('ab', 'bc', 'cd')).to.deep.equal([0, 0, 0]);
   });
 
+  it('include the guard that a route leaves behind when it goes to another service', () => {
+    const [guarded, open] = ['enxame.http.auth: users', ''].map(
+      (more) => stackOf(withWeb(site(more))).services[0]!.spec,
+    );
+    expect(takeoverConsequences({ after: open }, [{ before: guarded }])).to.deep.equal([
+      `takes a route from ${guarded!.Name}, and its sites no longer ask for a login`,
+    ]);
+  });
+
   it('include no downtime for a new ingress port beside a new placement', () => {
     const [old, next] = ['ports: [80:80]', 'ports: [81:80]'].map((keys, index) =>
       stackOf(withWeb(`${keys}\ndeploy: {placement: {max_replicas_per_node: ${index + 2}}}`)),
     );
-    expect(planStack(next!, deployed(old!), imagesOf(next!)).services.flatMap(consequencesOf)).to.deep.equal(
-      [],
-    );
+    expect(planStack(next!, deployed(old!), imagesOf(next!)).services.flatMap(consequencesOf)).to.deep.equal([
+      'no longer publishes 80/tcp',
+    ]);
   });
 
   it('include the tasks that a global service loses to a new constraint', () => {

@@ -1,5 +1,5 @@
 /** The consequences that the plan of an undo shows, in the words of the plan of `enxame deploy`. Pure. */
-import { consequencesOfChange, swapConsequences } from '#libs/compose/changes';
+import { consequencesOfChange, takeoverConsequences } from '#libs/compose/changes';
 import { isWanted, type ClusterView } from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
 import type { NewDeployment } from './deployment-table.js';
@@ -23,7 +23,7 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
       tasks: isScheduled(view, live) ? 0 : slots.size,
       isRecreated: action === 'recreate',
     });
-    return [...own, ...swapConsequences({ before: live.spec, after }, all)].map(
+    return [...own, ...takeoverConsequences({ before: live.spec, after }, all)].map(
       (text) => `Service ${name}${text.startsWith('its ') ? ':' : ''} ${text}.`,
     );
   });
