@@ -41,6 +41,8 @@ export interface NodeHealth {
   warnings?: string[];
   /** Running tasks in which the kernel has killed a process for lack of memory. Absent if there are none. */
   memoryKills?: { taskId: string; count: number; agoMs: number }[];
+  /** The IDs of the tasks whose containers a user has paused. Absent if there are none. */
+  pausedTasks?: string[];
   /** The TCP ports of the container that was named in `?listeners=ID`, if it runs. */
   listeners?: ListeningPort[];
 }
@@ -160,6 +162,8 @@ export interface ServiceHealth {
   onlyNode?: string;
   /** The unavailable node that its missing replicas are waiting for. */
   lostNode?: string;
+  /** Set if a global service takes requests and no node can run it: why the first nodes cannot. */
+  noNode?: TaskTrouble['refusals'];
   rolloutWait?: RolloutWait;
   /** The most recent task that ended unexpectedly, and a task that has not started yet. */
   tasks: TaskTrouble[];

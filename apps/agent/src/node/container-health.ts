@@ -18,7 +18,7 @@ export class ContainerHealth {
   }
 
   /** `listenersOf` is the ID of a container whose ports are wanted. */
-  async report(listenersOf: string | null): Promise<Pick<NodeHealth, 'listeners' | 'memoryKills'>> {
+  async report(listenersOf: string | null): Promise<Pick<NodeHealth, 'listeners' | 'memoryKills' | 'pausedTasks'>> {
     const pid = listenersOf && this.#runtime.get(listenersOf as ContainerId)?.pid;
     const listeners = pid ? await listeningPorts(pid).catch(() => undefined) : undefined;
     await this.#countKills();
@@ -27,7 +27,10 @@ export class ContainerHealth {
       count,
       agoMs: this.#nowMs() - atMs,
     }));
-    return { ...(listeners && { listeners }), ...(memoryKills.length > 0 && { memoryKills }) };
+    const pausedTasks = [...this.#runtime.list()].flatMap(
+      ({ paused, config }) => (paused && config.labels['com.docker.swarm.task.id']) || [],
+    );
+    return { ...(listeners && { listeners }), ...(memoryKills.length > 0 && { memoryKills }), ...(pausedTasks.length > 0 && { pausedTasks }) };
   }
 
   async #countKills(): Promise<void> {

@@ -167,6 +167,12 @@ const cases: [string, Partial<ServiceFacts>, Partial<ServiceHealth>, string[]][]
     [`${down} The update of service web is paused.`],
   ],
   [
+    'a global service without a node',
+    { wanted: 0, isGlobal: true },
+    { noNode: unplaced.refusals },
+    ['Service web is down, because no node can run it.', 'm1: its state is down'],
+  ],
+  [
     'replicas on one node',
     { running: 3, wanted: 3 },
     { onlyNode: 'm1' },

@@ -9,7 +9,8 @@ export function serviceStates({ services }: ClusterFacts): Identified[] {
     const what = service.isJob ? jobProblem(service) : serviceProblem(service);
     if (what === undefined) return scheduleFindings(service);
     const notes = (service.health?.scheduleNotes ?? []).map(({ text }) => `${text}.`);
-    const details = [...notes, ...(service.health?.tasks ?? []).flatMap(taskLines)];
+    const refusals = (service.health?.noNode ?? []).map(({ hostname, reason }) => `${hostname}: ${reason}`);
+    const details = [...notes, ...refusals, ...(service.health?.tasks ?? []).flatMap(taskLines)];
     const { lostNode, abandoned = 0 } = service.health ?? {};
     const severity = service.isJob ? undefined : severityOf(service);
     return aboutService(service.isJob ? 'job' : 'tasks', service.name, {
@@ -83,6 +84,7 @@ function availabilityProblem(service: ServiceFacts): string | undefined {
   const { abandoned = 0, isCrashLooping = false } = health ?? {};
   const expected = expectedReplicas(service);
   const replicas = `Service ${name} has ${running}/${expected} replicas running`;
+  if (health?.noNode) return `Service ${name} is down, because no node can run it.`;
   if (isPaused(service) && running >= expected) return undefined;
   if (abandoned > 0 && !isUpdating(service))
     return `${replicas}: ${abandoned} failed and will not be restarted.`;
@@ -97,6 +99,7 @@ function availabilityProblem(service: ServiceFacts): string | undefined {
 }
 
 function severityOf(service: ServiceFacts): Severity | undefined {
+  if (service.health?.noNode) return 'down';
   const [serving, expected] = [service.running - (service.health?.unsteady ?? 0), expectedReplicas(service)];
   if (serving >= expected || availabilityProblem(service) === undefined) return undefined;
   return serving <= 0 ? 'down' : 2 * serving < expected ? 'critical' : 'degraded';
@@ -142,7 +145,7 @@ function commandsFor(service: ServiceFacts): string[] {
     service.updateState === 'paused' && !service.updateMessage?.includes('Cannot roll back');
   const hasLogs = health?.tasks.some(({ containerId }) => containerId !== undefined);
   return [
-    `docker service ps --no-trunc ${name}`,
+    health?.noNode ? `enxame why ${name}` : `docker service ps --no-trunc ${name}`,
     ...(hasLogs ? [`enxame logs ${name} --tail 20`] : []),
     ...(canRollBack ? [`docker service rollback ${name}`] : []),
     ...(health?.abandoned || service.updateState === 'rollback_paused'

@@ -54,6 +54,7 @@ import { ambiguousNameFindings } from './observations/ambiguous-names.js';
 import { Crashes, crashesKeptMs, killedProcesses } from './observations/crashes.js';
 import { endingCertificates } from './observations/ending-certificates.js';
 import { FailingRequests } from './observations/failing-requests.js';
+import { pausedTasks } from './observations/paused-tasks.js';
 import { ScalingTroubles } from './observations/scaling-troubles.js';
 import { routeAndVolumeFacts, type RouteAndVolumeFacts } from './route-and-volume-facts.js';
 import { ServiceSurvey } from './service-survey.js';
@@ -321,6 +322,7 @@ export class ProblemWatch extends LeaderLoop {
     return [
       ...term.crashes.findings(view, nowMs),
       ...killedProcesses(view, term.nodes.answers?.values() ?? []),
+      ...pausedTasks(view, term.nodes.answers?.values() ?? []),
       ...term.scaling.findings(view, nowMs),
       ...this.#sources.flatMap((source) => source(view, nowMs)),
       ...(await term.requests.findings(view, nowMs, options)),

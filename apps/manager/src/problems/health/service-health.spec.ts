@@ -178,6 +178,21 @@ describe('health of a service', () => {
     ).to.deep.equal(['node-2', undefined, 'node-2']);
   });
 
+  it('says why no node runs a global service, if it takes requests', () => {
+    const noNode = (constraint: string, Labels = {}) =>
+      judge([], {
+        Labels,
+        Mode: { Global: {} },
+        TaskTemplate: { Placement: { Constraints: [constraint] } },
+      }).noNode?.map(({ hostname }) => hostname);
+    const route = { 'enxame.http': 'a.test' };
+    expect([
+      noNode('node.labels.z==1', route),
+      noNode('node.role==worker', route),
+      noNode('node.labels.z==1'),
+    ]).to.deep.equal([['node-1', 'node-2'], undefined, undefined]);
+  });
+
   it('names the node that has all replicas only if they could be spread', () => {
     const both = [running, { ...running, slot: 2 }];
     expect(judge(both).onlyNode).to.equal('node-1');

@@ -12,7 +12,14 @@ import {
   type Task,
   type TaskTrouble,
 } from '#libs/model';
-import { lastRunOf, recordsFeature, restsBetweenRuns, rolloutWaitOf } from '#libs/orchestrator';
+import {
+  isHalted,
+  lastRunOf,
+  nodesMeantFor,
+  recordsFeature,
+  restsBetweenRuns,
+  rolloutWaitOf,
+} from '#libs/orchestrator';
 import { placementRules, whyNodeRefuses } from '#libs/scheduler';
 import { aftermathMs } from '#libs/status';
 import { scheduleNotes } from '../../scheduling/cron/schedule-health.js';
@@ -57,7 +64,12 @@ export function assessService(
   // After a failure, the starting replacement adds no information, so report it only if it cannot be placed.
   const waiting = unplaced ?? (exit === undefined ? live.find((task) => !isUp(task)) : undefined);
   const onlyNode = onlyNodeOf(view, service, live);
-  const lostNode = abandoned.length + looping.length > 0 ? undefined : lostNodeOf(view, down, unplaced);
+  const noNode = live.length + abandoned.length === 0 ? whyNoNode(view, service) : undefined;
+  const lostNode = noNode
+    ? nodesMeantFor(view, service).find(isLost)
+    : abandoned.length + looping.length > 0
+      ? undefined
+      : lostNodeOf(view, down, unplaced);
   const rolloutWait = rolloutWaitOf(view, service);
   const unsteady = looping.filter((slot) => isOnlyJustUp(slot, nowMs)).length;
   const isUpdating = ['updating', 'rollback_started'].includes(service.updateStatus?.state ?? '');
@@ -73,6 +85,7 @@ export function assessService(
     ...(isUpdating && { duringUpdate: missingDuringUpdate(view, down, nowMs) }),
     ...(onlyNode === undefined ? {} : { onlyNode }),
     ...(lostNode && { lostNode: lostNode.description.hostname }),
+    ...(noNode && { noNode }),
     ...(rolloutWait && { rolloutWait }),
     tasks: [exit, waiting].filter((task) => task !== undefined),
   };
@@ -208,6 +221,27 @@ function lostNodeOf(
   });
 }
 
+/** A global service without a node has no task and wants none, so its count of 0/0 looks healthy. */
+function whyNoNode(view: ClusterView, service: Readonly<Service>): ServiceHealth['noNode'] {
+  if (service.spec.Mode?.Global === undefined || isHalted(service) || !takesRequests(view, service))
+    return undefined;
+  const task = { serviceId: service.id, revisionId: service.revisionId };
+  if (nodesMeantFor(view, service).some((node) => whyNodeRefuses(view, task, node) === undefined))
+    return undefined;
+  return refusalsOf(view, task, firstNodes(view));
+}
+
+function refusalsOf(
+  view: ClusterView,
+  task: Parameters<typeof whyNodeRefuses>[1],
+  nodes: readonly Readonly<Node>[],
+) {
+  return nodes.flatMap((node) => {
+    const reason = whyNodeRefuses(view, task, node)?.reason;
+    return reason === undefined ? [] : [{ hostname: node.description.hostname, reason }];
+  });
+}
+
 function onlyNodeOf(view: ClusterView, service: Readonly<Service>, live: Slot): string | undefined {
   const [first] = live;
   if (first?.nodeId === undefined || live.length < 2 || isGlobal(service) || isJob(service.spec))
@@ -241,10 +275,7 @@ export function troubleOf(
   const error = task.status.error ?? (isWanted(task) ? task.waitsFor : undefined);
   const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
   const candidates = state !== 'pending' ? [] : node === undefined ? firstNodes(view) : [node];
-  const refusals = candidates.flatMap((candidate) => {
-    const reason = whyNodeRefuses(view, task, candidate)?.reason;
-    return reason === undefined ? [] : [{ hostname: candidate.description.hostname, reason }];
-  });
+  const refusals = refusalsOf(view, task, candidates);
   return {
     name: isGlobal(service) ? service.spec.Name : `${service.spec.Name}.${task.slot}`,
     state,

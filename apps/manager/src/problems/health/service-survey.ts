@@ -53,7 +53,11 @@ export class ServiceSurvey {
     );
     this.facts.set(id, facts);
     const changesWithTime =
-      health.isScheduled || health.isCrashLooping || health.rolloutWait || health.tasks.length > 0;
+      health.isScheduled ||
+      health.isCrashLooping ||
+      health.rolloutWait ||
+      health.noNode ||
+      health.tasks.length > 0;
     if (changesWithTime || facts.running + health.completed < facts.wanted) this.#due.add(id);
   }
 
