@@ -14,6 +14,8 @@ import { copiesOf } from './volume-copies.js';
 type Operation = Operations['getVolumeOperation']['response'];
 
 const undoChoice = 'undo';
+/** A program that cannot read the restored files often starts and then exits a moment later. */
+const steadyMs = 5_000;
 
 const described = ({ at, sizeBytes }: { at: string; sizeBytes: number }): string =>
   `${new Date(at).toLocaleString()} (${relativeTime(Date.parse(at), nowMs())}, ${bytes(sizeBytes)})`;
@@ -164,7 +166,13 @@ async function reviewUndo(volume: string): Promise<Question> {
     ),
     confirm: 'Undo the restore',
     isDestructive: true,
-    run: () => api.call('restoreVolumes', { body }).then((started) => progressOf(started, node)),
+    async run() {
+      // After a colleague's restore or undo, the same request would bring back other data.
+      const current = await api.call('planVolumeRestore', { body });
+      if (JSON.stringify(current.undoes) !== JSON.stringify(undoes))
+        throw new Error(`${volume} has just been restored again. Cancel, and look at the new plan`);
+      return progressOf(await api.call('restoreVolumes', { body }), node);
+    },
   };
 }
 
@@ -176,22 +184,42 @@ function progressOf(started: Operation, node?: string): Question {
   };
 }
 
-function stateOf({ kind, state, waitingTasks, needsUser }: Operation): State {
+/** True once the restore is done, and its tasks have run for a while without a new failure. */
+function useIsSteady({ state, waitingTasks, failedTasks = [], hasTasks }: Operation): boolean {
+  const isUp = state === 'done' && waitingTasks.length === 0;
+  const [hasLasted, setHasLasted] = useState(false);
+  useEffect(() => {
+    setHasLasted(false);
+    const timer = isUp ? setTimeout(() => setHasLasted(true), steadyMs) : undefined;
+    return () => clearTimeout(timer);
+  }, [isUp, failedTasks.length]);
+  return isUp && (hasLasted || !hasTasks);
+}
+
+function stateOf(operation: Operation, is: { steady: boolean; doubted: boolean }): State {
+  const { kind, state, waitingTasks, failedTasks = [], needsUser } = operation;
   if (state === 'failed') return { tone: 'bad', text: 'Failed' };
   if (state === 'waiting') return { tone: 'busy', text: 'Waiting for its turn' };
   if (state !== 'done') return { tone: 'busy', text: kind === 'restore' ? 'Restoring' : 'Backing up' };
-  if (waitingTasks.length > 0)
-    return { tone: needsUser ? 'bad' : 'busy', text: 'Restored, but not running yet' };
-  return { tone: 'good', text: kind === 'restore' ? 'Restored' : 'Backed up' };
+  if (kind !== 'restore')
+    return is.doubted ? { tone: 'warn', text: 'Backed up, but data may be missing' } : { tone: 'good', text: 'Backed up' };
+  if (is.steady) return { tone: 'good', text: 'Restored' };
+  return {
+    tone: needsUser || failedTasks.length > 0 ? 'bad' : 'busy',
+    text: waitingTasks.length > 0 ? 'Restored, but not running yet' : 'Checking that the tasks keep running',
+  };
 }
 
 function Progress({ started, node }: { started: Operation; node?: string }) {
   const live = useLive('getVolumeOperation', { params: { id: started.id } }, { everySeconds: 1 });
   const operation = live.data ?? started;
-  const { error, backups, replacedVolumes, waitingTasks } = operation;
+  const { state, error, volumes, backups, replacedVolumes, waitingTasks, failedTasks = [] } = operation;
+  const states = useLive('listVolumeBackupStates', state === 'done' && {}).data?.volumes ?? [];
+  const doubts = states.flatMap(({ volume, doubt }) => (volumes.includes(volume) && doubt) || []);
+  const isSteady = useIsSteady(operation);
   return (
     <div class="progress" role="status">
-      <Badge {...stateOf(operation)} />
+      <Badge {...stateOf(operation, { steady: isSteady, doubted: doubts.length > 0 })} />
       {backups.map(({ volume, sizeBytes, addedBytes }) => (
         <p key={volume}>
           <strong>{volume}</strong>: {bytes(sizeBytes)}, {bytes(addedBytes)} added to the target
@@ -202,6 +230,9 @@ function Progress({ started, node }: { started: Operation; node?: string }) {
           error,
           live.error && `cannot read the progress: ${live.error.message}`,
           ...waitingTasks,
+          !isSteady && failedTasks.at(-1),
+          ...doubts,
+          ...backups.map(({ volume, notice }) => notice && `volume ${volume}: ${notice}`),
           ...backups.map(
             ({ cleanupError }) => cleanupError && `old backups were not removed: ${cleanupError}`,
           ),
@@ -209,11 +240,11 @@ function Progress({ started, node }: { started: Operation; node?: string }) {
       />
       {replacedVolumes.length > 0 && (
         <p>
-          The previous data is kept. To return to it, press Restore again and choose the last entry. To remove
-          it later, run on {operation.node ?? node}:
+          The previous data is kept. To return to it, press Restore again and choose the last entry.
+          {isSteady && ` To remove it later, run on ${operation.node ?? node}:`}
         </p>
       )}
-      {replacedVolumes.map((name) => (
+      {isSteady && replacedVolumes.map((name) => (
         <Command key={name} text={`docker volume rm ${name}`} />
       ))}
     </div>
