@@ -90,7 +90,8 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
       await shows('Not delivered: it answered with status 503');
       receiver.answer = 200;
       await press('Send a test');
-      await shows('Delivered to pager', page);
+      await shows('Accepted by pager');
+      await press('Close');
       expect(receiver.notices().map(({ message }) => message)).to.include('Alerts reach pager.');
       await press('Remove: pager');
       await press('Remove');
@@ -171,7 +172,8 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await press('Undo');
     await shows('enxame/demo:1', dialog().locator('ins'));
     await press('Cancel');
-    for (const name of ['blog_mail', 'blog_web']) await cluster.ask(1, 'DELETE', `/services/${name}`);
+    // blog_mail stays for the operator's test, because the cluster soon forgets the deployments of an empty stack.
+    await cluster.ask(1, 'DELETE', '/services/blog_web');
   });
 
   itAs('deployer', 'see that only the new version is left after a variable has crashed it', async () => {
@@ -348,6 +350,7 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await press('Abort rollout');
     await shows('Rolled back', page.locator('.rollout'));
     await isRefused('stacks/blog', 'Undo', 'deployer');
+    await cluster.ask(1, 'DELETE', '/services/blog_mail');
   });
 
   itAs('viewer', 'only look', async () => {
