@@ -18,7 +18,9 @@ export class ContainerHealth {
   }
 
   /** `listenersOf` is the ID of a container whose ports are wanted. */
-  async report(listenersOf: string | null): Promise<Pick<NodeHealth, 'listeners' | 'memoryKills' | 'pausedTasks'>> {
+  async report(
+    listenersOf: string | null,
+  ): Promise<Pick<NodeHealth, 'listeners' | 'memoryKills' | 'pausedTasks'>> {
     const pid = listenersOf && this.#runtime.get(listenersOf as ContainerId)?.pid;
     const listeners = pid ? await listeningPorts(pid).catch(() => undefined) : undefined;
     await this.#countKills();
@@ -30,7 +32,11 @@ export class ContainerHealth {
     const pausedTasks = [...this.#runtime.list()].flatMap(
       ({ paused, config }) => (paused && config.labels['com.docker.swarm.task.id']) || [],
     );
-    return { ...(listeners && { listeners }), ...(memoryKills.length > 0 && { memoryKills }), ...(pausedTasks.length > 0 && { pausedTasks }) };
+    return {
+      ...(listeners && { listeners }),
+      ...(memoryKills.length > 0 && { memoryKills }),
+      ...(pausedTasks.length > 0 && { pausedTasks }),
+    };
   }
 
   async #countKills(): Promise<void> {

@@ -202,7 +202,9 @@ function stateOf(operation: Operation, is: { steady: boolean; doubted: boolean }
   if (state === 'waiting') return { tone: 'busy', text: 'Waiting for its turn' };
   if (state !== 'done') return { tone: 'busy', text: kind === 'restore' ? 'Restoring' : 'Backing up' };
   if (kind !== 'restore')
-    return is.doubted ? { tone: 'warn', text: 'Backed up, but data may be missing' } : { tone: 'good', text: 'Backed up' };
+    return is.doubted
+      ? { tone: 'warn', text: 'Backed up, but data may be missing' }
+      : { tone: 'good', text: 'Backed up' };
   if (is.steady) return { tone: 'good', text: 'Restored' };
   return {
     tone: needsUser || failedTasks.length > 0 ? 'bad' : 'busy',
@@ -244,9 +246,7 @@ function Progress({ started, node }: { started: Operation; node?: string }) {
           {isSteady && ` To remove it later, run on ${operation.node ?? node}:`}
         </p>
       )}
-      {isSteady && replacedVolumes.map((name) => (
-        <Command key={name} text={`docker volume rm ${name}`} />
-      ))}
+      {isSteady && replacedVolumes.map((name) => <Command key={name} text={`docker volume rm ${name}`} />)}
     </div>
   );
 }

@@ -17,6 +17,7 @@ import { adoptTasks, gatherEvidence, hasFailedEarly, isOfRollout, type Evidence 
 import { amended, appended, isProven, latestOf, rolloutRules, type Failure } from './record.js';
 import { dirtySlots, replaceSlots } from './replace.js';
 import { rolloutSettings } from './settings.js';
+import { isScheduled } from '../cron/labels.js';
 import { isAsleepWithUpdate } from './sleeping.js';
 import { isRecorded } from './unrecorded.js';
 import { proofMsOf, startedAtMsOf } from './uptime.js';
@@ -36,7 +37,10 @@ export function leaveUntried(board: ServiceBoard): void {
   const { view } = board.input;
   const { id, updateStatus, rollout, traffic } = board.service;
   if (latestOf(board.service).state === 'running' && isRecorded(view, view.services.get(id)!)) {
-    end(board, { state: 'untried', stage: 'watching', reason: 'the service runs only on a schedule' });
+    const reason = isScheduled(view, board.service)
+      ? 'the service runs only on a schedule'
+      : 'the service has lost its schedule, and stays stopped';
+    end(board, { state: 'untried', stage: 'watching', reason });
     board.patchService({ stableRevisionId: undefined });
   }
   if (updateStatus ?? rollout ?? traffic)

@@ -108,7 +108,12 @@ async function tryOut(
       await staging.discard(scratch);
     }
     if (isOutput) return { result: 'restored', detail: "the backup is a command's output" };
-    return { result: 'restored', detail: isJob ? 'the service is a job' : 'no service mounts the volume' };
+    return {
+      result: 'restored',
+      detail: isJob
+        ? 'the service is a job'
+        : 'no service mounts the volume, or its backup command leaves the volume out',
+    };
   }
   const { serviceName, registryAuth, taskTemplate } = revision;
   const { id, reference = spec.Image } =

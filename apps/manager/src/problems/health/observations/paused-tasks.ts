@@ -7,7 +7,8 @@ export function pausedTasks(view: ClusterView, nodes: Iterable<GatheredHealth>):
     (health?.pausedTasks ?? []).flatMap((taskId) => {
       const [task, node] = [view.tasks.get(taskId), view.nodes.get(id)];
       const name = view.services.get(task?.serviceId ?? '')?.spec.Name;
-      if (!name || !node || task?.nodeId !== id || !isWanted(task) || task.status.state !== 'running') return [];
+      if (!name || !node || task?.nodeId !== id || !isWanted(task) || task.status.state !== 'running')
+        return [];
       const found = problem(
         `A container of service ${name} is paused on ${node.description.hostname}, so it does no work.`,
         onNode(node.status, `docker unpause ${task.status.container?.id.slice(0, 12)}`),
