@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { eventually, readProcessFile, run, TestCluster } from '../harness/cluster.js';
 import { GatewayClient, type GatewayAnswer } from '../harness/gateway.js';
 import { changeKinds, churn, churnHost, createChurnService } from '../harness/gateway-churn.js';
@@ -271,6 +272,50 @@ describe('the gateway', function () {
         .findLast((line) => line.includes('"DownstreamStatus":403')),
     );
     expect(JSON.parse(logged)).to.include({ RequestPath: '/secret?x=1', RouterName: 'denied@swarm' });
+  });
+
+  it('loses no request when a slow program without a health check is replaced, also on a site that it guards', async () => {
+    await loadBusybox(cluster);
+    const script = 'sleep $SLOW; mkdir /www; echo $SLOW > /www/index.html; exec httpd -f -p 80 -h /www';
+    const options = `--name slow --env SLOW=0 --publish 18091:80 --stop-signal SIGKILL --update-monitor 1ms
+      --label enxame.http=slow.localhost:80,wrong.localhost:81`.split(/\s+/);
+    await cluster.docker([
+      'service',
+      'create',
+      '-d',
+      '--no-resolve-image',
+      ...options,
+      busyboxImage,
+      'sh',
+      '-c',
+      script,
+    ]);
+    const guard = 'traefik.http.middlewares.allowed.forwardauth.address=http://slow/';
+    await cluster.docker(['service', 'update', '-d', '--no-resolve-image', '--label-add', guard, 'guarded']);
+    const [site, guarded] = ['https://slow.localhost/', 'http://allowed.localhost/'];
+    await gateway.until(site);
+    await gateway.until(guarded);
+    for (const [order, seconds] of [
+      ['start-first', '3'],
+      ['stop-first', '2'],
+    ] as const) {
+      const change = ['--update-order', order, '--env-add', `SLOW=${seconds}`];
+      await cluster.docker(['service', 'update', '-d', '--no-resolve-image', ...change, 'slow']);
+      const failures: unknown[] = [];
+      const published = async (): Promise<unknown> =>
+        order === 'stop-first' || gateway.send('http://slow/', { port: 18_091 });
+      await eventually(`the version after the ${order} update`, 90_000, async () => {
+        // A request that waited for the wrong port too would take a minute.
+        const sent = [site, guarded].map((url) => gateway.send(url, { waitMs: 50_000 }));
+        const answers = await Promise.allSettled([...sent, published()]);
+        failures.push(...answers.filter(({ status }) => status === 'rejected'));
+        const [own, other] = await Promise.all(sent);
+        failures.push(...[own!.status, other!.status].filter((status) => status !== 200));
+        return own!.body.trim() === seconds;
+      });
+      expect(failures, order).to.deep.equal([]);
+    }
+    await cluster.docker(['service', 'rm', 'slow']);
   });
 
   it('ejects a task that keeps failing', async () => {

@@ -16,6 +16,8 @@ export interface GatewayAnswer {
 export interface GatewayRequest {
   /** Default: 1. */
   node?: number;
+  /** A published port to connect to, instead of the gateway's. */
+  port?: number;
   method?: string;
   headers?: Record<string, string>;
   body?: string;
@@ -37,10 +39,11 @@ export class GatewayClient {
 
   /** Sends one request, such as `https://app.localhost/json`, on a new connection. Does not follow redirects. */
   async send(url: string, options: GatewayRequest = {}): Promise<GatewayAnswer> {
-    const { node = 1, method = 'GET', headers, body, ca, waitMs = 30_000 } = options;
+    const { node = 1, port, method = 'GET', headers, body, ca, waitMs = 30_000 } = options;
     const { protocol, host, hostname, pathname, search } = new URL(url);
     const settings: RequestOptions = {
       host: this.#cluster.addressOf(node),
+      port,
       method,
       path: pathname + search,
       headers: { host, ...headers },

@@ -9,11 +9,14 @@ import {
   eventsDirectory,
   historyOf,
   leaderOfNode,
+  nodeHealth,
   sharedBy,
   type EnxameError,
   type FaultDomains,
   type NodeConfig,
+  type NodeHealth,
   type NodeId,
+  type Task,
   joinHostPort,
 } from '#libs/model';
 import { identityFromSubject, managerServerName, openIdentity, readStoredIdentity } from '#libs/pki';
@@ -41,6 +44,8 @@ import { loadRequests } from './scheduling/autoscaling/load-requests.js';
 import { certificateItemKinds } from './traffic/certificates/certificate-items.js';
 import { EventHistory } from './problems/events/event-history.js';
 import { EventPublisher } from './problems/events/event-publisher.js';
+import { stackNames } from './releases/deployments/stack-names.js';
+import { PortAdviser } from './traffic/awaited-ports.js';
 import { gatewayItemKinds } from './traffic/gateway/gateway-items.js';
 import {
   enterGroup,
@@ -69,6 +74,7 @@ import { TrafficFeed } from './inspection/stats/traffic-feed.js';
 const clock: Clock = { nowMs: () => Date.now() };
 const random: Random = { bytes: (length) => randomBytes(length), fraction: () => Math.random() };
 const newId = idSource(random);
+const listenersWaitMs = 4_000;
 
 export interface ManagerOptions {
   config: NodeConfig;
@@ -214,6 +220,10 @@ export class Manager {
       onReport: (nodeId, report) => leaderLoops.noteUsage(nodeId, report),
     });
     this.#grantor = new LeaseGrantor({ store: leaderStore, raft: this.#raft, steadyClock });
+    const ports = new PortAdviser({
+      view: () => store.view(),
+      listenersOf: (task) => this.#listenersOf(task),
+    });
     this.#sessions = new SessionServer({
       store: leaderStore,
       membership: this.#membership,
@@ -228,7 +238,9 @@ export class Manager {
         ...outsideHostItemKinds,
         divergedVolumes,
         offeredLeases,
+        stackNames,
       ],
+      awaitedPorts: (nodeId, query) => ports.answer(nodeId, query),
       renewLeases: (nodeId, renewal) => this.#grantor.answer(nodeId, renewal),
       onStats: (nodeId, report) => this.#stats.receive(nodeId, report),
       reports: this.#reports,
@@ -388,6 +400,15 @@ export class Manager {
       engineAddress: (nodeId) => engineAddress(this.#store, nodeId),
       tls: () => this.#membership.tls(),
     };
+  }
+
+  async #listenersOf({ nodeId, status }: Readonly<Task>): Promise<NodeHealth['listeners']> {
+    if (nodeId === undefined || status.container === undefined) return undefined;
+    const { EngineClient } = await import('./api/engine/engine-client.js');
+    const path = `${nodeHealth}?listeners=${status.container.id}`;
+    const signal = AbortSignal.timeout(listenersWaitMs);
+    const { body } = await new EngineClient(this.#engines()).call(nodeId, 'GET', path, undefined, signal);
+    return (body as NodeHealth | undefined)?.listeners;
   }
 
   #useCredentials(tls: ServerTls): void {

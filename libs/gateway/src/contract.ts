@@ -249,6 +249,8 @@ export interface GatewayInput {
   endpoints: ReadonlyMap<ServiceId, EndpointsItem>;
   /** Services whose new requests are all held until the agent allows them, even if the service has endpoints. */
   paused?: ReadonlySet<ServiceId>;
+  /** The routes to paused services whose ports already accept connections. They hold no requests. */
+  resumed?: ReadonlySet<string> | undefined;
   /** Host names and wildcards that have a certificate. */
   certifiedNames: ReadonlySet<string>;
   /** Host names with an open HTTP-01 challenge. For all others, a service may answer challenges itself. */
@@ -300,10 +302,17 @@ export interface DesiredState {
  * and one verdict.
  */
 export type Question =
-  /** The agent allows the request once the service has a server in HAProxy that accepts connections. */
-  | { kind: 'hold'; serviceId: ServiceId; client?: ClientConnection }
+  /** The agent allows the request once the route has a server in HAProxy that accepts connections. */
+  | { kind: 'hold'; serviceId: ServiceId; route: string; client?: ClientConnection }
   /** `headers` are in lower case, and include the gateway's `X-Forwarded-*`. `target` is the path with the query. */
-  | { kind: 'check'; checkId: string; method: string; target: string; headers: [string, string][] };
+  | {
+      kind: 'check';
+      checkId: string;
+      method: string;
+      target: string;
+      headers: [string, string][];
+      client?: ClientConnection;
+    };
 
 /** Without a verdict, the request fails with 503. A refused basic auth needs only `status: 401`: HAProxy writes the answer. */
 export type Verdict =

@@ -295,7 +295,7 @@ describe('traffic through a real HAProxy', () => {
       gateway.questions.map((each) =>
         each.kind === 'hold' ? { ...each, client: { ...each.client, port: 0 } } : each,
       ),
-    ).to.deep.equal([1, 2].map(() => ({ kind: 'hold', serviceId: 'web', client })));
+    ).to.deep.equal([1, 2].map(() => ({ kind: 'hold', serviceId: 'web', route: 'web@enxame', client })));
   });
 
   describe('between revisions', () => {

@@ -36,6 +36,8 @@ export interface TaskItem {
    * for a task without `networks`, such as one on the host network, which binds its ports itself.
    */
   hostPorts?: { protocol: 'tcp' | 'udp' | 'sctp'; port: number }[];
+  /** The task may join or replace others that serve. Without a health check, its node asks for its `AwaitedPorts`. */
+  awaitsPorts?: true;
   /** As in `Task`. */
   reportAfterMs?: number[];
   desiredState: DesiredState;
@@ -46,6 +48,26 @@ export interface TaskItem {
     /** No service publishes port 80 or 443, so no other proxy is in front of the task. */
     isOnlyProxy: boolean;
   };
+}
+
+/** The TCP ports that a starting task is expected to open, because a running task of its service listens on them. */
+export interface AwaitedPorts {
+  /** The ports that routes and published ports lead to. */
+  entryPorts: number[];
+  /** The ports that only other containers may use. A new version may have dropped them. */
+  otherPorts: number[];
+  /** The routed ports, if the task is an update whose predecessor stops once it runs. It fails without them. */
+  requiredPorts: number[];
+}
+
+/** How the status message of a task begins while it waits for its `AwaitedPorts`. */
+export const waitingForPorts = 'waiting for its program to listen on';
+
+/** The short DNS names that a stack declares, also those of services that it has not created yet. The ID is the stack's name. */
+export interface StackNamesItem extends FeatureItem {
+  kind: 'stack-names/names';
+  /** In lower case, and sorted. */
+  names: string[];
 }
 
 /** A task template that at least one task of this node refers to. */

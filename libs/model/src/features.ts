@@ -43,6 +43,8 @@ export const features = {
   'volume-transfers': '0.6.0',
   // The snapshots of deployments. On a node it means that it can take and restore them.
   'stack-snapshots': '0.7.0',
+  // Stores nothing. It tells the leader which nodes accept the DNS names that each stack declares.
+  'stack-names': '0.8.0',
   stats: '0.3.0',
   cron: '0.4.0',
   'cron-control': '0.5.0',

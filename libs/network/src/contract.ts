@@ -298,7 +298,9 @@ export interface NodeNetwork {
   /** Interfaces of a task's container, for `ContainerConfig.network.interfaces`. */
   interfacesFor(options: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[];
   /** Tells the DNS server which service a container belongs to. The program lists a task only once it is healthy. */
-  rememberService(containerId: string, serviceId: ServiceId, stack: string | undefined): void;
+  rememberService(containerId: string, serviceId: ServiceId, stack: string | undefined, isNew: boolean): void;
+  /** Sets the names that each stack declares. For the stack's tasks, they never resolve to anything outside it. */
+  declareNames(byStack: ReadonlyMap<string, { names: readonly string[] }>): void;
   /** Like `apply`, for node-local networks. Before the first cluster program, it only stores the program. */
   applyLocal(program: LocalProgram): Promise<void>;
   /**

@@ -17,6 +17,8 @@ export interface NodeFacts {
   avoided: ReadonlySet<string>;
   /** Services whose requests are held during a replacement. */
   paused?: ReadonlySet<ServiceId>;
+  /** The routes to those services that hold no longer. */
+  resumed?: ReadonlySet<string>;
   isShuttingDown?: boolean;
 }
 
@@ -55,6 +57,7 @@ export function configurationOf(
       routes,
       endpoints: new Map(assignment.endpoints.map((item) => [item.id, without(item, node.avoided)])),
       paused: node.paused,
+      resumed: node.resumed,
       isShuttingDown: node.isShuttingDown,
       certifiedNames: new Set(certificates.flatMap(({ names }) => names)),
       challengedNames: new Set(challenges.filter(({ type }) => type === 'http-01').map(({ id }) => id)),

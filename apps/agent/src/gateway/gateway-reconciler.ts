@@ -34,8 +34,8 @@ export interface GatewayReconcilerOptions {
   turnOff(): void;
   /** Tasks to leave out. */
   avoided(assignment: GatewayAssignment): ReadonlySet<string>;
-  /** Services whose requests are to be held. */
-  paused(): ReadonlySet<ServiceId>;
+  /** The services whose requests are to be held, and those of their routes that are exempt. */
+  holds(): { paused: ReadonlySet<ServiceId>; resumed: ReadonlySet<string> };
   drainOf: StreamCloserOptions['drainOf'];
   statusChanged(): void;
   busyTasksChanged(): void;
@@ -162,7 +162,7 @@ export class GatewayReconciler {
     const { haproxy, folder, config, avoided, log } = this.#options;
     const isRestored = this.#isRestored;
     // Read together with the assignment, which may be replaced during the waits below.
-    const paused = this.#options.paused();
+    const holds = this.#options.holds();
     await this.#options.turnOn();
     haproxy.onExit = () => this.kick('HAProxy has exited');
     if (haproxy.isAdopted) this.#timer ??= setInterval(() => this.#watch(), watchIntervalMs).unref();
@@ -175,7 +175,7 @@ export class GatewayReconciler {
       source: config.network.linkLocalGateway,
       connectionsMax: connectionLimit(),
       avoided: avoided(assignment),
-      paused,
+      ...holds,
       isShuttingDown: this.#isShuttingDown,
     };
     const wanted = configurationOf({ ...assignment, ...accepted }, node, this.#rendered);

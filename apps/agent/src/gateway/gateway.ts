@@ -5,14 +5,13 @@ import { findHaproxy } from '#libs/configuration';
 import { LogLimiter } from '#libs/files';
 import {
   clientLeftStatus,
-  targetFor,
   type EndpointsItem,
+  type ForwardAuth,
   type Question,
-  type Target,
   type Verdict,
 } from '#libs/gateway';
 import { throttled, type Log } from '#libs/log';
-import { memoized, type FaultDomains, type NodeConfig, type ServiceId } from '#libs/model';
+import type { FaultDomains, NodeConfig, ServiceId } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import { once } from 'node:events';
 import { createConnection, type TcpNetConnectOpts } from 'node:net';
@@ -22,13 +21,14 @@ import type { TrafficCounter } from '../traffic/traffic-counter.js';
 import type { GatewayAssignment } from './assignment.js';
 import { PasswordChecker } from './basic-auth.js';
 import { ClosedConnections } from './closed-connections.js';
+import { authEntrance, entrancesOf } from './entrances.js';
 import { ForwardAuthClient, sourceFor } from './forward-auth.js';
 import type { GatewayFolder } from './gateway-folder.js';
 import { GatewayReconciler, type GatewayStatus } from './gateway-reconciler.js';
 import { Haproxy, haproxyLogFile } from './haproxy.js';
 import { HaproxyCallbacks } from './haproxy-callbacks.js';
 import { HeldRequests, unavailable } from './held-requests.js';
-import { Replacements, type OpenPorts } from './replacements.js';
+import { Replacements } from './replacements.js';
 import { RequestMonitor } from './request-monitor.js';
 
 const saveDelayMs = 1_000;
@@ -86,14 +86,15 @@ export class Gateway {
     this.#haproxyLog = new LogLimiter(folder.pathOf(haproxyLogFile), haproxyLogBytesMax);
     this.#forwardAuth = new ForwardAuthClient({ source: config.network.linkLocalGateway, endpointsOf });
     this.#held = new HeldRequests({
-      verdict: (serviceId) => this.#verdictOnHeld(serviceId),
+      verdict: (serviceId, entrance) => this.#verdictOnHeld(serviceId, entrance),
       isBeingReplaced: (serviceId) => this.#replacements.has(serviceId),
       // Count held requests only for services that can sleep. Requests held for a replacement must not add replicas.
       counted: (serviceId, held) => traffic.setHeld(serviceId, this.#canSleep(serviceId) ? held : 0),
     });
     this.#replacements = new Replacements({
-      openPorts: (serviceId) => this.#openPorts(serviceId),
-      ended: () => {
+      entrancesOf: (serviceId) => [...entrancesOf(this.#assignment, serviceId).keys()],
+      probe: (serviceId, entrances) => this.#probe(serviceId, entrances),
+      released: () => {
         this.#held.recheck();
         this.#reconciler.kick('end of a hold');
       },
@@ -127,7 +128,7 @@ export class Gateway {
       turnOn: () => this.#turnOn(),
       turnOff: () => this.#turnOff(),
       avoided: ({ endpoints }) => new Set([...this.#withdrawn, ...this.#monitor.ejected(endpoints)]),
-      paused: () => this.#replacements.serviceIds,
+      holds: () => this.#replacements.state,
       drainOf: (serviceId) => this.#replacements.drainOf(serviceId),
       statusChanged: () => this.#listener?.statusChanged(),
       busyTasksChanged: () => this.#listener?.busyTasksChanged(),
@@ -231,26 +232,53 @@ export class Gateway {
   }
 
   async #answer(question: Question, gone: AbortSignal): Promise<Verdict> {
-    if (question.kind === 'hold') {
-      const verdict = await this.#held.hold(question.serviceId, gone);
-      const hasLeft = verdict.isAllowed && question.client && (await this.#closed.has(question.client));
-      return hasLeft ? { isAllowed: false, status: clientLeftStatus } : verdict;
-    }
+    if (question.kind === 'hold') return this.#hold(question.serviceId, question.route, question, gone);
     const [check] = this.#reconciler.states.flatMap(({ checks }) => checks.get(question.checkId) ?? []);
     if (check === undefined) return unavailable;
-    if (check.kind === 'forward-auth') return this.#forwardAuth.ask(check, question);
+    if (check.kind === 'forward-auth') return this.#askAuth(check, question, gone);
     return this.#passwords.verify(check, question.headers.find(([name]) => name === 'authorization')?.[1]);
   }
 
-  #canSleep(serviceId: ServiceId): boolean {
-    return targetsOf(this.#assignment, serviceId).some(({ holds }) => holds);
+  async #hold(
+    serviceId: ServiceId,
+    entrance: string,
+    { client }: Question,
+    gone: AbortSignal,
+  ): Promise<Verdict> {
+    const verdict = await this.#held.hold(serviceId, entrance, gone);
+    const hasLeft = verdict.isAllowed && client && (await this.#closed.has(client));
+    return hasLeft ? { isAllowed: false, status: clientLeftStatus } : verdict;
   }
 
-  async #verdictOnHeld(serviceId: ServiceId): Promise<Verdict | undefined> {
-    if (this.#replacements.has(serviceId)) return undefined;
-    // One open port is enough to end a sleep, so that a route to a wrong port does not hold up the others.
+  /** Holds the request while the auth service sleeps or its only task is replaced. */
+  async #askAuth(
+    auth: ForwardAuth,
+    check: Extract<Question, { kind: 'check' }>,
+    gone: AbortSignal,
+  ): Promise<Verdict> {
+    const { serviceId } = auth;
+    if (serviceId === undefined) return this.#forwardAuth.ask(auth, check);
+    const mustWait = (): boolean =>
+      (this.#replacements.has(serviceId) && this.#replacements.holds(serviceId, authEntrance(auth))) ||
+      (!this.#endpoints.get(serviceId)?.endpoints.length && this.#canSleep(serviceId));
+    try {
+      if (!mustWait()) return await this.#forwardAuth.ask(auth, check);
+    } catch (error) {
+      // The replacement may have begun during the question.
+      if (!mustWait()) throw error;
+    }
+    const verdict = await this.#hold(serviceId, authEntrance(auth), check, gone);
+    return verdict.isAllowed ? this.#forwardAuth.ask(auth, check) : verdict;
+  }
+
+  #canSleep(serviceId: ServiceId): boolean {
+    return [...entrancesOf(this.#assignment, serviceId).values()].some(({ wakes }) => wakes);
+  }
+
+  async #verdictOnHeld(serviceId: ServiceId, entrance: string): Promise<Verdict | undefined> {
+    if (this.#replacements.holds(serviceId, entrance)) return undefined;
     if (this.#canSleep(serviceId))
-      return (await this.#openPorts(serviceId)) === 'none' ? undefined : { isAllowed: true };
+      return (await this.#probe(serviceId, [entrance])).length === 0 ? undefined : { isAllowed: true };
     // After a restart, keep holding until the leader's first assignment. An agent that was killed may not have saved
     // that a hold began, so the saved assignment cannot show that it is over.
     if (this.#isRestored) return undefined;
@@ -258,39 +286,27 @@ export class Gateway {
   }
 
   /**
-   * Tries the routed ports of one of the service's tasks. A task without a health check counts as running before its
-   * program listens.
+   * Returns the entrances at which one of the service's tasks accepts connections, or that lead to no port. A task
+   * without a health check counts as running before its program listens.
    */
-  async #openPorts(serviceId: ServiceId): Promise<OpenPorts> {
+  async #probe(serviceId: ServiceId, names: readonly string[]): Promise<string[]> {
     const { applied } = this.#reconciler;
     const current = new Set(this.#endpoints.get(serviceId)?.endpoints.map(({ taskId }) => taskId));
     const endpoint = applied?.endpoints
       .find(({ id }) => id === serviceId)
       ?.endpoints.find(({ taskId }) => current.has(taskId));
-    if (applied === undefined || endpoint === undefined) return 'none';
-    const ports = new Set(
-      targetsOf(applied, serviceId).flatMap(
-        (target) => targetFor(target, endpoint).port ?? endpoint.exposedPort ?? [],
-      ),
-    );
+    if (endpoint === undefined) return [];
+    const ports = names.map((name) => entrancesOf(applied, serviceId).get(name)?.portOf(endpoint));
     const localAddress = sourceFor(endpoint, this.#options.config.network.linkLocalGateway);
-    const areOpen = await Promise.all(
-      [...ports].map((port) => connects({ host: endpoint.address, port, localAddress })),
+    const open = new Set<number | undefined>();
+    await Promise.all(
+      Array.from(new Set(ports), async (port) => {
+        if (port === undefined || (await connects({ host: endpoint.address, port, localAddress })))
+          open.add(port);
+      }),
     );
-    if (!areOpen.includes(false)) return 'all';
-    return areOpen.includes(true) ? 'some' : 'none';
+    return names.filter((_name, index) => open.has(ports[index]));
   }
-}
-
-const targetsByService = memoized(({ routes }: GatewayAssignment) => {
-  const targets = new Map<ServiceId, Target[]>();
-  for (const { target } of routes.flatMap((item) => item.routes))
-    if (target) targets.set(target.serviceId, [...(targets.get(target.serviceId) ?? []), target]);
-  return targets;
-});
-
-function targetsOf(assignment: GatewayAssignment | undefined, serviceId: ServiceId): readonly Target[] {
-  return (assignment && targetsByService(assignment).get(serviceId)) ?? [];
 }
 
 function connects(to: TcpNetConnectOpts): Promise<boolean> {

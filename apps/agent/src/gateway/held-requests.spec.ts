@@ -8,7 +8,8 @@ describe('held requests', () => {
     const ready = new Set<ServiceId>();
     const counts: string[] = [];
     const held = new HeldRequests({
-      verdict: async (serviceId) => (ready.has(serviceId) ? { isAllowed: true } : undefined),
+      verdict: async (serviceId, entrance) =>
+        ready.has(serviceId) && entrance === 'site' ? { isAllowed: true } : undefined,
       counted: (serviceId, count) => counts.push(`${serviceId} ${count}`),
       isBeingReplaced: (serviceId) => serviceId === other,
       limits: { perServiceMax: 2, totalMax: 3, waitMsMax, replacementWaitMsMax },
@@ -18,7 +19,9 @@ describe('held requests', () => {
 
   it('are counted at once, limited in number, and pass when their service is ready', async () => {
     const { held, ready, counts } = setUp(60_000);
-    const [first, second, third, fourth, fifth] = [web, web, web, other, other].map((id) => held.hold(id));
+    const [first, second, third, fourth, fifth] = [web, web, web, other, other].map((id) =>
+      held.hold(id, 'site'),
+    );
     expect(counts).to.deep.equal(['web 1', 'web 2', 'other 1']);
     expect([await third, await fifth]).to.deep.equal([unavailable, unavailable]);
     ready.add(web);
@@ -28,18 +31,28 @@ describe('held requests', () => {
     expect(counts.slice(3)).to.deep.equal(['web 1', 'web 0', 'other 0']);
   });
 
+  it("pass while the service's other entrances keep waiting", async () => {
+    const { held, ready, counts } = setUp(60_000);
+    const [stuck, passing] = [held.hold(web, 'wrong port'), held.hold(web, 'site')];
+    ready.add(web);
+    expect(await passing).to.deep.equal({ isAllowed: true });
+    expect(counts.at(-1)).to.equal('web 1');
+    held.stop();
+    expect(await stuck).to.equal(unavailable);
+  });
+
   it('wait longer while the only task is replaced, but not forever', async () => {
     const { held, ready } = setUp(5);
-    const patient = held.hold(other);
-    expect(await held.hold(web)).to.equal(unavailable);
+    const patient = held.hold(other, 'site');
+    expect(await held.hold(web, 'site')).to.equal(unavailable);
     ready.add(other);
     expect(await patient).to.deep.equal({ isAllowed: true });
-    expect(await setUp(5, 10).held.hold(other)).to.equal(unavailable);
+    expect(await setUp(5, 10).held.hold(other, 'site')).to.equal(unavailable);
   });
 
   it('get 503 with Retry-After when they time out', async () => {
     const { held, counts } = setUp(5);
-    const verdict = await held.hold(web);
+    const verdict = await held.hold(web, 'site');
     expect(verdict.isAllowed ? [] : [verdict.status, verdict.headers?.[0]]).to.deep.equal([
       503,
       ['retry-after', '5'],

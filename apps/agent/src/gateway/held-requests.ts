@@ -22,8 +22,8 @@ export const unavailable: Verdict = {
 };
 
 export interface HeldRequestsOptions {
-  /** Undefined while the service's requests are to keep waiting. */
-  verdict(serviceId: ServiceId): Promise<Verdict | undefined>;
+  /** Undefined while the requests for this entrance of the service are to keep waiting. */
+  verdict(serviceId: ServiceId, entrance: string): Promise<Verdict | undefined>;
   /** Reports the number of held requests, which wakes a sleeping service. */
   counted(serviceId: ServiceId, held: number): void;
   /** True while the service's only task is replaced. Its requests then also wait for the old task to finish. */
@@ -31,9 +31,12 @@ export interface HeldRequestsOptions {
   limits?: typeof limitsDefault;
 }
 
+/** The function that releases each request, and the request's entrance. */
+type Waiting = Map<(verdict: Verdict) => void, string>;
+
 export class HeldRequests {
   readonly #options: HeldRequestsOptions;
-  readonly #services = new Map<ServiceId, Set<(verdict: Verdict) => void>>();
+  readonly #services = new Map<ServiceId, Waiting>();
   readonly #sleepers = new Set<() => void>();
   #total = 0;
 
@@ -42,10 +45,10 @@ export class HeldRequests {
   }
 
   /** `gone` aborts when nobody waits for the verdict any more. */
-  hold(serviceId: ServiceId, gone?: AbortSignal): Promise<Verdict> {
+  hold(serviceId: ServiceId, entrance: string, gone?: AbortSignal): Promise<Verdict> {
     const { counted, isBeingReplaced, limits = limitsDefault } = this.#options;
     const known = this.#services.get(serviceId);
-    const waiting = known ?? new Set();
+    const waiting: Waiting = known ?? new Map();
     if (waiting.size >= limits.perServiceMax || this.#total >= limits.totalMax)
       return Promise.resolve(unavailable);
     return new Promise((resolve) => {
@@ -61,7 +64,7 @@ export class HeldRequests {
         timer = setTimeout(release, limits.replacementWaitMsMax - limits.waitMsMax, unavailable);
       }, limits.waitMsMax);
       gone?.addEventListener('abort', () => release(unavailable));
-      waiting.add(release);
+      waiting.set(release, entrance);
       this.#total++;
       counted(serviceId, waiting.size);
       if (known === undefined) void this.#watch(serviceId, waiting);
@@ -74,18 +77,20 @@ export class HeldRequests {
   }
 
   stop(): void {
-    for (const waiting of this.#services.values()) for (const release of waiting) release(unavailable);
+    for (const waiting of this.#services.values()) for (const release of waiting.keys()) release(unavailable);
   }
 
-  async #watch(serviceId: ServiceId, waiting: Set<(verdict: Verdict) => void>): Promise<void> {
+  async #watch(serviceId: ServiceId, waiting: Waiting): Promise<void> {
     this.#services.set(serviceId, waiting);
-    let verdict = await this.#options.verdict(serviceId);
-    while (waiting.size > 0 && verdict === undefined) {
-      await this.#sleep();
-      verdict = await this.#options.verdict(serviceId);
+    const judge = async (entrance: string): Promise<void> => {
+      const verdict = await this.#options.verdict(serviceId, entrance);
+      if (verdict !== undefined) for (const [release, own] of waiting) if (own === entrance) release(verdict);
+    };
+    while (waiting.size > 0) {
+      await Promise.all(Array.from(new Set(waiting.values()), judge));
+      if (waiting.size > 0) await this.#sleep();
     }
     this.#services.delete(serviceId);
-    for (const release of waiting) release(verdict ?? unavailable);
   }
 
   #sleep(): Promise<void> {

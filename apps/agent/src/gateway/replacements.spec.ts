@@ -1,16 +1,18 @@
 import { eventually } from '#libs/concurrency/testing';
 import type { EndpointsItem } from '#libs/gateway';
 import { expect } from 'chai';
-import { Replacements, type OpenPorts } from './replacements.js';
+import { Replacements } from './replacements.js';
 import { endpointsOf, webId } from './testing/example-items.js';
 
 describe('the hold during a replacement', () => {
   const announced: EndpointsItem = { ...endpointsOf([]), isBeingReplaced: true };
   const setUp = (holdMsMax = 60_000) => {
-    const task = { listens: false, probes: 0 };
+    const task = { listens: false, probes: 0, first: '' };
     const replacements = new Replacements({
-      openPorts: async () => (++task.probes > 0 && task.listens ? 'all' : 'none'),
-      ended: () => undefined,
+      entrancesOf: () => ['site', 'console'],
+      probe: async (_id, names) =>
+        ++task.probes > 0 && task.listens ? names : names.filter((name) => name === task.first),
+      released: () => undefined,
       holdMsMax,
     });
     const isHeldAfter = (item: EndpointsItem): boolean => {
@@ -33,30 +35,27 @@ describe('the hold during a replacement', () => {
     await untilEnded();
   });
 
-  it('waits for all routed ports, but only briefly for one that stays closed', async () => {
-    const task = { open: 'some' as OpenPorts, probes: 0 };
-    const replace = (otherPortsMsMax: number): Replacements => {
-      const replacements = new Replacements({
-        openPorts: async () => (++task.probes > 0 ? task.open : 'none'),
-        ended: () => undefined,
-        otherPortsMsMax,
-      });
-      for (const item of [announced, endpointsOf(['new'])]) replacements.follow(new Map([[webId, item]]));
-      return replacements;
-    };
-    const impatient = replace(5);
-    await eventually(() => !impatient.has(webId));
-
-    const [patient, probesBefore] = [replace(60_000), task.probes];
-    await eventually(() => task.probes > probesBefore + 2);
-    expect(patient.has(webId)).to.equal(true);
-    task.open = 'all';
-    await eventually(() => !patient.has(webId));
+  it('ends for each entrance by itself, and begins for all with the next replacement', async () => {
+    const { task, replacements, isHeldAfter, untilEnded } = setUp();
+    const held = (): string[] => ['site', 'console'].filter((name) => replacements.holds(webId, name));
+    task.first = 'site';
+    [announced, endpointsOf(['new'])].forEach(isHeldAfter);
+    await eventually(() => held().length < 2);
+    expect([held(), [...replacements.state.resumed]]).to.deep.equal([['console'], ['site']]);
+    isHeldAfter(announced);
+    expect([held(), [...replacements.state.resumed]]).to.deep.equal([['site', 'console'], []]);
+    isHeldAfter(endpointsOf(['newer']));
+    task.listens = true;
+    await untilEnded();
   });
 
   it('begins after a restart of the agent that missed the whole replacement', () => {
     const isHeldWith = (taskIds: string[]): boolean => {
-      const replacements = new Replacements({ openPorts: async () => 'none', ended: () => undefined });
+      const replacements = new Replacements({
+        entrancesOf: () => ['site'],
+        probe: async () => [],
+        released: () => undefined,
+      });
       replacements.catchUp(
         new Map([[webId, endpointsOf(['old'])]]),
         new Map([[webId, endpointsOf(taskIds)]]),

@@ -1,15 +1,13 @@
 /**
  * Tracks the services whose requests this gateway holds because their only task is being replaced. A hold begins when
- * the leader announces the replacement. It ends when the next task accepts connections, when the leader no longer
- * expects one, or a minute after the old task has exited.
+ * the leader announces the replacement. It ends for each entrance when the next task accepts connections there. It ends
+ * for all when the leader no longer expects a task, or a minute after the old task has exited.
  */
 import type { EndpointsItem } from '#libs/gateway';
 import type { ServiceId } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const holdMsMaxDefault = 60_000;
-/** How long one open port waits for the task's others. A route to a wrong port must not hold up the rest for long. */
-const otherPortsMsMaxDefault = 15_000;
 const pollMs = 25;
 /** The longest delay that `setTimeout` accepts. With a longer one, the timer would fire at once. */
 const timerMsMax = 2 ** 31 - 1;
@@ -20,19 +18,19 @@ export interface OldTaskDrain {
   graceMs: number;
 }
 
-export type OpenPorts = 'none' | 'some' | 'all';
-
 export interface ReplacementsOptions {
-  /** How many of the service's routed ports accept connections, on a task that HAProxy has. */
-  openPorts(serviceId: ServiceId): Promise<OpenPorts>;
-  ended(): void;
+  /** The names of the service's entrances: see `entrances.ts`. */
+  entrancesOf(serviceId: ServiceId): readonly string[];
+  /** Returns those of these entrances that accept connections, on a task that HAProxy has. */
+  probe(serviceId: ServiceId, entrances: readonly string[]): Promise<readonly string[]>;
+  /** Called when a hold has ended for some or all entrances. */
+  released(): void;
   holdMsMax?: number;
-  otherPortsMsMax?: number;
 }
 
 export class Replacements {
   readonly #options: ReplacementsOptions;
-  readonly #held = new Map<ServiceId, { timer?: NodeJS.Timeout }>();
+  readonly #held = new Map<ServiceId, { open: Set<string>; timer?: NodeJS.Timeout }>();
   readonly #drains = new Map<ServiceId, { sinceMs: number; graceMs: number }>();
   /**
    * The replacements that the leader last announced. A hold that has timed out does not restart while its service stays
@@ -44,12 +42,18 @@ export class Replacements {
     this.#options = options;
   }
 
-  get serviceIds(): ReadonlySet<ServiceId> {
-    return new Set(this.#held.keys());
+  /** The services with a hold, and their entrances for which it has ended. */
+  get state(): { paused: ReadonlySet<ServiceId>; resumed: ReadonlySet<string> } {
+    const resumed = new Set([...this.#held.values()].flatMap(({ open }) => [...open]));
+    return { paused: new Set(this.#held.keys()), resumed };
   }
 
   has(serviceId: ServiceId): boolean {
     return this.#held.has(serviceId);
+  }
+
+  holds(serviceId: ServiceId, entrance: string): boolean {
+    return this.#held.get(serviceId)?.open.has(entrance) === false;
   }
 
   /**
@@ -79,7 +83,7 @@ export class Replacements {
     this.#announced = new Set(
       [...items.values()].filter(({ isBeingReplaced }) => isBeingReplaced).map(({ id }) => id),
     );
-    for (const id of this.#announced) if (!before.has(id) && !this.#held.has(id)) void this.#hold(id);
+    for (const id of this.#announced) if (!before.has(id)) void this.#hold(id);
     for (const id of this.#held.keys())
       if (!this.#announced.has(id) && !items.get(id)?.endpoints.length) this.#end(id);
   }
@@ -117,26 +121,28 @@ export class Replacements {
     hold.timer = setTimeout(() => this.#end(id), Math.min(limitMs, timerMsMax)).unref();
   }
 
+  /** Replaces the service's earlier hold, which a route to a wrong port may have kept until now. */
   async #hold(id: ServiceId): Promise<void> {
-    const { openPorts, otherPortsMsMax = otherPortsMsMaxDefault } = this.#options;
-    const hold = {};
+    const { entrancesOf, probe, released } = this.#options;
+    clearTimeout(this.#held.get(id)?.timer);
+    const hold = { open: new Set<string>() };
     this.#held.set(id, hold);
     this.#limit(id);
     const isCurrent = (): boolean => this.#held.get(id) === hold;
-    let closedAtMs = performance.now();
-    while (isCurrent()) {
-      const open = this.#announced.has(id) ? 'none' : await openPorts(id);
-      // The announcement is checked again, in case another replacement began during the probe.
-      if (open === 'none' || this.#announced.has(id)) closedAtMs = performance.now();
-      else if (open === 'all' || performance.now() - closedAtMs > otherPortsMsMax) break;
-      await sleep(pollMs, undefined, { ref: false });
+    const closed = (): string[] => entrancesOf(id).filter((name) => !hold.open.has(name));
+    for (; isCurrent(); await sleep(pollMs, undefined, { ref: false })) {
+      if (this.#announced.has(id)) continue;
+      const opened = await probe(id, closed());
+      if (!isCurrent()) return;
+      for (const name of opened) hold.open.add(name);
+      if (closed().length === 0) return this.#end(id);
+      if (opened.length > 0) released();
     }
-    if (isCurrent()) this.#end(id);
   }
 
   #end(id: ServiceId): void {
     clearTimeout(this.#held.get(id)?.timer);
     this.#held.delete(id);
-    this.#options.ended();
+    this.#options.released();
   }
 }

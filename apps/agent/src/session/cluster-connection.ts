@@ -20,8 +20,9 @@ import {
   type PinnedVolumeItem,
   type StatsRequestItem,
   type VolumeOwnerItem,
+  type StackNamesItem,
 } from '#libs/model';
-import { hasOpenPort, readServerSockets, type NodeNetwork } from '#libs/network';
+import { hasOpenPort, listeningPorts, readServerSockets, type NodeNetwork } from '#libs/network';
 import type { ContainerRuntime, NodePlugins, VolumeStore } from '#libs/runtime';
 import type { NodeEvents } from '../engine/events/node-events.js';
 import type { ClusterNetworks } from '../engine/networks/cluster-networks.js';
@@ -145,6 +146,8 @@ export class ClusterConnection {
       plugins: options.servicePlugins,
       serverSockets: readServerSockets,
       hasOpenPort,
+      listeningPorts,
+      awaitedPorts: (taskId, exposedPort) => this.#session.awaitedPorts(taskId, exposedPort),
       endedLeaseOf: ({ config: container }) => runtime.fences.endedFor(container),
       cluster: options.cluster,
       networkSettled,
@@ -241,6 +244,11 @@ export class ClusterConnection {
             pinned: set.items<PinnedVolumeItem>('volume-homes/volume'),
             owners: set.items<VolumeOwnerItem>('volume-homes/owner'),
           }),
+      },
+      {
+        name: "stacks' names",
+        kinds: ['stack-names/names'],
+        apply: (set) => network.declareNames(set.items<StackNamesItem>('stack-names/names')),
       },
       {
         name: 'tasks',

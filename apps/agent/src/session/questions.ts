@@ -6,6 +6,7 @@ type Answer =
   | session.ImageAccess
   | session.ImageCleanup
   | session.NetworkAnswer
+  | session.PortsAnswer
   | session.LeaseMessage;
 
 const answerWaitMs = 3_000;

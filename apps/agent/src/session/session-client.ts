@@ -50,6 +50,9 @@ const backoffLimits = { firstMs: 100, maxMs: 1_000 };
 const redirectSpreadMs = 100;
 const farewellWaitMs = 1_000;
 
+/** Leaves the leader time to ask another node. */
+const portsWaitMs = 10_000;
+
 export class SessionClient implements LeaderSession {
   readonly #options: SessionClientOptions;
   readonly #logRefusal: Log;
@@ -259,6 +262,15 @@ export class SessionClient implements LeaderSession {
     return answer && networkOf(answer);
   }
 
+  /** Undefined if no leader answers. */
+  async awaitedPorts(taskId: TaskId, exposedPort = 0): Promise<session.PortsAnswer | undefined> {
+    if (!this.#registered) return undefined;
+    return this.#questions.ask<session.PortsAnswer>(
+      (queryId) => this.#send({ $case: 'portsQuery', portsQuery: { queryId, taskId, exposedPort } }),
+      portsWaitMs,
+    );
+  }
+
   async renewLeases(renewal: Renewal): Promise<RenewalAnswer | undefined> {
     if (!this.#registered) return undefined;
     const answer = await this.#questions.ask<session.LeaseMessage>(
@@ -372,6 +384,9 @@ export class SessionClient implements LeaderSession {
           break;
         case 'networkAnswer':
           this.#questions.answered(body.networkAnswer);
+          break;
+        case 'portsAnswer':
+          this.#questions.answered(body.portsAnswer);
           break;
         case 'leaseAnswer':
           this.#questions.answered(body.leaseAnswer);

@@ -1,6 +1,15 @@
 /** Dependencies of a task on its node. */
 import type { ImageStore } from '#libs/images';
-import type { BalanceItem, FaultDomains, ServiceId, TaskId, TaskSpec, TaskStatusReport } from '#libs/model';
+import type {
+  AwaitedPorts,
+  BalanceItem,
+  FaultDomains,
+  ListeningPort,
+  ServiceId,
+  TaskId,
+  TaskSpec,
+  TaskStatusReport,
+} from '#libs/model';
 import type { NodeNetwork, ServerSocket } from '#libs/network';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 import type { Log } from '#libs/log';
@@ -34,6 +43,9 @@ export interface TaskDependencies {
   /** Returns the connections that a container is serving, given its PID. */
   serverSockets(pid: number): Promise<readonly ServerSocket[]>;
   hasOpenPort(pid: number): Promise<boolean>;
+  listeningPorts(pid: number): Promise<readonly ListeningPort[]>;
+  /** Undefined if no leader answers. */
+  awaitedPorts(taskId: TaskId, exposedPort: number | undefined): Promise<AwaitedPorts | undefined>;
   /** Looks up a secret or config that the leader has sent for this node's tasks. */
   payload: FindPayload;
   cluster: Pick<ClusterAccess, 'locateImage'>;

@@ -34,6 +34,7 @@ import { drain } from './drain.js';
 import { drainLimitsOf, isLastTask } from './drain-progress.js';
 import { failingAs, failureOfExit, failureOfStart } from './failures.js';
 import { describeFault } from './volume-guard.js';
+import { PortWait } from './port-wait.js';
 import { prepareContainer, prepareFiles } from './preparation.js';
 import { sharedVolumesOf } from './writable-data.js';
 
@@ -45,6 +46,9 @@ const steps: ReadonlySet<TaskState> = new Set(['accepted', 'preparing', 'startin
 /** A connection that carried data within this time is in use. */
 const connectionIdleMs = 1000;
 const openPortMsMax = 30_000;
+const portsPollMsMax = 250;
+/** After this time, the task's status says which ports it waits for. */
+const portsNoticeMs = 2_000;
 /** How long a removed task waits for this node's balancer to drop it. */
 const oldRulesMsMax = 10_000;
 /** Far below the longest delay that `setTimeout` accepts. */
@@ -67,6 +71,8 @@ export class TaskController {
   #evicted = false;
   #closed = false;
   #uptimeTimer: NodeJS.Timeout | undefined;
+  #portWait: PortWait | undefined;
+  #portsAwaitedAtMs: number | undefined;
   /** Set once the client of an `enxame run` has attached. */
   #tellClient: ((last: TaskStatus) => void) | undefined;
   /** Resolves when the kernel has the network program that came with this task, or a newer one. Cleared afterwards. */
@@ -143,8 +149,9 @@ export class TaskController {
    */
   #tellNameServer(): void {
     const labels = this.#revision?.serviceLabels;
+    const isNew = this.#status.state === 'assigned';
     if (labels)
-      this.#deps.network.rememberService(this.#containerId, this.#task.serviceId, labels[stackLabel]);
+      this.#deps.network.rememberService(this.#containerId, this.#task.serviceId, labels[stackLabel], isNew);
   }
 
   /** Called when the task is no longer assigned to this node. Stops and removes its container. */
@@ -307,7 +314,7 @@ export class TaskController {
     if (container.phase === 'exited') return this.#ended(container);
     switch (container.health.status) {
       case 'none':
-        return this.#awaitOpenPort(container);
+        return this.#mayJoinOthers(container) ? this.#awaitPorts(container) : this.#awaitOpenPort(container);
       case 'healthy':
         return this.#report('running', 'started');
       case 'starting':
@@ -315,6 +322,47 @@ export class TaskController {
       case 'unhealthy':
         return this.#endUnhealthy();
     }
+  }
+
+  /** True if other tasks may be serving, so that nothing is gained by taking connections early. */
+  #mayJoinOthers({ config }: ContainerState): boolean {
+    const { awaitsPorts, networks, serviceId } = this.#task;
+    // An external runtime may hide the sockets of this task, but not those of its predecessor.
+    if (!awaitsPorts || config.runtime !== undefined) return false;
+    // Tasks on the host network are never endpoints, and the endpoints of others may arrive after the task.
+    return networks.length === 0 || this.#deps.balanceOf(serviceId)?.endpoints.length !== 0;
+  }
+
+  /** Reports `running` once the program listens where the service's other tasks do. */
+  async #awaitPorts(container: ContainerState): Promise<StepOutcome> {
+    const waitedMs = performance.now() - (this.#portsAwaitedAtMs ??= performance.now());
+    if (this.#portWait === undefined) {
+      const [exposedPort, another] = exposedPortsOf(container);
+      const ports = await this.#deps.awaitedPorts(
+        this.#task.id,
+        another === undefined ? exposedPort : undefined,
+      );
+      // Without a leader, nobody would hear that the task runs, so asking again delays nothing.
+      if (ports === undefined) return sleep(portsPollMsMax, 'again');
+      this.#portWait = new PortWait(ports);
+      return 'again';
+    }
+    // The process may have exited, which the next step sees.
+    const listeners = this.#portWait.isEmpty
+      ? []
+      : await this.#deps.listeningPorts(container.pid).catch(() => []);
+    const open = listeners.flatMap(({ port, isLoopback }) => (isLoopback ? [] : port));
+    const verdict = this.#portWait.judge(open, waitedMs);
+    if (verdict.is === 'ready') return this.#report('running', 'started');
+    if (verdict.is === 'failed') {
+      const { exitCode } = await this.#stopContainer();
+      return this.#report('failed', 'started', { error: verdict.error, failure: { kind: 'exit', exitCode } });
+    }
+    if (waitedMs >= portsNoticeMs && verdict.message !== this.#status.message && !this.#closed) {
+      this.#status = { ...this.#status, message: verdict.message };
+      this.#deps.report({ taskId: this.#task.id, status: this.#status }, false);
+    }
+    return sleep(Math.min(5 + waitedMs / 10, portsPollMsMax), 'again');
   }
 
   /**
@@ -525,15 +573,17 @@ export class TaskController {
   }
 }
 
+function exposedPortsOf({ config }: ContainerState): number[] {
+  const shown = config.inspect?.config as { ExposedPorts?: object } | undefined;
+  return Object.keys(shown?.ExposedPorts ?? {}).flatMap((port) => Number(port.replace('/tcp', '')) || []);
+}
+
 function containerStatusOf(
   { volumes }: TaskDependencies,
   container: ContainerState,
 ): NonNullable<TaskStatus['container']> {
   const sharedVolumes = sharedVolumesOf(container);
-  const shown = container.config.inspect?.config as { ExposedPorts?: object } | undefined;
-  const exposedPorts = Object.keys(shown?.ExposedPorts ?? {}).flatMap(
-    (port) => Number(port.replace('/tcp', '')) || [],
-  );
+  const exposedPorts = exposedPortsOf(container);
   return {
     id: container.config.id,
     pid: container.pid,

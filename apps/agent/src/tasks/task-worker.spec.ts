@@ -3,6 +3,8 @@ import { LastResort } from '#libs/faults/testing';
 import type { Image } from '#libs/images';
 import {
   EnxameError,
+  type EndpointItem,
+  type ListeningPort,
   type NetworkId,
   type NodeId,
   type RevisionId,
@@ -64,6 +66,9 @@ describe('tasks of a node', () => {
   let pull: (reference: string, signal?: AbortSignal) => Promise<Image>;
   let pulled: object[];
   let worker: TaskWorker;
+  let program: { listeners: ListeningPort[]; looks: number };
+  /** The service's tasks that already serve. */
+  let others: EndpointItem[];
   /** Plugins of services, and whether they are enabled. */
   const installed = new Map<ServiceId, boolean>();
   const knownToNameServer = new Set<string>();
@@ -130,6 +135,8 @@ describe('tasks of a node', () => {
       },
       serverSockets: async () => [],
       hasOpenPort: async () => false,
+      listeningPorts: async () => (++program.looks > 0 ? program.listeners : []),
+      awaitedPorts: async () => ({ entryPorts: [80], otherPorts: [], requiredPorts: [] }),
       cluster: { locateImage: async () => undefined },
       networkSettled: () => settled,
       balanceOf: (id) => ({
@@ -138,7 +145,7 @@ describe('tasks of a node', () => {
         name: 'web',
         endpoint: { mode: 'vip', virtualIps: [], ports: [] },
         aliases: {},
-        endpoints: [],
+        endpoints: others,
       }),
       payload: () => undefined,
       records: new TaskRecords({ stateDir: folder, log: () => undefined }),
@@ -188,6 +195,8 @@ describe('tasks of a node', () => {
     local = true;
     writes = false;
     pulled = [];
+    program = { listeners: [], looks: 0 };
+    others = [];
     pull = () => Promise.resolve(image);
     worker = startWorker();
   });
@@ -250,6 +259,20 @@ describe('tasks of a node', () => {
     expect(runtime.list().map(({ phase }) => phase)).to.deep.equal(['exited']);
     expect(last()?.state).to.equal('running');
   });
+
+  for (const [what, change] of [
+    ['its program listens', () => program.listeners.push({ port: 80, isLoopback: false })],
+    ['no other task serves', () => others.pop()],
+  ] as const)
+    it(`keeps a task without a health check starting until ${what}`, async () => {
+      others = [{ taskId: 'old' as TaskId, nodeId: 'node2' as NodeId, slot: 1, networks: [] }];
+      program.listeners = [{ port: 80, isLoopback: true }];
+      assign({ ...taskOf('running'), awaitsPorts: true });
+      await eventually('several looks', () => program.looks > 2);
+      expect(last()?.state).to.equal('starting');
+      change();
+      await running();
+    });
 
   it('goes through every state to running', async () => {
     assign(taskOf('running'));

@@ -1,13 +1,13 @@
 /**
  * The protocol between HAProxy's Lua actions and the agent. Both messages are a first line, header lines and an empty line:
  *
- *     hold BACKEND ADDRESS PORT GATEWAY_PORT      allow
- *     check CHECK_ID METHOD TARGET                deny STATUS BODY_BYTES      (the body follows the empty line)
+ *     hold BACKEND CLIENT                         allow
+ *     check CHECK_ID METHOD TARGET CLIENT         deny STATUS BODY_BYTES      (the body follows the empty line)
  *
- * The headers after `allow` are for the request. A line that starts with `+:` holds a cookie for the response.
+ * CLIENT is the client's address and port, and the gateway's port. The headers after `allow` are for the request. A line that starts with `+:` holds a cookie for the response.
  */
 import { invalidArgument } from '#libs/model';
-import { clientLeftStatus, type Question, type Verdict } from '../contract.js';
+import { clientLeftStatus, type ClientConnection, type Question, type Verdict } from '../contract.js';
 import { gatewayFiles, routeOfBackend } from './names.js';
 
 /** HAProxy gives up after this long, so the agent should answer earlier. */
@@ -24,23 +24,20 @@ export function parseQuestion(received: Buffer): Question | undefined {
   if (end < 0) return undefined;
   const [first = '', ...lines] = received.toString('latin1', 0, end).split('\r\n');
   const [kind, subject = '', ...words] = first.split(' ');
-  const serviceId = routeOfBackend(subject)?.serviceId;
-  if (kind === 'hold' && serviceId !== undefined) {
-    // The client's address is missing if the request came through a Unix socket or from an older HAProxy worker.
-    const [address, port, gatewayPort] = words;
-    return {
-      kind,
-      serviceId,
-      ...(address && { client: { address, port: Number(port), gatewayPort: Number(gatewayPort) } }),
-    };
-  }
+  const { serviceId, route = '' } = routeOfBackend(subject) ?? {};
+  if (kind === 'hold' && serviceId !== undefined) return { kind, serviceId, route, ...clientIn(words) };
   if (kind !== 'check') throw invalidArgument('HAProxy sent the agent a request of an unknown type');
   const headers = lines.map((line): [string, string] => {
     const colon = line.indexOf(':');
     return [line.slice(0, colon), line.slice(colon + 1).trim()];
   });
-  const [method = '', target = ''] = words;
-  return { kind, checkId: subject, method, target, headers };
+  const [method = '', target = '', ...client] = words;
+  return { kind, checkId: subject, method, target, headers, ...clientIn(client) };
+}
+
+/** The client's address is missing if the request came through a Unix socket or from an older HAProxy worker. */
+function clientIn([address, port, gatewayPort]: readonly string[]): { client?: ClientConnection } {
+  return address ? { client: { address, port: Number(port), gatewayPort: Number(gatewayPort) } } : {};
 }
 
 function isHeaderValue(text: string): boolean {
@@ -84,9 +81,13 @@ local function ask(question, seconds)
   return verdict
 end
 
-local function check(txn, id)
-  local question = "check " .. id .. " " .. txn.sf:method() .. " " .. txn.sf:pathq() .. "\r\n" .. txn.sf:req_hdrs()
-  local verdict = ask(question, ${verdictWaitMsMax.check / 1_000})
+local function client_of(txn)
+  return txn.sf:fc_src() .. " " .. txn.sf:fc_src_port() .. " " .. txn.sf:fc_dst_port()
+end
+
+local function check(txn, id, seconds)
+  local first = "check " .. id .. " " .. txn.sf:method() .. " " .. txn.sf:pathq() .. " " .. client_of(txn)
+  local verdict = ask(first .. "\r\n" .. txn.sf:req_hdrs(), seconds)
   if verdict and verdict.allowed then txn:set_var("req.verdict", "allow") end
   return verdict
 end
@@ -121,8 +122,7 @@ end
 core.register_action("hold", { "http-req" }, function(txn)
   -- HAProxy abandons this function when an HTTP/2 client leaves, and the variable then stays set.
   txn:set_var("req.abandoned", true)
-  local client = txn.sf:fc_src() .. " " .. txn.sf:fc_src_port() .. " " .. txn.sf:fc_dst_port()
-  local verdict = await_release("hold " .. txn:get_var("txn.route") .. " " .. client .. "\r\n\r\n")
+  local verdict = await_release("hold " .. txn:get_var("txn.route") .. " " .. client_of(txn) .. "\r\n\r\n")
   txn:unset_var("req.abandoned")
   if verdict and verdict.status == ${clientLeftStatus} then return refuse(txn, verdict) end
   -- A browser goes on to the backend, which has the error page.
@@ -131,13 +131,14 @@ core.register_action("hold", { "http-req" }, function(txn)
 end)
 
 core.register_action("verify", { "http-req" }, function(txn, id)
-  local verdict = check(txn, id)
+  local verdict = check(txn, id, ${verdictWaitMsMax.check / 1_000})
   if not verdict or verdict.allowed then return end
   if verdict.status == 401 then txn:set_var("req.verdict", "deny") else refuse(txn, verdict) end
 end, 1)
 
 core.register_action("consult", { "http-req" }, function(txn, id)
-  local verdict = check(txn, id)
+  -- The agent holds the request while the auth service's only task is replaced.
+  local verdict = check(txn, id, ${verdictWaitMsMax.hold / 1_000})
   if verdict and not verdict.allowed then refuse(txn, verdict) end
   txn:set_priv(verdict and verdict.headers or {})
 end, 1)

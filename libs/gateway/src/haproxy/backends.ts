@@ -4,14 +4,15 @@
  * retry of a failed request lands on an old task.
  */
 import { joinHostPort, memoized } from '#libs/model';
-import type {
-  Backend,
-  EndpointsItem,
-  GatewayEndpoint,
-  GatewayHost,
-  Route,
-  Server,
-  Target,
+import {
+  clientLeftStatus,
+  type Backend,
+  type EndpointsItem,
+  type GatewayEndpoint,
+  type GatewayHost,
+  type Route,
+  type Server,
+  type Target,
 } from '../contract.js';
 import { listenerKey, targetFor } from '../table/listeners.js';
 import { errorRules } from './error-pages.js';
@@ -45,7 +46,7 @@ const sectionsOf = memoized((route: Route): { main: string; forNewSide?: string;
     return {
       main: tables + section(`backend ${name}`, [...lines, `http-request ${answer(418, "I'm a teapot")}`]),
     };
-  const shared = [...lines, ...targetLines(target)];
+  const shared = [...lines, ...holdingLines(route), ...targetLines(target)];
   const main = tables + section(`backend ${name}`, [...shared, stickyLine(target)]);
   return {
     main,
@@ -58,6 +59,18 @@ const sectionsOf = memoized((route: Route): { main: string; forNewSide?: string;
   };
 });
 
+/** Holds a request that passed the frontend before its service was paused, and then waited, as for authentication. */
+function holdingLines({ middlewares }: Route): string[] {
+  const isPaused = `{ be_name,map_str(${mapFiles.paused}) -m found }`;
+  if (!middlewares.some(({ kind }) => kind === 'forward-auth'))
+    return [`http-request lua.hold if { nbsrv eq 0 } ${isPaused}`];
+  // Forward auth can take so long that the route has its next task by then, which may not listen yet.
+  return [
+    `http-request lua.hold if ${isPaused}`,
+    `http-request return status ${clientLeftStatus} if { var(req.abandoned) -m found }`,
+  ];
+}
+
 function targetLines(target: Target): (string | false | undefined)[] {
   const { timeoutMs, healthCheck: check } = target;
   const cookie = `${bucketCookie}=%[var(txn.drawn)]; Path=/; HttpOnly; SameSite=Lax`;
@@ -65,8 +78,6 @@ function targetLines(target: Target): (string | false | undefined)[] {
     // A running server cannot change its port or options. Putting them in a comment makes a change cause a reload.
     `# servers: ${target.port ?? 'exposed port'} ${targetOptions(target).join(' ')}`,
     timeoutMs !== undefined && `timeout server ${timeoutMs}`,
-    // Holds a request that passed the frontend before its service was paused, and then waited for authentication.
-    `http-request lua.hold if { nbsrv eq 0 } { be_name,map_str(${mapFiles.paused}) -m found }`,
     ...errorRules(503, '{ nbsrv eq 0 }'),
     target.splits &&
       `http-after-response add-header set-cookie ${word(cookie)} if { var(txn.drawn) -m found }`,

@@ -64,7 +64,9 @@ export function renderGateway(given: GatewayInput, previous?: DesiredState): Des
     [
       mapFiles.paused,
       new Map(
-        layout.open.filter((route) => leadsTo(route, paused)).map((route) => [backendName(route), '1']),
+        layout.open
+          .filter((route) => leadsTo(route, paused) && !given.resumed?.has(route.name))
+          .map((route) => [backendName(route), '1']),
       ),
     ],
     ...layout.maps,

@@ -4,6 +4,7 @@
 import { dnsServerPort } from '#libs/balancer';
 import { describeError, type ServiceId } from '#libs/model';
 import type { NodeNetworkOptions } from '../contract.js';
+import { DeclaredNames } from './declared-names.js';
 import { DnsServer } from './dns-server.js';
 import { HostResolvers } from './host-resolvers.js';
 import { Responder, type ResponderOptions } from './responder.js';
@@ -21,6 +22,7 @@ export class NameService {
   readonly #shimQuestions: ShimQueries | undefined;
   readonly #networksByAddress = new Map<string, readonly string[]>();
   readonly #serviceByContainer = new Map<string, { id: ServiceId; stack: string | undefined }>();
+  readonly #declared = new DeclaredNames();
   readonly #gateway: string;
   readonly #warn: NodeNetworkOptions['warn'];
   readonly #nodeAddresses: string[];
@@ -37,6 +39,7 @@ export class NameService {
       networksOf: (asker) => this.#networksByAddress.get(asker),
       serviceOf: (containerId) => this.#serviceByContainer.get(containerId)?.id,
       stackOf: (containerId) => this.#serviceByContainer.get(containerId)?.stack,
+      declared: this.#declared,
       wake,
       nodeAddresses: this.#nodeAddresses,
     });
@@ -72,8 +75,13 @@ export class NameService {
     keep(this.#networksByAddress, address, networkIds);
   }
 
-  rememberService(containerId: string, id: ServiceId, stack: string | undefined): void {
+  rememberService(containerId: string, id: ServiceId, stack: string | undefined, isNew: boolean): void {
     keep(this.#serviceByContainer, containerId, { id, stack });
+    if (stack !== undefined) this.#declared.join(containerId, stack, isNew);
+  }
+
+  declare(byStack: ReadonlyMap<string, { names: readonly string[] }>): void {
+    this.#declared.follow(byStack);
   }
 }
 

@@ -2,10 +2,16 @@
 import type { ServiceId } from '#libs/model';
 import dnsPacket from 'dns-packet';
 import type { DecodedPacket, Packet } from 'dns-packet';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { answerFromZone, datagramLimitBytes, encodeResponse, respond } from './answer.js';
+import type { DeclaredNames } from './declared-names.js';
 import { Forwarder, type Ask } from './forwarder.js';
 import { messageBytesMax } from './message.js';
 import { Zone } from './zone.js';
+
+/** Below the 5 s after which resolvers give up. */
+const formingWaitMsMax = 4_500;
+const formingPollMs = 50;
 
 export interface ResponderOptions {
   /** The node's name servers, as they are now. */
@@ -18,6 +24,7 @@ export interface ResponderOptions {
   serviceOf?(containerId: string): ServiceId | undefined;
   /** The stack of a task's container on this node, known before the cluster lists it as an endpoint. */
   stackOf?(containerId: string): string | undefined;
+  declared?: Pick<DeclaredNames, 'has' | 'isForming'>;
   /** The node's own addresses, from which names on all networks can be resolved. */
   nodeAddresses: readonly string[];
   /** Waits a short time for a service that may be asleep. Resolves to whether it has an endpoint. */
@@ -83,8 +90,13 @@ export class Responder {
     const stack = this.#options.stackOf?.(asker.container ?? '') ?? zone.stackOf(asker.address);
     const [question] = query.questions ?? [];
     const { name, networkIds } = zone.meant(question?.name.replace(/\.$/, '') ?? '', who, scope);
-    const named =
-      question?.type === 'A' || question?.type === 'AAAA' ? zone.sleepersNamed(name, networkIds, stack) : [];
+    const asksAddress = question?.type === 'A' || question?.type === 'AAAA';
+    if (asksAddress && asker.container !== undefined && stack !== undefined) {
+      const code = await this.#guardOwnName(name, { container: asker.container, networkIds, stack });
+      if (code !== undefined) return encode(query, respond(query, code), transport);
+      zone = this.#currentZone();
+    }
+    const named = asksAddress ? zone.sleepersNamed(name, networkIds, stack) : [];
     // A starting task may look up its own service to find its peers, and must not wait for that service to wake.
     const own = this.#options.serviceOf?.(asker.container ?? '');
     const sleepers = named.filter((id) => id !== own);
@@ -107,6 +119,24 @@ export class Responder {
       isIsolated: zone.isIsolated(asker.container ?? asker.address),
     });
     return relayed ?? encode(query, respond(query, failureFor(query, upstreams)), transport);
+  }
+
+  /**
+   * Keeps a name of the asker's stack from leading outside it. Returns the code of an answer without addresses if the
+   * stack's own service is missing or out of reach.
+   */
+  async #guardOwnName(
+    name: string,
+    { container, networkIds, stack }: { container: string; networkIds: readonly string[]; stack: string },
+  ): Promise<'noError' | 'serverFailure' | undefined> {
+    const { declared } = this.#options;
+    const own = name.toLowerCase().replace(/^tasks\./, '');
+    const mayBecomeOwn = (): boolean =>
+      declared?.isForming(container) === true && this.#currentZone().isForeignAlias(name, networkIds, stack);
+    for (const untilMs = performance.now() + formingWaitMsMax; mayBecomeOwn(); await sleep(formingPollMs))
+      if (performance.now() > untilMs) return 'serverFailure';
+    const isLost = declared?.has(container, own) && this.#currentZone().isForeign(name, networkIds, stack);
+    return isLost ? 'noError' : undefined;
   }
 
   #currentZone(): Zone {

@@ -229,6 +229,19 @@ export class Zone {
     return entry && [...new Set(entry.addresses)];
   }
 
+  /** True if the name exists on these networks, but not in the stack. */
+  isForeign(name: string, networkIds: readonly string[], stack: string): boolean {
+    const entries = this.#all(name.toLowerCase(), networkIds);
+    return entries.length > 0 && !entries.some(({ stacks }) => stacks?.has(stack));
+  }
+
+  /** True if the name is a short name in another stack, which this stack may come to have too. */
+  isForeignAlias(name: string, networkIds: readonly string[], stack: string): boolean {
+    const key = name.toLowerCase();
+    const owners = this.#all(key, networkIds).flatMap(({ stacks }) => [...(stacks?.keys() ?? [])]);
+    return !owners.includes(stack) && owners.some((owner) => !key.includes(`${owner.toLowerCase()}_`));
+  }
+
   /** The services that may scale to zero among those that `lookup` answers with. */
   sleepersNamed(name: string, networkIds: readonly string[], stack?: string): readonly ServiceId[] {
     return this.#entry(name, networkIds, stack)?.sleepers ?? [];
@@ -249,10 +262,14 @@ export class Zone {
     return undefined;
   }
 
-  #find(key: string, networkIds: readonly string[], stack: string | undefined): Entry | undefined {
-    const all = [this.#names, this.#hostnames].flatMap((names) =>
+  #all(key: string, networkIds: readonly string[]): Entry[] {
+    return [this.#names, this.#hostnames].flatMap((names) =>
       networkIds.flatMap((id) => names.get(id)?.get(key) ?? []),
     );
+  }
+
+  #find(key: string, networkIds: readonly string[], stack: string | undefined): Entry | undefined {
+    const all = this.#all(key, networkIds);
     const own = stack === undefined ? [] : all.flatMap(({ stacks }) => stacks?.get(stack) ?? []);
     const found = own.length > 0 ? own : all;
     return found.find(({ addresses, sleepers }) => addresses.length + sleepers.length > 0) ?? found[0];

@@ -324,8 +324,17 @@ class KernelNodeNetwork implements NodeNetwork {
     if (program.peers.length > 1) await sleep(noticeMsMax);
   }
 
-  rememberService(containerId: string, serviceId: ServiceId, stack: string | undefined): void {
-    this.#names.rememberService(containerId, serviceId, stack);
+  declareNames(byStack: ReadonlyMap<string, { names: readonly string[] }>): void {
+    this.#names.declare(byStack);
+  }
+
+  rememberService(
+    containerId: string,
+    serviceId: ServiceId,
+    stack: string | undefined,
+    isNew: boolean,
+  ): void {
+    this.#names.rememberService(containerId, serviceId, stack, isNew);
   }
 
   interfacesFor(request: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[] {

@@ -61,6 +61,9 @@ export interface AgentMessage {
     | //
     /** Sent only by a node to which a leader has offered a lease. */
     { $case: "leaseRenewal"; leaseRenewal: LeaseMessage }
+    | //
+    /** Sent only for a task that has `awaitsPorts`. */
+    { $case: "portsQuery"; portsQuery: PortsQuery }
     | undefined;
 }
 
@@ -79,6 +82,7 @@ export interface LeaderMessage {
     | { $case: "imageAccess"; imageAccess: ImageAccess }
     | { $case: "imageCleanup"; imageCleanup: ImageCleanup }
     | { $case: "leaseAnswer"; leaseAnswer: LeaseMessage }
+    | { $case: "portsAnswer"; portsAnswer: PortsAnswer }
     | undefined;
 }
 
@@ -334,6 +338,22 @@ export interface NetworkAnswer {
   nodeLocal: Buffer;
 }
 
+/** Asks which TCP ports a starting task must open before it takes connections. */
+export interface PortsQuery {
+  queryId: number;
+  taskId: string;
+  /** The port that the task's image exposes, if there is exactly one. */
+  exposedPort: number;
+}
+
+/** As `AwaitedPorts` of libs/model. */
+export interface PortsAnswer {
+  queryId: number;
+  entryPorts: number[];
+  otherPorts: number[];
+  requiredPorts: number[];
+}
+
 export interface ImageQuery {
   queryId: number;
   reference: string;
@@ -475,6 +495,9 @@ export const AgentMessage: MessageFns<AgentMessage> = {
         break;
       case "leaseRenewal":
         LeaseMessage.encode(message.body.leaseRenewal, writer.uint32(178).fork()).join();
+        break;
+      case "portsQuery":
+        PortsQuery.encode(message.body.portsQuery, writer.uint32(186).fork()).join();
         break;
     }
     return writer;
@@ -667,6 +690,14 @@ export const AgentMessage: MessageFns<AgentMessage> = {
             message.body = { $case: "leaseRenewal", leaseRenewal: LeaseMessage.decode(reader, reader.uint32()) };
             continue;
           }
+          case 23: {
+            if (tag !== 186) {
+              break;
+            }
+
+            message.body = { $case: "portsQuery", portsQuery: PortsQuery.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -817,6 +848,12 @@ export const AgentMessage: MessageFns<AgentMessage> = {
         }
         break;
       }
+      case "portsQuery": {
+        if (object.body?.portsQuery !== undefined && object.body?.portsQuery !== null) {
+          message.body = { $case: "portsQuery", portsQuery: PortsQuery.fromPartial(object.body.portsQuery) };
+        }
+        break;
+      }
     }
     return message;
   },
@@ -861,6 +898,9 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
         break;
       case "leaseAnswer":
         LeaseMessage.encode(message.body.leaseAnswer, writer.uint32(90).fork()).join();
+        break;
+      case "portsAnswer":
+        PortsAnswer.encode(message.body.portsAnswer, writer.uint32(98).fork()).join();
         break;
     }
     return writer;
@@ -967,6 +1007,14 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
             message.body = { $case: "leaseAnswer", leaseAnswer: LeaseMessage.decode(reader, reader.uint32()) };
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.body = { $case: "portsAnswer", portsAnswer: PortsAnswer.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1054,6 +1102,12 @@ export const LeaderMessage: MessageFns<LeaderMessage> = {
       case "leaseAnswer": {
         if (object.body?.leaseAnswer !== undefined && object.body?.leaseAnswer !== null) {
           message.body = { $case: "leaseAnswer", leaseAnswer: LeaseMessage.fromPartial(object.body.leaseAnswer) };
+        }
+        break;
+      }
+      case "portsAnswer": {
+        if (object.body?.portsAnswer !== undefined && object.body?.portsAnswer !== null) {
+          message.body = { $case: "portsAnswer", portsAnswer: PortsAnswer.fromPartial(object.body.portsAnswer) };
         }
         break;
       }
@@ -3362,6 +3416,218 @@ export const NetworkAnswer: MessageFns<NetworkAnswer> = {
     message.name = object.name ?? "";
     message.attachable = object.attachable ?? false;
     message.nodeLocal = object.nodeLocal ?? Buffer.alloc(0);
+    return message;
+  },
+};
+
+function createBasePortsQuery(): PortsQuery {
+  return { queryId: 0, taskId: "", exposedPort: 0 };
+}
+
+export const PortsQuery: MessageFns<PortsQuery> = {
+  encode(message: PortsQuery, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.queryId !== 0) {
+      writer.uint32(8).uint32(message.queryId);
+    }
+    if (message.taskId !== "") {
+      writer.uint32(18).string(message.taskId);
+    }
+    if (message.exposedPort !== 0) {
+      writer.uint32(24).uint32(message.exposedPort);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PortsQuery {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePortsQuery();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.queryId = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.taskId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.exposedPort = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<PortsQuery>, I>>(base?: I): PortsQuery {
+    return PortsQuery.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<PortsQuery>, I>>(object: I): PortsQuery {
+    const message = createBasePortsQuery();
+    message.queryId = object.queryId ?? 0;
+    message.taskId = object.taskId ?? "";
+    message.exposedPort = object.exposedPort ?? 0;
+    return message;
+  },
+};
+
+function createBasePortsAnswer(): PortsAnswer {
+  return { queryId: 0, entryPorts: [], otherPorts: [], requiredPorts: [] };
+}
+
+export const PortsAnswer: MessageFns<PortsAnswer> = {
+  encode(message: PortsAnswer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.queryId !== 0) {
+      writer.uint32(8).uint32(message.queryId);
+    }
+    if (message.entryPorts.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.entryPorts) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.otherPorts.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.otherPorts) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.requiredPorts.length !== 0) {
+      writer.uint32(34).fork();
+      for (const v of message.requiredPorts) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PortsAnswer {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePortsAnswer();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.queryId = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.entryPorts.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.entryPorts.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag === 24) {
+              message.otherPorts.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.otherPorts.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 4: {
+            if (tag === 32) {
+              message.requiredPorts.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 34) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.requiredPorts.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<PortsAnswer>, I>>(base?: I): PortsAnswer {
+    return PortsAnswer.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<PortsAnswer>, I>>(object: I): PortsAnswer {
+    const message = createBasePortsAnswer();
+    message.queryId = object.queryId ?? 0;
+    message.entryPorts = object.entryPorts?.map((e) => e) || [];
+    message.otherPorts = object.otherPorts?.map((e) => e) || [];
+    message.requiredPorts = object.requiredPorts?.map((e) => e) || [];
     return message;
   },
 };

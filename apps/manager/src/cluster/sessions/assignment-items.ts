@@ -336,6 +336,7 @@ export function itemsOfTask(
   const guardedVolumes = guardedVolumesOf(view, task);
   if (guardedVolumes.length > 0) item.guardedVolumes = guardedVolumes;
   if (!carriesAnonymousVolumes(view, task)) item.isOneOff = true;
+  else if (task.cause !== 'create') item.awaitsPorts = true;
   const hostPorts = (view.services.get(task.serviceId)?.endpoint?.ports ?? [])
     .filter(({ PublishMode, PublishedPort }) => PublishMode === 'host' && PublishedPort !== 0)
     .map(({ Protocol: protocol, PublishedPort: port }) => ({ protocol, port }));

@@ -10,6 +10,7 @@ import {
   nanosecondsPerMillisecond,
   siteOf,
   type AppliedChange,
+  type AwaitedPorts,
   type ClusterStore,
   type Node,
   type NodeId,
@@ -64,6 +65,8 @@ export interface SessionServerOptions {
   onStats?(nodeId: NodeId, report: Buffer): void;
   /** Rejects if the leases cannot be renewed now. The node then gets no answer, and asks again. */
   renewLeases?(nodeId: NodeId, renewal: Buffer): Promise<Buffer>;
+  /** Never rejects. */
+  awaitedPorts?(nodeId: NodeId, query: session.PortsQuery): Promise<AwaitedPorts>;
   reports?: Pick<NodeReports, 'receive'>;
   /** Monotonic: see `steadyClock`. */
   clock: Clock;
@@ -394,6 +397,13 @@ export class SessionServer {
           (answer) => live.stream.send({ $case: 'leaseAnswer', leaseAnswer: { queryId, body: answer } }),
           () => undefined,
         );
+        return;
+      }
+      case 'portsQuery': {
+        const { queryId } = body.portsQuery;
+        void this.#options
+          .awaitedPorts?.(live.nodeId, body.portsQuery)
+          .then((ports) => live.stream.send({ $case: 'portsAnswer', portsAnswer: { queryId, ...ports } }));
         return;
       }
       case 'networkQuery':

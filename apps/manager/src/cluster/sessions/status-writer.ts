@@ -9,6 +9,7 @@ import {
   isEnxameError,
   managersWithout,
   mayFollow,
+  waitingForPorts,
   type Change,
   type ClusterStore,
   type ClusterView,
@@ -34,7 +35,7 @@ const retryMs = { first: 50, max: 2_000 };
 
 /**
  * Accepts a report only if the task is known, the report comes from the task's own node, and it either moves the status
- * forward or adds uptime or news about volumes to the current state.
+ * forward or adds uptime, awaited ports or news about volumes to the current state.
  */
 export function acceptReports(
   view: Pick<ClusterView, 'tasks' | 'managers'>,
@@ -48,8 +49,10 @@ export function acceptReports(
       continue;
     }
     const hasRunLonger = status.state === 'running' && (status.upMs ?? 0) > (task.status.upMs ?? 0);
+    const hasNewWait = status.message.startsWith(waitingForPorts) && status.message !== task.status.message;
     const isAmended =
-      status.state === task.status.state && (hasRunLonger || hasVolumeNews(task.status, status));
+      status.state === task.status.state &&
+      (hasRunLonger || hasNewWait || hasVolumeNews(task.status, status));
     if (!isAmended && !mayFollow(status.state, task.status.state)) continue;
     accepted.changes.push({
       op: 'patch',

@@ -2,6 +2,7 @@
 import {
   failureOf,
   formatDuration,
+  waitingForPorts,
   isBadCommand,
   isTerminal,
   type ClusterView,
@@ -154,7 +155,9 @@ function notStarted(facts: Case): CauseDto {
   const activity =
     trouble.state === 'preparing'
       ? 'is pulling its image or preparing its container'
-      : `is in state "${trouble.state}"`;
+      : task.status.message.startsWith(waitingForPorts)
+        ? `is ${task.status.message}`
+        : `is in state "${trouble.state}"`;
   return cause(
     'starting',
     `${subject} ${activity}${where} (${formatDuration(Math.floor(trouble.sinceMs / 1000) * 1000)} so far).`,

@@ -6,6 +6,7 @@ import {
   isTerminal,
   isWanted,
   serviceLabels,
+  waitingForPorts,
   wantedReplicas,
   type ClusterView,
   type Rollout,
@@ -139,7 +140,7 @@ function progressOf(view: ClusterView, service: Readonly<Service>, rollout: Roll
   if (runsOnce(view, spec)) return { state: 'running', text: running > 0 ? 'running' : 'starting' };
   // An updated service's dependents wait until its rollout succeeds, because it may still be rolled back.
   if (rollout.kind === 'update' || (rollout.kind === 'retry' && stableVersion(view, service) !== undefined))
-    return { state: 'running', text: `updating: ${running}/${wanted} tasks` };
+    return { state: 'running', text: `updating: ${running}/${wanted} tasks${portWaitOf(view, service)}` };
   return { state: isComplete && running > 0 ? 'ready' : 'running', text };
 }
 
@@ -172,6 +173,11 @@ function leftBehind(view: ClusterView, service: Readonly<Service>): string {
   return nodes.length === 0
     ? ''
     : `; the old version stays on ${nodes.join(', ')}, where no new task can start`;
+}
+
+function portWaitOf(view: ClusterView, service: Readonly<Service>): string {
+  const task = liveTasks(view, service).find(({ status }) => status.message.startsWith(waitingForPorts));
+  return task === undefined ? '' : `, ${task.status.message}`;
 }
 
 function blockageOf(view: ClusterView, service: Readonly<Service>): string | undefined {

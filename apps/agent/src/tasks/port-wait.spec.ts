@@ -1,0 +1,60 @@
+import type { AwaitedPorts } from '#libs/model';
+import { expect } from 'chai';
+import { PortWait, type PortVerdict } from './port-wait.js';
+
+describe("the wait for a new task's ports", () => {
+  type Look = [seconds: number, open: number[], verdict: PortVerdict['is']];
+  const stories: [what: string, ports: Partial<AwaitedPorts>, looks: Look[]][] = [
+    ['does not delay a program that never listens', {}, [[0, [], 'ready']]],
+    [
+      'lasts until all entry ports are open',
+      { entryPorts: [80, 81] },
+      [
+        [0, [], 'waiting'],
+        [1, [80], 'waiting'],
+        [60, [80], 'waiting'],
+        [61, [80, 81], 'ready'],
+      ],
+    ],
+    [
+      'covers the ports behind the virtual IP',
+      { otherPorts: [5432] },
+      [
+        [60, [], 'waiting'],
+        [61, [5432], 'ready'],
+      ],
+    ],
+    [
+      'is short for a port that a new version has dropped',
+      { entryPorts: [80], otherPorts: [9090] },
+      [
+        [30, [80], 'waiting'],
+        [44, [80], 'waiting'],
+        [45, [80], 'ready'],
+      ],
+    ],
+    [
+      'gives up after two minutes',
+      { entryPorts: [80] },
+      [
+        [119, [], 'waiting'],
+        [120, [], 'ready'],
+      ],
+    ],
+    [
+      'fails an update that would take a working route down',
+      { entryPorts: [80], requiredPorts: [80] },
+      [
+        [299, [81], 'waiting'],
+        [300, [81], 'failed'],
+      ],
+    ],
+  ];
+  for (const [what, ports, looks] of stories)
+    it(what, () => {
+      const wait = new PortWait({ entryPorts: [], otherPorts: [], requiredPorts: [], ...ports });
+      expect(
+        looks.map(([seconds, open]) => [seconds, open, wait.judge(open, seconds * 1_000).is]),
+      ).to.deep.equal(looks);
+    });
+});

@@ -1,0 +1,65 @@
+import type { AwaitedPorts, NodeId, RevisionId, Task } from '#libs/model';
+import { viewOf } from '#libs/store';
+import { expect } from 'chai';
+import { exampleObjects, plainTask } from '../cluster/sessions/testing/example-cluster.js';
+import { PortAdviser } from './awaited-ports.js';
+
+describe('the ports that a starting task waits for', () => {
+  const update: Partial<Task> = { cause: 'update', revisionId: 'rev2' as RevisionId };
+  /** The service has routes to ports 80 and 81, and publishes 5432. */
+  function ask(
+    open: number[] | undefined,
+    fields: Partial<Task>,
+    oldState: 'running' | 'shutdown' = 'running',
+  ) {
+    const objects = exampleObjects([
+      plainTask('old', 'a', oldState, oldState),
+      { ...plainTask('new', 'a', 'starting', 'running'), ...fields },
+    ]);
+    const web = objects.services![0]!;
+    const port = {
+      Protocol: 'tcp',
+      TargetPort: 5432,
+      PublishedPort: 15_432,
+      PublishMode: 'ingress',
+    } as const;
+    const spec = { ...web.spec, Labels: { 'enxame.http': 'a.example.com:80,b.example.com:81' } };
+    const view = viewOf({
+      ...objects,
+      services: [{ ...web, spec, endpoint: { ...web.endpoint!, ports: [port] } }],
+    });
+    const listenersOf = async () => open?.map((each) => ({ port: each, isLoopback: each === 2019 }));
+    return new PortAdviser({ view: () => view, listenersOf }).answer('a' as NodeId, {
+      taskId: 'new',
+      exposedPort: 0,
+    });
+  }
+  const table: [
+    what: string,
+    answer: () => Promise<AwaitedPorts>,
+    entry: number[],
+    other: number[],
+    required: number[],
+  ][] = [
+    [
+      'are those that the old task serves',
+      () => ask([80, 5432, 9000, 2019, 40_000], update),
+      [80, 5432],
+      [9000],
+      [80],
+    ],
+    ['are not required in a move', () => ask([80], { cause: 'drain' }), [80], [], []],
+    ['are not required of a further replica', () => ask([80], { ...update, slot: 2 }), [80], [], []],
+    ['are none if the old task listens nowhere', () => ask([], update), [], [], []],
+    ['are none if no other task runs', () => ask([80], update, 'shutdown'), [], [], []],
+    [
+      "are all entry ports if the old task's node does not answer",
+      () => ask(undefined, update),
+      [80, 81, 5432],
+      [],
+      [],
+    ],
+  ];
+  for (const [what, answer, entryPorts, otherPorts, requiredPorts] of table)
+    it(what, async () => expect(await answer()).to.deep.equal({ entryPorts, otherPorts, requiredPorts }));
+});

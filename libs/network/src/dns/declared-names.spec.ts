@@ -1,0 +1,77 @@
+import { expect } from 'chai';
+import dnsPacket from 'dns-packet';
+import type { NetworkProgram } from '../contract.js';
+import { DeclaredNames } from './declared-names.js';
+import { Responder } from './responder.js';
+import { Zone } from './zone.js';
+
+describe("a name that the caller's stack declares", () => {
+  const db = (stack: string, address: string) => ({
+    id: stack,
+    name: `${stack}_db`,
+    stack,
+    endpoint: { mode: 'vip', virtualIps: [{ networkId: 'proxy', address }], ports: [] },
+    aliases: { proxy: ['db'] },
+    endpoints: [{ taskId: stack, slot: 1, networks: [{ networkId: 'proxy', address: `${address}0` }] }],
+  });
+  const [blog, shop] = [db('blog', '10.0.0.2'), db('shop', '10.0.0.3')];
+  const withDb = new Map([['shop', { names: ['db', 'web'] }]]);
+
+  async function lookUp(declared: DeclaredNames, container: string, name: string, balance = [blog]) {
+    const responder = new Responder({
+      upstreams: () => [],
+      networksOf: () => ['proxy'],
+      stackOf: () => 'shop',
+      declared,
+      nodeAddresses: [],
+    });
+    const networks = [{ id: 'proxy', name: 'proxy', subnet: '10.0.0.0/24' }];
+    responder.setZone(() => new Zone({ networks, balance } as unknown as NetworkProgram));
+    const query = dnsPacket.encode({ type: 'query', id: 1, questions: [{ type: 'A', name }] });
+    const reply = await responder.reply(query, { address: '10.0.0.9', container }, 'udp');
+    responder.close();
+    return dnsPacket.decode(reply!).answers!.map((answer) => ('data' in answer ? answer.data : ''));
+  }
+
+  it("has no address until the stack's own service exists", async () => {
+    const declared = new DeclaredNames();
+    declared.follow(withDb);
+    declared.join('web', 'shop', false);
+    const names = ['DB', 'tasks.db', 'db.proxy', 'blog_db'];
+    expect(await Promise.all(names.map((name) => lookUp(declared, 'web', name)))).to.deep.equal([
+      [],
+      [],
+      ['10.0.0.2'],
+      ['10.0.0.2'],
+    ]);
+    expect(await lookUp(declared, 'web', 'db', [blog, shop])).to.deep.equal(['10.0.0.3']);
+  });
+
+  for (const [what, names, answer] of [
+    ['has no address if the stack then declares it', ['db', 'web'], []],
+    ["is the other stack's if the stack is then complete", ['web'], ['10.0.0.2']],
+  ] as const)
+    it(`is awaited while the stack is being created, and ${what}`, async () => {
+      let nowMs = 0;
+      const declared = new DeclaredNames(() => nowMs);
+      declared.follow(new Map([['shop', { names: ['web'] }]]));
+      declared.join('web', 'shop', true);
+      const early = lookUp(declared, 'web', 'db');
+      expect(await lookUp(declared, 'web', 'blog_db')).to.deep.equal(['10.0.0.2']);
+      declared.follow(new Map([['shop', { names }]]));
+      nowMs += 3_000;
+      expect(await early).to.deep.equal(answer);
+    });
+
+  it('leads to another stack only for tasks that start after it is dropped', async () => {
+    const declared = new DeclaredNames();
+    declared.follow(withDb);
+    declared.join('earlier', 'shop', false);
+    declared.follow(new Map());
+    for (const id of ['earlier', 'later']) declared.join(id, 'shop', false);
+    expect([await lookUp(declared, 'earlier', 'db'), await lookUp(declared, 'later', 'db')]).to.deep.equal([
+      [],
+      ['10.0.0.2'],
+    ]);
+  });
+});
