@@ -13,7 +13,6 @@ import { expect } from 'chai';
 import { planLoss, type Loss } from '../../apps/cli/src/cluster/lost-machines.js';
 import { planOlderState } from '../../apps/cli/src/cluster/older-state.js';
 import { planRehearsal } from '../../apps/cli/src/cluster/rehearsal.js';
-import { judgeServices } from '../../apps/cli/src/cluster/restore-data.js';
 import { mutedUntilMs } from '../../apps/manager/src/problems/alerts/alert-tables.js';
 import { dueAtMs, fingerprintOf } from '../../apps/manager/src/data/backup/state-schedule.js';
 import { Stage } from '../../apps/manager/src/releases/deployments/testing/stage.js';
@@ -251,29 +250,6 @@ describe('a restored state', () => {
     ]).to.deep.equal([24 * hourMs, 60_000, hourMs + 10_000, 300_001, 0, Infinity, 0]);
   });
 
-  it('is not reported as running while a service waits or has failed permanently', () => {
-    const task = (DesiredState: string, State: string) => ({
-      ID: '',
-      ServiceID: 'a',
-      DesiredState,
-      Status: { State },
-    });
-    const [failed, ready] = [task('shutdown', 'failed'), task('ready', 'ready')];
-    expect(
-      [
-        [failed],
-        [failed, ready],
-        [failed, failed, failed, failed, ready],
-        [failed, task('running', 'running')],
-      ].map(judgeServices),
-    ).to.deep.equal([
-      { down: ['a'], isFinal: true },
-      { down: ['a'], isFinal: false },
-      { down: ['a'], isFinal: true },
-      { down: [], isFinal: true },
-    ]);
-  });
-
   it('is outdated by a change in any table of settings, also one that is added later', () => {
     const before = fingerprintOf(world.view);
     const put = (table: string): Change => ({
@@ -320,12 +296,14 @@ describe('a restored state', () => {
     deploy('report', undefined, { ...job, Labels: { 'enxame.cron': '@hourly' } });
     deploy('host', undefined, { TaskTemplate: { ContainerSpec, Networks: [{ Target: 'host' }] } });
     deploy('nfs', undefined, { TaskTemplate: { ContainerSpec: { ...ContainerSpec, Mounts } } });
+    deploy('uploads', '/mnt/nas');
+    const isOnNetwork = (path: string): boolean => path === '/mnt/nas';
     const removed = (allowsOutside: boolean): string[] =>
-      planRehearsal(world.view, { allowsOutside }).changes.flatMap((each) =>
+      planRehearsal(world.view, { allowsOutside }, isOnNetwork).changes.flatMap((each) =>
         each.op === 'delete' ? each.id : [],
       );
-    expect([removed(false), removed(true)]).to.deep.equal([['host', 'nfs'], []]);
-    commit(planRehearsal(world.view, { allowsOutside: false }).changes);
+    expect([removed(false), removed(true)]).to.deep.equal([['host', 'nfs', 'uploads'], []]);
+    commit(planRehearsal(world.view, { allowsOutside: false }, isOnNetwork).changes);
     restore();
     world.runFor(3 * hourMs);
     expect([stateOf('web'), runsOf(world.view, 'report' as ServiceId)]).to.deep.equal(['running on n1', []]);

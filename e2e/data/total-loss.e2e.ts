@@ -1,6 +1,6 @@
 /** The tutorial's shop loses all three nodes, and comes back from S3 with the recovery key. The steps build on each other. */
 import { expect } from 'chai';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { restrictS3, s3Policies, startS3, type TestTarget } from '../harness/backup-targets.js';
 import { enxameMain, eventually, run, TestCluster, type CommandResult } from '../harness/cluster.js';
@@ -160,6 +160,10 @@ describe('a cluster that loses every node', function () {
   });
 
   it('gets the shop back with one command, and holds a service whose volume has no backup', async () => {
+    // These files stand for what a rehearsal has left on the machine.
+    const pathOf = (volume: string): Promise<string> => docker(`volume inspect -f {{.Mountpoint}} ${volume}`);
+    for (const volume of ['scratch', 'cache'])
+      writeFileSync(join(await pathOf(await docker(`volume create ${volume}`)), 'leftover'), volume);
     const { code, stdout, stderr } = await tryEnxame(...restore());
     expect(stdout, stdout + stderr)
       .to.match(/8 services, 1 secret, 1 config, 2 certificates, 7 images +from .* ago/)
@@ -170,6 +174,10 @@ describe('a cluster that loses every node', function () {
     expect(code).to.equal(1);
     expect(await orders()).to.equal(1);
     expect(await connectOutside(node)).to.equal('connected');
+    expect(readdirSync(await pathOf('scratch'))).to.deep.equal([]);
+    const kept = /--undo --to (scratch-replaced-\d+)/.exec(stdout)![1]!;
+    expect(readdirSync(await pathOf(kept))).to.deep.equal(['leftover']);
+    expect(await docker('volume ls -q --filter name=^cache')).to.match(/^cache-replaced-\d+$/);
     expect(await jobTasks()).to.deep.equal(finished);
     const [held, ...others] = await cluster.tasks('cache', node);
     expect([held?.Status.State, others]).to.deep.equal(['pending', []]);
@@ -184,6 +192,9 @@ describe('a cluster that loses every node', function () {
     appendOnly = await restrictS3(s3, s3Policies.appendOnly);
     expect(await enxame(...restore(undefined, appendOnly)))
       .to.contain('Continuing')
+      .and.contain('volume shop_db (')
+      .and.contain('Volume cache was not restored from a backup')
+      .and.match(/have run for their monitor time .*shop_db/)
       .and.not.contain('Problems');
     expect(await enxame('backup', 'target', 'show'))
       .to.contain(appendOnly.address)

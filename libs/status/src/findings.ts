@@ -59,9 +59,17 @@ const clusterChecks: Check[] = [
 const nodeChecks: ((facts: NodeAloneFacts) => Found[])[] = [membership, localHealth, portConflicts, warnings];
 
 export function clusterFindings(facts: ClusterFacts): Identified[] {
-  return withCauses(
-    facts,
-    clusterChecks.flatMap((check) => check(facts)),
+  const found = clusterChecks.flatMap((check) => check(facts));
+  return withCauses(facts, facts.targetBackup?.isRestoring ? found.filter(isBesideRestore) : found);
+}
+
+/**
+ * An unfinished `enxame restore --from` keeps its node paused and its volumes empty. The usual advice about that would
+ * start services without their images or data.
+ */
+function isBesideRestore({ what, details = [], commands }: Identified): boolean {
+  return ![what, ...details, ...commands].some(
+    (text) => typeof text === 'string' && /enxame volume (restore|forget)|--availability active/.test(text),
   );
 }
 

@@ -44,7 +44,8 @@ export interface Loss extends Adjustment {
   obstacles: string[];
 }
 
-export function planLoss(view: ClusterView, { own, survivors }: Machines): Loss {
+/** `original` is the state from before a rehearsal left out some services. */
+export function planLoss(view: ClusterView, { own, survivors }: Machines, original = view): Loss {
   const loss: Loss = { changes: [], notes: [], volumes: [], obstacles: [] };
   const before = view.nodes.get(own.id)!;
   const fields: Pick<Node, 'spec' | 'description' | 'status'> = {
@@ -67,7 +68,7 @@ export function planLoss(view: ClusterView, { own, survivors }: Machines): Loss 
     loss.notes.push(`These workers still run, and keep their tasks and volumes: ${namesOf(kept)}.`);
   const node = { ...before, ...fields };
   planServices(view, loss, survivors, [node, ...kept]);
-  planData(view, loss, survivors, referenceTo(node));
+  planData(view, loss, { survivors, node: referenceTo(node), original });
   return loss;
 }
 
@@ -131,21 +132,24 @@ function planTasks(tasks: readonly Readonly<Task>[]): Change[] {
     .map(({ id }) => ({ op: 'delete', table: 'tasks', id }));
 }
 
-function planData(
-  view: ClusterView,
-  loss: Loss,
-  survivors: Machines['survivors'],
-  node: NodeReference,
-): void {
-  const survives = (reference: NodeReference): boolean =>
-    survivors.has(resolveNode(view, reference)?.id ?? '');
+export function knownVolumes(view: ClusterView): string[] {
   const volumes = new Set([
     ...Array.from(volumeHomes.rows(view).all(), ({ id }) => id),
     ...Array.from(volumeLocations.rows(view).all(), ({ volume }) => volume),
     // Include the volumes in service specs, because the backup may be older than a service's first task.
     ...[...view.services.all()].flatMap(({ spec }) => [...fixedVolumesOf(spec.TaskTemplate).keys()]),
   ]);
-  for (const volume of [...volumes].sort()) {
+  return [...volumes].sort();
+}
+
+function planData(
+  view: ClusterView,
+  loss: Loss,
+  { survivors, node, original }: Pick<Machines, 'survivors'> & { node: NodeReference; original: ClusterView },
+): void {
+  const survives = (reference: NodeReference): boolean =>
+    survivors.has(resolveNode(view, reference)?.id ?? '');
+  for (const volume of knownVolumes(view)) {
     const home = volumeHomes.rows(view).get(volume);
     const locations = locationsOfVolume(view, volume);
     if (home?.node ? survives(home.node) : locations.some((location) => survives(location.node))) continue;
@@ -164,7 +168,7 @@ function planData(
         `Volume ${volume} was left out, because it has a standby on ${standby.node.hostname}. To use that, run: enxame volume promote ${volume}`,
       );
     else if (servicesMounting(view, volume).length > 0) loss.volumes.push(volume);
-    else
+    else if (servicesMounting(original, volume).length === 0)
       loss.notes.push(
         `No service mounts volume ${volume}, so it was left out. If it has a backup, you can run: enxame volume restore ${volume}`,
       );

@@ -5,7 +5,7 @@
  */
 import type { ApiClient } from '#libs/api-client';
 import { forEachLimited } from '#libs/concurrency';
-import { replaceDurablySync } from '#libs/files';
+import { replaceDurablySync, takeLock } from '#libs/files';
 import { useProxies } from '#libs/http';
 import {
   describeError,
@@ -33,14 +33,22 @@ import {
 } from '#libs/restic';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { apiClient } from '../api.js';
 import { UserError } from '../user-error.js';
 import { ageOf, readSecretFile } from './backup-target.js';
+import { setLeftoversAside } from './leftover-volumes.js';
 import { planLoss } from './lost-machines.js';
+import { isOnNetwork } from './network-paths.js';
 import { nodeOfState, readJson } from './node-of-state.js';
 import { planRehearsal } from './rehearsal.js';
-import { isStillLost, restoreImage, restoreVolume, waitForServices } from './restore-data.js';
+import {
+  isStillLost,
+  readVolumeFacts,
+  restoreImage,
+  restoreVolume,
+  waitForServices,
+} from './restore-data.js';
 import { summaryOf, type Recovery } from './restore-summary.js';
 import {
   adjustToPresent,
@@ -63,6 +71,7 @@ import {
   type TargetBackups,
 } from './target-backups.js';
 import { drillTarget } from './target-drill.js';
+import { outcomeOf, type VolumeFacts, type VolumeProgress } from './volume-outcome.js';
 
 export interface RestoreFromOptions extends RestoreOptions {
   credentials?: string;
@@ -98,6 +107,9 @@ async function restoreCluster(address: string, options: RestoreFromOptions): Pro
 
   const node = findRestoredNode(options);
   const { stateDir, apiSocket } = node.config;
+  // The lock ends with this process.
+  if ((await takeLock(`enxame-restore-${hashOf(resolve(stateDir))}`)) === undefined)
+    throw new UserError('another "enxame restore --from" is running on this node');
   const file = join(stateDir, recoveryFile);
   const hasBegun =
     existsSync(file) && isInCluster(stateDir) && !existsSync(join(stateDir, unfinishedRestoreFile));
@@ -125,30 +137,30 @@ async function restoreCluster(address: string, options: RestoreFromOptions): Pro
     await api.call('setBackupTarget', { body: { address, credentials, recoveryKey } });
     recovery.access = hashOf(source.target);
   }
-  const failures = await restoreData(api, source, backup, recovery, save);
+  const { failures, losses, notes } = await restoreData(api, source, backup, recovery, save);
   await api.call('finishClusterRestore', { params: { node: backup.head.nodeId } });
   // Each obstacle is reported only once, because the user may have dealt with it by the next run.
-  const problems = [...failures, ...recovery.obstacles.splice(0)];
-  if (failures.length === 0) rmSync(file);
-  else save();
+  const problems = [...failures, ...losses, ...recovery.obstacles.splice(0)];
   if (problems.length === 0) {
     console.log('Waiting for the services');
-    for (const id of await waitForServices(api, (task) => backup.state.tasks.get(task) !== undefined)) {
-      const name = backup.state.services.get(id)?.spec.Name ?? id;
-      problems.push(`Service ${name} is not running yet. See: enxame why ${name}`);
-    }
-  }
-  console.log(summaryOf(backup, recovery, problems, options.rehearse === true));
-  if (problems.length > 0)
-    throw new UserError(
-      `the restore is incomplete${failures.length > 0 ? '. To retry what failed, run the same command again' : ''}`,
-    );
+    const services = await waitForServices(api, (task) => backup.state.tasks.get(task) !== undefined);
+    problems.push(...services.problems);
+    notes.push(...services.notes);
+  } else notes.push('The services were not checked. See: enxame status');
+  console.log(summaryOf(backup, recovery, { notes, problems }, options.rehearse === true));
+  // Keep the file until the user has seen a summary without problems, so that the command can be run again.
+  if (problems.length === 0) return rmSync(file);
+  save();
+  throw new UserError(
+    `the restore is incomplete${failures.length > 0 ? '. To retry what failed, run the same command again' : ''}`,
+  );
 }
 
 const choiceOf = ({ at, cluster, revokeTokens, line, rehearse, allowOutside }: RestoreFromOptions): string =>
   JSON.stringify([at, cluster, revokeTokens, ...(line || rehearse ? [line, rehearse, allowOutside] : [])]);
 
-const hashOf = (target: Target): string => createHash('sha256').update(JSON.stringify(target)).digest('hex');
+const hashOf = (value: Target | string): string =>
+  createHash('sha256').update(JSON.stringify(value)).digest('hex');
 
 /** Writes the node's state. This is the first step of the restore that changes anything. */
 async function begin(
@@ -171,11 +183,13 @@ async function begin(
     );
   const older = await adjustToPresent(backup, options);
   const present = changed(backup, older.changes);
-  const harmless = rehearsal ? planRehearsal(present.state, rehearsal) : { changes: [], notes: [] };
+  const harmless = rehearsal
+    ? planRehearsal(present.state, rehearsal, isOnNetwork)
+    : { changes: [], notes: [] };
   const adjusted = changed(present, harmless.changes);
   const { state } = adjusted;
   const own = { id: backup.head.nodeId, hostname: config.nodeName, address: config.address };
-  const { changes, notes, volumes, obstacles } = planLoss(state, { own, survivors });
+  const { changes, notes, volumes, obstacles } = planLoss(state, { own, survivors }, present.state);
   // Store the target's address and credentials that this restore used, because those in the backup may be outdated.
   changes.push(backupTargets.patch(backupTargets.rows(state).get(targetId)!, { ssh: undefined, ...target }));
   changes.push(
@@ -186,8 +200,13 @@ async function begin(
       access: undefined,
     }),
   );
+  // The node may have joined a cluster while a question was open, and its volumes are then in use.
+  requireRoom(config.stateDir);
+  mkdirSync(config.stateDir, { recursive: true, mode: 0o700 });
+  const leftovers = await setLeftoversAside(config, present.state, Date.now());
   const recovery: Recovery = {
     snapshot,
+    services: state.services.size,
     choice: choiceOf(options),
     access: hashOf(target),
     at: limitMs === undefined ? undefined : new Date(limitMs).toISOString(),
@@ -195,13 +214,13 @@ async function begin(
     volumes: volumes.map((name) => ({ name })),
     notes: [
       ...copyNotes(snapshot, backup.cluster),
+      ...leftovers,
       ...notes,
       ...older.notes.filter((note) => !rehearsal || !note.startsWith('Scheduled jobs')),
       ...harmless.notes,
     ],
     obstacles,
   };
-  mkdirSync(config.stateDir, { recursive: true, mode: 0o700 });
   replaceDurablySync(join(config.stateDir, recoveryFile), JSON.stringify(recovery));
   // The former managers were probed above, so the node need not probe them again.
   await writeState(config, { ...changed(adjusted, changes), managers: [] }, { takeOver, rehearsal });
@@ -222,17 +241,17 @@ async function findSurvivors({ state }: OpenBackup): Promise<Set<string>> {
 }
 
 /**
- * Restores images and volumes. Records each success in `recovery` and returns the failures, so that one failure does
+ * Restores images and volumes. Records its progress in `recovery` and returns the failures, so that one failure does
  * not keep the other services down.
  */
 async function restoreData(
   api: ApiClient,
   source: TargetBackups,
-  { head, state, cluster }: OpenBackup,
+  backup: OpenBackup,
   recovery: Recovery,
   save: () => void,
-): Promise<string[]> {
-  const failures: string[] = [];
+): Promise<{ failures: string[]; losses: string[]; notes: string[] }> {
+  const [failures, losses, notes]: [string[], string[], string[]] = [[], [], []];
   const images = source.images.filter(({ id }) => recovery.snapshot.images.includes(id));
   if (images.length < recovery.snapshot.images.length)
     failures.push("Some of the backup's images have been deleted from the target.");
@@ -249,47 +268,66 @@ async function restoreData(
     );
     save();
   }
-  for (const volume of recovery.volumes.filter(({ restored }) => restored === undefined)) {
+  for (const volume of recovery.volumes) {
     const { name } = volume;
-    console.log(`Restoring volume ${name}`);
-    try {
-      if (!(await isStillLost(api, name))) continue;
-      const choice = {
-        writer: writerOf(cluster),
-        limitMs: recovery.at === undefined ? undefined : Date.parse(recovery.at),
-      };
-      const { backup, warnings = [], loss } = (await findVolumeBackup(source, state, name, choice)) ?? {};
-      if (backup === undefined) {
-        if (!needsNoBackup(state, name)) throw new Error('the target has no backup of it');
-        await api.call('forgetVolumeLocation', { params: { name } });
-        recovery.notes.push(
-          `Volume ${name} starts empty: it has no backup, and its services say that it needs none.`,
-        );
-      } else {
-        console.log(
-          `  From line ${lineOf(backup)}: ${formatBytes(backup.sizeBytes)}, backed up ${ageOf(backup.atMs)}`,
-        );
-        const restored = await restoreVolume(api, name, backup, head.nodeId);
-        if (loss !== undefined) recovery.obstacles.push(loss);
-        if (restored.dumpFile === undefined) {
-          volume.restored = restored;
-          recovery.notes.push(...warnings.map((text) => `${text[0]!.toUpperCase()}${text.slice(1)}.`));
-        } else
-          failures.push(
-            `The backup of volume ${name} is a command's output (${restored.size}, from ${ageOf(restored.at)}), which you must load yourself. ` +
-              `Scheduled backups wait until you have done so, and run "enxame volume backup ${name}". ` +
-              `Stop the database's clients, start it empty with "enxame volume forget ${name}", and run a client such as psql: ` +
-              `enxame exec ${servicesMounting(state, name)[0]?.spec.Name} -- CLIENT < ${restored.dumpFile}`,
-          );
-      }
-    } catch (error) {
-      failures.push(
-        `Volume ${name} was not restored: ${describeError(error)}. Its services wait. To start them on an empty volume, run: enxame volume forget ${name}`,
+    let facts: VolumeFacts;
+    if (volume.restored === undefined && (await isStillLost(api, name))) {
+      console.log(`Restoring volume ${name}`);
+      const failure = await restoreLostVolume(api, source, backup, { recovery, volume, save }).catch(
+        (error: unknown) =>
+          `Volume ${name} was not restored: ${describeError(error)}. Its services wait. To start them on an empty volume, run: enxame volume forget ${name}`,
       );
-    }
+      if (failure !== undefined) {
+        failures.push(failure);
+        continue;
+      }
+      facts = { restoredBackupId: volume.chosen?.backupId, isAccepted: false };
+    } else facts = await readVolumeFacts(api, name);
+    const outcome = outcomeOf(volume, facts);
+    volume.restored = outcome.restored;
+    notes.push(...outcome.notes);
+    losses.push(...outcome.problems);
     save();
   }
-  return failures;
+  return { failures, losses, notes };
+}
+
+/** Returns what the user must do, if the volume still has no data. */
+async function restoreLostVolume(
+  api: ApiClient,
+  source: TargetBackups,
+  { head, state, cluster }: OpenBackup,
+  { recovery, volume, save }: { recovery: Recovery; volume: VolumeProgress; save: () => void },
+): Promise<string | undefined> {
+  const { name } = volume;
+  const choice = {
+    writer: writerOf(cluster),
+    limitMs: recovery.at === undefined ? undefined : Date.parse(recovery.at),
+  };
+  const { backup, warnings = [], loss } = (await findVolumeBackup(source, state, name, choice)) ?? {};
+  if (backup === undefined) {
+    if (volume.chosen !== undefined || !needsNoBackup(state, name))
+      throw new Error('the target has no backup of it');
+    volume.startsEmpty = true;
+    save();
+    await api.call('forgetVolumeLocation', { params: { name } });
+    return undefined;
+  }
+  const [at, size] = [new Date(backup.atMs).toISOString(), formatBytes(backup.sizeBytes)];
+  console.log(`  From line ${lineOf(backup)}: ${size}, backed up ${ageOf(at)}`);
+  volume.chosen = { backupId: backup.id, at, size, warnings, loss };
+  save();
+  const dumpFile = await restoreVolume(api, name, backup, head.nodeId);
+  if (dumpFile === undefined) return undefined;
+  volume.dumpFile = dumpFile;
+  save();
+  if (loss !== undefined) recovery.obstacles.push(loss);
+  return (
+    `The backup of volume ${name} is a command's output (${size}, from ${ageOf(at)}), which you must load yourself. ` +
+    `Scheduled backups wait until you have done so, and run "enxame volume backup ${name}". ` +
+    `Stop the database's clients, start it empty with "enxame volume forget ${name}", and run a client such as psql: ` +
+    `enxame exec ${servicesMounting(state, name)[0]?.spec.Name} -- CLIENT < ${dumpFile}`
+  );
 }
 
 /** Whether all services that mount the volume have the label `enxame.backup=off`. */

@@ -4,8 +4,8 @@ import { servicesMounting } from '#libs/orchestrator';
 import type { StateSnapshot } from '#libs/restic';
 import { columns, printable } from '../output.js';
 import { ageOf } from './backup-target.js';
-import type { RestoredVolume } from './restore-data.js';
 import type { OpenBackup } from './restore.js';
+import type { VolumeProgress } from './volume-outcome.js';
 
 /** Kept in the node's state directory until the restore is complete. */
 export interface Recovery {
@@ -18,7 +18,9 @@ export interface Recovery {
   at?: string | undefined;
   /** The images that have been loaded. */
   images: string[];
-  volumes: { name: string; restored?: RestoredVolume | undefined }[];
+  /** The number of services, without those that a rehearsal has left out. */
+  services?: number;
+  volumes: VolumeProgress[];
   notes: string[];
   /** Problems that running the command again does not solve. */
   obstacles: string[];
@@ -27,11 +29,11 @@ export interface Recovery {
 export function summaryOf(
   { head, state, cluster }: OpenBackup,
   recovery: Recovery,
-  problems: readonly string[],
+  { notes: latestNotes, problems }: { notes: readonly string[]; problems: readonly string[] },
   isRehearsal: boolean,
 ): string {
   const counts = {
-    service: state.services.size,
+    service: recovery.services ?? state.services.size,
     secret: state.secrets.size,
     config: state.configs.size,
     certificate: state.table('certificates/certificate').size,
@@ -41,6 +43,7 @@ export function summaryOf(
   const volumes = recovery.volumes.flatMap(({ name, restored }) => (restored ? { name, ...restored } : []));
   const notes = [
     ...volumes.flatMap(({ name, at }) => laterJobs(state, name, Date.parse(at))),
+    ...latestNotes,
     ...recovery.notes,
     ...(counts.certificate > 0 && !isRehearsal
       ? ["If this machine has a new address, point your sites' DNS names to it."]

@@ -187,7 +187,7 @@ export async function writeState(
   nodeDisk.syncDirectory(stateDir);
 }
 
-export async function isRunning({ apiSocket: socketPath }: NodeConfig): Promise<boolean> {
+export async function isRunning({ apiSocket: socketPath }: Pick<NodeConfig, 'apiSocket'>): Promise<boolean> {
   try {
     await callEngine({ socketPath, method: 'GET', path: '/_ping', timeoutMs: pingWaitMs });
     return true;

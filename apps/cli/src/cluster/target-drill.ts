@@ -51,8 +51,17 @@ export async function drillTarget(
       failures.push(`Volume ${volume}: ${describeError(error)}`);
     }
 
+  const stored = source.images
+    .filter(({ id }) => snapshot.images.includes(id))
+    .map(({ reference }) => reference);
+  const needed = new Set(
+    Array.from(state.services.all(), ({ spec }) => spec.TaskTemplate.ContainerSpec?.Image),
+  );
+  for (const image of needed)
+    if (image !== undefined && !stored.includes(image))
+      untested.push(`Image ${printable(image)} is not in the backup, so a registry must have it.`);
   untested.push(
-    'Host paths, anonymous volumes and the images in registries are in no backup.',
+    'Host paths and anonymous volumes are in no backup.',
     'No service was started. To test that, use --rehearse on a spare machine.',
   );
   console.log(['', 'Not tested:', ...untested.map((line) => `  ${line}`)].join('\n'));

@@ -293,6 +293,19 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     [["! The last backup of the cluster's state failed: no space left", 'enxame backup now']],
   ],
   [
+    'an unfinished restore, which keeps its node paused',
+    {
+      ...well,
+      nodes: well.nodes.map((each) => ({ ...each, availability: 'pause' })),
+      targetBackup: { sinceMs: nowMs, isRestoring: true },
+    },
+    [
+      [
+        '! The restore of this cluster has not finished. If "enxame restore --from" was interrupted, run it again.',
+      ],
+    ],
+  ],
+  [
     'a daily backup that fails',
     { ...well, backup: { to: '/b', keep: 7, daily: true, lastError: 'no space left' } },
     [['! The last backup failed: no space left', 'enxame backup --to /b --daily']],

@@ -9,16 +9,13 @@ import { printJson } from '../print-json.js';
 import { age, drillOutcome, volumeBackupLines, type BackupState } from '../status/volume-backup-lines.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
+import { Comeback } from './comeback.js';
 import { requireUnderstood } from './restore-plan.js';
 import { askOnTerminal } from './volume-data.js';
 
 type Operation = Operations['getVolumeOperation']['response'];
 
 const pollMs = 250;
-const startWaitMs = 120_000;
-/** How long a task must run to count as started. The same as a rolling update's default monitor period. */
-const steadyMs = 5_000;
-const failuresMax = 2;
 /** Every operation waits briefly before it starts, so report the wait only after this many polls. */
 const quietPolls = 12;
 
@@ -84,6 +81,12 @@ export async function drillVolume(name: string): Promise<void> {
   const operation = await client.call('drillVolume', { params: { name } });
   console.log(`Testing the latest backup of ${operation.volumes.join(', ')} in scratch space.`);
   console.log(`Drill: ${describeDrill((await untilDone(client, operation)).drill!)}`);
+  // The backup of an emptied volume restores well, and a database is healthy on it.
+  for (const { doubt, restorable, lastBackup } of await doubtedOf(client, operation.volumes))
+    if (lastBackup !== undefined && restorable?.at !== lastBackup.at)
+      throw new UserError(
+        `the drill does not show that the data is safe. ${doubt}${restorable ? ` To restore: ${restorable.command}` : ''}`,
+      );
 }
 
 function describeDrill(drill: NonNullable<BackupState['lastDrill']>): string {
@@ -189,10 +192,10 @@ export async function restoreVolumes(
     console.log(`The command's output is the file "${dumpFileName}" in that volume.`);
   if (as === undefined) await warnOfDoubts(client, volumes);
   // Suggest removing the previous data only after the services are known to run without it.
-  await untilServicesRun(client, operation, undo);
+  if (as === undefined) await untilServicesRun(client, operation, undo);
   for (const name of operation.replacedVolumes)
     console.log(
-      `The previous data is kept. To remove it, run on ${operation.node ?? node}: docker volume rm ${name}`,
+      `The previous data is kept. Once you have checked the new data, you can remove it on ${operation.node ?? node}: docker volume rm ${name}`,
     );
   if (operation.undoCommand) console.log(`To go back to it: ${operation.undoCommand}`);
 }
@@ -202,17 +205,14 @@ export async function restoreVolumes(
  * exits a moment later.
  */
 async function untilServicesRun(client: ApiClient, done: Operation, isUndo: boolean): Promise<void> {
-  const untilMs = performance.now() + startWaitMs;
-  let steady = { sinceMs: performance.now(), failures: 0 };
+  const comeback = new Comeback(performance.now());
+  if (done.hasTasks && done.monitorMs !== undefined)
+    console.log(`Waiting until the tasks have run for ${formatSpan(done.monitorMs)}.`);
   for (let operation = done; ; operation = await readAgain(client, operation)) {
-    const { waitingTasks, failedTasks = [], hasTasks, needsUser, undoCommand } = operation;
-    const nowMs = performance.now();
-    if (waitingTasks.length > 0 || failedTasks.length !== steady.failures)
-      steady = { sinceMs: nowMs, failures: failedTasks.length };
-    if (waitingTasks.length === 0 && (!hasTasks || nowMs - steady.sinceMs >= steadyMs)) return;
-    const isCrashing = failedTasks.length > failuresMax && waitingTasks.length > 0;
-    if (!needsUser && !isCrashing && nowMs < untilMs + (waitingTasks.length === 0 ? steadyMs : 0)) continue;
-    const task = (needsUser ? waitingTasks[0] : undefined) ?? failedTasks.at(-1) ?? waitingTasks[0]!;
+    const verdict = comeback.judge(operation, performance.now());
+    if (verdict === undefined) continue;
+    if (verdict.isBack) return console.log(printable(verdict.seen));
+    const [{ task }, { undoCommand }] = [verdict, operation];
     const kept = done.replacedVolumes.map((name) => `\nThe previous data is kept as ${name}.`).join('');
     throw new UserError(
       `the data was restored, but a task is not running: ${printable(task)}${undoCommand ? `. To ${isUndo ? 'go back to the data from before this undo' : 'undo the restore'}: ${undoCommand}` : ''}${kept}`,

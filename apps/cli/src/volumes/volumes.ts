@@ -138,9 +138,17 @@ export async function forgetVolume(name: string, { yes }: { yes: boolean }): Pro
   const client = apiClient();
   const data = await readVolumeData(client, name);
   const copies = data?.copies.filter(({ role }) => role === 'current') ?? [];
-  if (data !== undefined && (copies.length > 0 || (data.backup ?? data.standby) !== undefined)) {
+  const withFiles = data?.otherNodes ?? copies.flatMap(({ node, isReachable }) => (isReachable ? node : []));
+  if (
+    data !== undefined &&
+    (copies.length + withFiles.length > 0 || (data.backup ?? data.standby) !== undefined)
+  ) {
     console.log(`Tasks may then start with an empty volume ${name}${copies.length > 0 ? ', without:' : '.'}`);
     for (const copy of copies) console.log(`  ${describeCopy(copy)}`);
+    if (withFiles.length > 0)
+      console.log(
+        `No files are deleted: a task that starts on ${withFiles.join(' or ')} uses those that volume ${name} has there.`,
+      );
     for (const copy of data.copies)
       if (copy.role === 'snapshot') console.log(`There is also ${describeCopy(copy)}.`);
     console.log([...standbyLines(name, data), ...backupLines(data, Date.now())].join('\n'));

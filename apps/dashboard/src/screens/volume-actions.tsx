@@ -185,14 +185,20 @@ function progressOf(started: Operation, node?: string): Question {
 }
 
 /** True once the restore is done, and its tasks have run for a while without a new failure. */
-function useIsSteady({ state, waitingTasks, failedTasks = [], hasTasks }: Operation): boolean {
+function useIsSteady({
+  state,
+  waitingTasks,
+  failedTasks = [],
+  hasTasks,
+  monitorMs = steadyMs,
+}: Operation): boolean {
   const isUp = state === 'done' && waitingTasks.length === 0;
   const [hasLasted, setHasLasted] = useState(false);
   useEffect(() => {
     setHasLasted(false);
-    const timer = isUp ? setTimeout(() => setHasLasted(true), steadyMs) : undefined;
+    const timer = isUp ? setTimeout(() => setHasLasted(true), monitorMs) : undefined;
     return () => clearTimeout(timer);
-  }, [isUp, failedTasks.length]);
+  }, [isUp, failedTasks.length, monitorMs]);
   return isUp && (hasLasted || !hasTasks);
 }
 

@@ -1823,6 +1823,10 @@ export interface VolumeData {
   backup?: Restorable;
   /** Why the target could not be read. `backup` is then the last one known */
   targetError?: string;
+  /** The backup that the volume's last restore used. Omitted after an undo */
+  restoredBackupId?: string;
+  /** If no current copy can be reached: other nodes that have files in a volume of this name */
+  otherNodes?: Array<string>;
 }
 
 export interface VolumeFault {
@@ -1900,6 +1904,10 @@ export interface VolumeOperation {
   failedTasks?: Array<string>;
   /** After a restore: whether any task should run on the data now */
   hasTasks?: boolean;
+  /** After a restore: the IDs of the tasks that run on the data */
+  runningTasks?: Array<string>;
+  /** After a restore: how long the tasks must run, which is the longest monitor time of their services */
+  monitorMs?: number;
   /** The node of a restore */
   node?: string;
   /** After a restore: how to go back to the earlier data */

@@ -53,6 +53,8 @@ export interface BackupRecord extends ObjectMeta {
     node: NodeReference;
     replacedVolume?: string;
     formerNode?: NodeReference;
+    /** Absent after an undo, and in the records of 0.7.0. */
+    backupId?: string;
     /** The latest backup was restored, so the volume needs no new one. */
     isOfLatest?: true;
     /** An ID that volumes share if their replaced data is from the same instant. */

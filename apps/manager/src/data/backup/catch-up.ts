@@ -14,15 +14,15 @@ export function requestStateBackup(store: ClusterStore): Promise<void> {
 }
 
 /**
- * Backs up the cluster's state now if something was deployed since its last backup. A user who has just backed up a volume may destroy the
+ * Backs up the cluster's state now if something was deployed since its last backup, or that failed. A user who has just backed up a volume may destroy the
  * cluster next, and a restore must then know the volume's service. A failure is recorded like that of any other backup of the state.
  */
 export async function catchUpState(store: ClusterStore, signal: AbortSignal): Promise<void> {
   const read = () => stateBackupOf(store.view());
   const before = read();
   if (whyReadOnly(store.view()) !== undefined) return;
-  if (before === undefined || before.isRestoring || before.last?.fingerprint === fingerprintOf(store.view()))
-    return;
+  if (before === undefined || before.isRestoring) return;
+  if (before.failure === undefined && before.last?.fingerprint === fingerprintOf(store.view())) return;
   await requestStateBackup(store);
   for (let state = read(); state !== undefined && state.answered < state.requested; state = read())
     await sleep(pollMs, undefined, { signal });

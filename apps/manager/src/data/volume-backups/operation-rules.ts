@@ -231,6 +231,7 @@ export function planRestored(
       node,
       moment,
       ...(isOfLatest && { isOfLatest }),
+      ...(backupId && { backupId }),
       ...(formerNode ? { formerNode } : { replacedVolume }),
     };
     return [

@@ -113,6 +113,16 @@ export class VolumeDataDto {
     description: 'Why the target could not be read. `backup` is then the last one known',
   })
   targetError?: string;
+  @Field('string', {
+    optional: true,
+    description: "The backup that the volume's last restore used. Omitted after an undo",
+  })
+  restoredBackupId?: string;
+  @Field(['string'], {
+    optional: true,
+    description: 'If no current copy can be reached: other nodes that have files in a volume of this name',
+  })
+  otherNodes?: string[];
 }
 
 export class BackupQueryDto {
@@ -199,6 +209,17 @@ export class VolumeOperationDto {
     description: 'After a restore: whether any task should run on the data now',
   })
   hasTasks?: boolean;
+  @Field(['string'], {
+    optional: true,
+    description: 'After a restore: the IDs of the tasks that run on the data',
+  })
+  runningTasks?: string[];
+  @Field('integer', {
+    optional: true,
+    description:
+      'After a restore: how long the tasks must run, which is the longest monitor time of their services',
+  })
+  monitorMs?: number;
   @Field('string', { optional: true, description: 'The node of a restore' }) node?: string;
   @Field('string', { optional: true, description: 'After a restore: how to go back to the earlier data' })
   undoCommand?: string;

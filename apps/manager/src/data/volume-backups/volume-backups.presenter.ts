@@ -10,7 +10,14 @@ import {
   type Task,
   type VolumeBackup,
 } from '#libs/model';
-import { homeOf, isScheduled, resolveNode, servicesMounting, volumeDataOf } from '#libs/orchestrator';
+import {
+  homeOf,
+  isScheduled,
+  resolveNode,
+  servicesMounting,
+  updateRules,
+  volumeDataOf,
+} from '#libs/orchestrator';
 import { inScope, seesOutput, type Access } from '../../api/routing/index.js';
 import { obstacleOf, presentRestorable } from '../volumes/volumes.presenter.js';
 import { dataNodesOf } from './backup-sources.js';
@@ -102,6 +109,7 @@ export function presentOperation(
     .filter((service) => inScope(access, service.spec) && !isJob(service.spec) && !isScheduled(view, service))
     .map((service) => comebackOf(view, service, operation.earlierTasks));
   const waiting = restarted.flatMap((each) => each.waiting);
+  const monitorTimes = restarted.flatMap(({ hasTasks, monitorMs }) => (hasTasks ? monitorMs : []));
   return {
     id,
     kind,
@@ -122,6 +130,8 @@ export function presentOperation(
     needsUser: waiting.some(({ needsUser }) => needsUser),
     failedTasks: restarted.flatMap(({ failed }) => failed.map((task) => `${task.name}: ${task.error}`)),
     hasTasks: restarted.some(({ hasTasks }) => hasTasks),
+    runningTasks: restarted.flatMap(({ running }) => running).sort(),
+    monitorMs: monitorTimes.length > 0 ? Math.ceil(Math.max(...monitorTimes)) : undefined,
     node: restore?.node.hostname,
     undoCommand: state === 'done' ? undoCommandOf(view, operation) : undefined,
   };
@@ -138,7 +148,13 @@ function comebackOf(
   view: ClusterView,
   { id, spec }: Readonly<Service>,
   earlierTasks: readonly string[] | undefined,
-): { waiting: TaskTrouble[]; failed: TaskTrouble[]; hasTasks: boolean } {
+): {
+  waiting: TaskTrouble[];
+  failed: TaskTrouble[];
+  running: string[];
+  hasTasks: boolean;
+  monitorMs: number;
+} {
   const tasks = view.tasksOfService(id);
   const trouble = (task: Readonly<Task>): TaskTrouble => ({
     name: taskNameOf(spec.Name, task),
@@ -157,7 +173,13 @@ function comebackOf(
     .map(trouble);
   // If no task is wanted, nothing will restart the failed ones.
   const abandoned = wanted.length === 0 ? failed.map((each) => ({ ...each, needsUser: true })) : [];
-  return { waiting: [...waiting, ...abandoned], failed, hasTasks: wanted.length > 0 };
+  return {
+    waiting: [...waiting, ...abandoned],
+    failed,
+    running: wanted.flatMap((task) => (task.status.state === 'running' ? task.id : [])),
+    hasTasks: wanted.length > 0,
+    monitorMs: updateRules(spec.UpdateConfig).monitorMs,
+  };
 }
 
 function undoCommandOf(

@@ -1,6 +1,7 @@
 /** Answers "where is this volume's data?" with what the target and the nodes say now. */
-import type { ClusterStore } from '#libs/model';
-import { volumeDataOf } from '#libs/orchestrator';
+import { forEachLimited } from '#libs/concurrency';
+import type { ClusterStore, ClusterView } from '#libs/model';
+import { referenceTo, volumeDataOf } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
 import { targetOf } from '../backup/target-table.js';
@@ -14,6 +15,7 @@ import { readTarget } from './target-survey.js';
 import type { DataCopyDto, VolumeDataDto } from './volume-backups.dto.js';
 
 const sizeWaitMs = 5_000;
+const nodesAtOnce = 32;
 
 @Injectable()
 export class VolumeDataService {
@@ -44,6 +46,22 @@ export class VolumeDataService {
       standby: presentPromotable(data),
       backup: presentRestorable(data),
       targetError: record.listing?.error,
+      restoredBackupId: recordOf(this.store.view(), volume)?.lastRestore?.backupId,
+      otherNodes: data.copies.some(({ role, isReachable }) => role === 'current' && isReachable)
+        ? undefined
+        : await this.#nodesWithFiles(view, volume),
     };
+  }
+
+  /** The cluster has no record of a volume that an earlier cluster has left on a node, but a task would use it. */
+  async #nodesWithFiles(view: ClusterView, volume: string): Promise<string[]> {
+    const signal = AbortSignal.timeout(sizeWaitMs);
+    const ready = [...view.nodes.all()].filter(({ status }) => status.state === 'ready');
+    const found: string[] = [];
+    await forEachLimited(ready.map(referenceTo), nodesAtOnce, async (node) => {
+      const facts = await this.nodes.facts(node, volume, signal).catch(() => undefined);
+      if (facts?.volume?.isEmpty === false) found.push(node.hostname);
+    });
+    return found.sort();
   }
 }

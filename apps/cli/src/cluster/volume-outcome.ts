@@ -1,0 +1,65 @@
+/**
+ * Tells what has become of a volume that no longer waits for its data. The cluster finishes a restore without the
+ * client, and the user may act between two runs of `enxame restore --from`, so the cluster's records decide. Pure.
+ */
+
+export interface RestoredVolume {
+  at: string;
+  size: string;
+}
+
+export interface VolumeProgress {
+  name: string;
+  /** Saved before the restore is requested. */
+  chosen?: RestoredVolume & { backupId: string; warnings: string[]; loss?: string | undefined };
+  restored?: RestoredVolume | undefined;
+  /** The volume needs no backup, and has none. */
+  startsEmpty?: true;
+  /** Where the command's output has been put, for the user to load. */
+  dumpFile?: string;
+}
+
+export interface VolumeFacts {
+  /** The backup that the volume's last restore used. */
+  restoredBackupId: string | undefined;
+  /** The cluster has backed the volume up since, and sees no sign of a loss. */
+  isAccepted: boolean;
+}
+
+export interface VolumeOutcome {
+  restored: RestoredVolume | undefined;
+  notes: string[];
+  problems: string[];
+}
+
+export function outcomeOf(
+  { name, chosen, restored, startsEmpty, dumpFile }: VolumeProgress,
+  { restoredBackupId, isAccepted }: VolumeFacts,
+): VolumeOutcome {
+  if (chosen !== undefined && chosen.backupId === restoredBackupId)
+    return {
+      restored: { at: chosen.at, size: chosen.size },
+      notes: chosen.warnings.map((text) => `${text[0]!.toUpperCase()}${text.slice(1)}.`),
+      problems: chosen.loss === undefined || isAccepted ? [] : [chosen.loss],
+    };
+  // A restore that an earlier version began has no `chosen`.
+  if (chosen === undefined && restored !== undefined) return { restored, notes: [], problems: [] };
+  const only = (note: string): VolumeOutcome => ({ restored: undefined, notes: [note], problems: [] });
+  if (restoredBackupId !== undefined)
+    return only(`Volume ${name} was restored by hand, from backup ${restoredBackupId.slice(0, 8)}.`);
+  if (startsEmpty)
+    return only(`Volume ${name} starts empty: it has no backup, and its services say that it needs none.`);
+  if (dumpFile !== undefined && isAccepted)
+    return only(`The dump of volume ${name} was loaded by hand, or given up.`);
+  if (dumpFile !== undefined)
+    return {
+      restored: undefined,
+      notes: [],
+      problems: [
+        `Volume ${name} was started empty, and no backup shows yet that its dump was loaded. Load ${dumpFile} if you have not done so, then run: enxame volume backup ${name}`,
+      ],
+    };
+  return only(
+    `Volume ${name} was not restored from a backup: it was given up, or given other data, by hand.`,
+  );
+}
