@@ -110,7 +110,10 @@ describe('the automatic failover of a database on n1', () => {
   });
 
   it('says why an attempt has failed', async () => {
+    const failure = { atMs: cluster.world.nowMs, error: 'a round was cut' };
+    cluster.commit(Array.from(standbys.rows(view()).all(), (row) => standbys.patch(row, { failure })));
     cluster.kill('n1');
+    expect(details()).to.not.contain('attempt');
     cluster.disturb = (step) => {
       if (step === 'before promote') throw new Error('a container uses the volume');
     };

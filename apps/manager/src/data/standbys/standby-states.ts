@@ -142,10 +142,12 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
   const list = 'enxame volume ls';
   const downNode =
     source.state === 'down' ? source.home.hostname : node?.status.state === 'down' ? hostname : undefined;
+  // The standby's failure may also be that of a round, which the loss of the home has cut.
+  const { error } = promotions.rows(view).get(standby?.id ?? '') ?? {};
+  const attemptError = error === standby?.failure?.error ? error : undefined;
   switch (condition) {
     case 'needed':
-      if (failover?.isReady && standby?.failure)
-        details.push(`The last attempt failed: ${standby.failure.error}.`);
+      if (failover?.isReady && attemptError) details.push(`The last attempt failed: ${attemptError}.`);
       if (failover?.isReady)
         return {
           ...problem(`The standby of ${subject} is taking over, because ${reason}.`, list),
