@@ -326,11 +326,14 @@ export class TaskController {
 
   /** True if other tasks may be serving, so that nothing is gained by taking connections early. */
   #mayJoinOthers({ config }: ContainerState): boolean {
-    const { awaitsPorts, networks, serviceId } = this.#task;
+    const { id, awaitsPorts, networks, serviceId } = this.#task;
     // An external runtime may hide the sockets of this task, but not those of its predecessor.
     if (!awaitsPorts || config.runtime !== undefined) return false;
+    const balance = this.#deps.balanceOf(serviceId);
     // Tasks on the host network are never endpoints, and the endpoints of others may arrive after the task.
-    return networks.length === 0 || this.#deps.balanceOf(serviceId)?.endpoints.length !== 0;
+    if (networks.length === 0 || balance === undefined) return true;
+    // A draining task counts too: until it has ended, a gateway may not have begun to hold requests.
+    return balance.endpoints.length > 0 || (balance.inactive ?? []).some(({ taskId }) => taskId !== id);
   }
 
   /** Reports `running` once the program listens where the service's other tasks do. */

@@ -69,6 +69,7 @@ describe('tasks of a node', () => {
   let program: { listeners: ListeningPort[]; looks: number };
   /** The service's tasks that already serve. */
   let others: EndpointItem[];
+  let draining: EndpointItem[];
   /** Plugins of services, and whether they are enabled. */
   const installed = new Map<ServiceId, boolean>();
   const knownToNameServer = new Set<string>();
@@ -146,6 +147,7 @@ describe('tasks of a node', () => {
         endpoint: { mode: 'vip', virtualIps: [], ports: [] },
         aliases: {},
         endpoints: others,
+        inactive: draining,
       }),
       payload: () => undefined,
       records: new TaskRecords({ stateDir: folder, log: () => undefined }),
@@ -197,6 +199,7 @@ describe('tasks of a node', () => {
     pulled = [];
     program = { listeners: [], looks: 0 };
     others = [];
+    draining = [];
     pull = () => Promise.resolve(image);
     worker = startWorker();
   });
@@ -262,13 +265,16 @@ describe('tasks of a node', () => {
 
   for (const [what, change] of [
     ['its program listens', () => program.listeners.push({ port: 80, isLoopback: false })],
-    ['no other task serves', () => others.pop()],
+    ['no other task serves or drains', () => draining.pop()],
   ] as const)
     it(`keeps a task without a health check starting until ${what}`, async () => {
       others = [{ taskId: 'old' as TaskId, nodeId: 'node2' as NodeId, slot: 1, networks: [] }];
       program.listeners = [{ port: 80, isLoopback: true }];
       assign({ ...taskOf('running'), awaitsPorts: true });
       await eventually('several looks', () => program.looks > 2);
+      draining = others.splice(0);
+      const { looks } = program;
+      await eventually('more looks', () => program.looks > looks + 1);
       expect(last()?.state).to.equal('starting');
       change();
       await running();

@@ -6,7 +6,7 @@ import { PortAdviser } from './awaited-ports.js';
 
 describe('the ports that a starting task waits for', () => {
   const update: Partial<Task> = { cause: 'update', revisionId: 'rev2' as RevisionId };
-  /** The service has routes to ports 80 and 81, and publishes 5432. */
+  /** The service has routes to ports 80 and 81, and publishes 5432 instead of 5000. */
   function ask(
     open: number[] | undefined,
     fields: Partial<Task>,
@@ -17,16 +17,15 @@ describe('the ports that a starting task waits for', () => {
       { ...plainTask('new', 'a', 'starting', 'running'), ...fields },
     ]);
     const web = objects.services![0]!;
-    const port = {
-      Protocol: 'tcp',
-      TargetPort: 5432,
-      PublishedPort: 15_432,
-      PublishMode: 'ingress',
-    } as const;
-    const spec = { ...web.spec, Labels: { 'enxame.http': 'a.example.com:80,b.example.com:81' } };
+    const Labels = { 'enxame.http': 'a.example.com:80,b.example.com:81' };
+    const specWith = (TargetPort: number) => ({
+      ...web.spec,
+      Labels,
+      EndpointSpec: { Ports: [{ TargetPort }] },
+    });
     const view = viewOf({
       ...objects,
-      services: [{ ...web, spec, endpoint: { ...web.endpoint!, ports: [port] } }],
+      services: [{ ...web, spec: specWith(5432), previousSpec: specWith(5000) }],
     });
     const listenersOf = async () => open?.map((each) => ({ port: each, isLoopback: each === 2019 }));
     return new PortAdviser({ view: () => view, listenersOf }).answer('a' as NodeId, {
@@ -48,6 +47,7 @@ describe('the ports that a starting task waits for', () => {
       [9000],
       [80],
     ],
+    ['follow a published port that moves', () => ask([5000], update), [5432], [], []],
     ['are not required in a move', () => ask([80], { cause: 'drain' }), [80], [], []],
     ['are not required of a further replica', () => ask([80], { ...update, slot: 2 }), [80], [], []],
     ['are none if the old task listens nowhere', () => ask([], update), [], [], []],

@@ -9,6 +9,7 @@ import {
   type ClusterView,
   type ListeningPort,
   type NodeId,
+  type ServiceSpec,
   type Task,
 } from '#libs/model';
 import { routesIn } from './gateway/cluster-routes.js';
@@ -79,6 +80,12 @@ interface Comparison {
   exposedPort: number;
 }
 
+function targetPortsOf(spec: ServiceSpec | undefined): number[] {
+  return (spec?.EndpointSpec?.Ports ?? []).flatMap(({ Protocol = 'tcp', TargetPort }) =>
+    Protocol === 'tcp' && TargetPort ? TargetPort : [],
+  );
+}
+
 function portsOf(view: ClusterView, { task, model, open, exposedPort }: Comparison): AwaitedPorts {
   const { serviceId } = task;
   const isOpen = (port: number | undefined): boolean => port !== undefined && (open?.includes(port) ?? true);
@@ -97,10 +104,19 @@ function portsOf(view: ClusterView, { task, model, open, exposedPort }: Comparis
     }))
     .filter(({ before, after }) => isOpen(before) && after > 0);
   const routed = routes.map(({ after }) => after);
-  const published = (view.services.get(serviceId)?.endpoint?.ports ?? []).flatMap(
-    ({ Protocol, TargetPort }) => (Protocol === 'tcp' && isOpen(TargetPort) ? TargetPort : []),
-  );
-  const known = new Set([...routed, ...published, ...routes.map(({ before }) => before)]);
+  const { spec, previousSpec = spec } = view.services.get(serviceId) ?? {};
+  const [now, earlier] = [targetPortsOf(spec), targetPortsOf(previousSpec)];
+  // An update may also move a published port to another port of the program.
+  const left =
+    model.revisionId === task.revisionId ? [] : earlier.filter((port) => !now.includes(port) && isOpen(port));
+  const moved = left.length === 0 ? [] : now.filter((port) => !earlier.includes(port));
+  const published = [...now.filter(isOpen), ...moved];
+  const known = new Set([
+    ...routed,
+    ...published,
+    ...routes.map(({ before }) => before),
+    ...(moved.length > 0 ? left : []),
+  ]);
   // A task on the host's network lists the ports of the whole machine.
   const others = model.networks.length === 0 ? [] : (open ?? []);
   const displaces = isInSlotOf(task, model) && isWanted(model) && model.revisionId !== task.revisionId;
