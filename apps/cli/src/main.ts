@@ -2,6 +2,7 @@
 /** `enxame`: the commands that the docker CLI does not have. */
 import { ApiError } from '#libs/api-client';
 import { isEnxameError } from '#libs/model';
+import { outliveClosedOutput } from './closed-output.js';
 import { program } from './program.js';
 import { UserError } from './user-error.js';
 import { verboseVersion } from './version.js';
@@ -9,6 +10,7 @@ import { verboseVersion } from './version.js';
 // `--verbose` is not declared as a global option, because that would take it away from the subcommands.
 const wantsVersions = /^--verbose (--version|-v)$/.test(process.argv.slice(2).sort().join(' '));
 
+outliveClosedOutput();
 try {
   if (wantsVersions) console.log(verboseVersion());
   else await program.parseAsync();

@@ -27,10 +27,7 @@ async function attach(
   // output, which would ruin a redirected dump.
   const terminal = tty && stdin.isTTY && stdout.isTTY ? terminalSize() : undefined;
   const body = { ...options, command, terminal, env: env.flatMap(withValue) };
-  stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
-    if (code !== 'EPIPE') console.error(`enxame: cannot write the output: ${message}`);
-    process.exit(code === 'EPIPE' ? 141 : 1);
-  });
+  stdout.on('error', ({ code }: NodeJS.ErrnoException) => process.exit(code === 'EPIPE' ? 141 : 1));
   const { code, error } = await useChannel(
     currentEndpoint(),
     pathOf(operation, { params: { id }, body }),

@@ -21,8 +21,7 @@ export async function printLogs(given: string, { json, ...query }: LogsOptions):
   const params = { name: given === (await currentProject())?.name ? given : await fullServiceName(given) };
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     // A reader such as `head` has closed the pipe.
-    if (error.code === 'EPIPE') process.exit();
-    throw error;
+    process.exit(error.code === 'EPIPE' ? 0 : 1);
   });
   let isComplete = false;
   try {

@@ -11,7 +11,9 @@ export async function askWhetherToGoOn({ yes }: { yes: boolean }, question = 'Co
 }
 
 export async function askYesOrNo(question: string): Promise<boolean> {
-  return /^y(es)?$/i.test((await ask(`${question} [y/N] `, process.stdout)).trim());
+  // A question that goes into a pipe may never be seen.
+  const output = process.stdout.isTTY ? process.stdout : process.stderr;
+  return /^y(es)?$/i.test((await ask(`${question} [y/N] `, output)).trim());
 }
 
 /** Asks a yes-or-no question. Returns false without asking if there is no terminal. */
