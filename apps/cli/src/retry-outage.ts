@@ -7,13 +7,32 @@ import { UserError } from './user-error.js';
 const outageMsMax = 60_000;
 
 /** Retries a read while the manager restarts or the leader changes. */
-export async function retryDuringOutage<T>(read: () => Promise<T>): Promise<T> {
+export function retryDuringOutage<T>(read: () => Promise<T>): Promise<T> {
+  return retry(read, (error) => !(error instanceof ApiError && error.status < 500));
+}
+
+/**
+ * For the first request of a watch, whose exit code must be the outcome's. No request has worked yet, so this does not
+ * retry errors that a wrong context or login would cause.
+ */
+export function retryDuringRestart<T>(read: () => Promise<T>): Promise<T> {
+  return retry(read, isRestart);
+}
+
+function isRestart(error: unknown): boolean {
+  if (error instanceof ApiError) return error.status >= 500;
+  if (!(error instanceof Error)) return false;
+  const { code = '', cause } = error as NodeJS.ErrnoException;
+  return ['ECONNRESET', 'ECONNREFUSED', 'EPIPE', 'ENOENT'].includes(code) || isRestart(cause);
+}
+
+async function retry<T>(read: () => Promise<T>, isOutage: (error: unknown) => boolean): Promise<T> {
   const untilMs = performance.now() + outageMsMax;
   for (;;) {
     try {
       return await read();
     } catch (cause) {
-      if (cause instanceof ApiError && cause.status < 500) throw cause;
+      if (!isOutage(cause)) throw cause;
       if (performance.now() > untilMs)
         throw new UserError(`${describeError(cause)}. Run the same command again to continue`, { cause });
       await sleep(1_000);

@@ -141,6 +141,8 @@ export interface ServiceHealth {
   /** The service runs on a schedule, and the other fields describe its last run. */
   isScheduled?: true;
   scheduleNotes?: ScheduleNote[];
+  /** The service is a job, and its stack has been undone since its last run began. */
+  isUndone?: true;
   /** Replicas that exited with code 0 and will not be restarted. */
   completed: number;
   /** Replicas that will not be restarted after they failed, or after they exited in a service that takes requests. */

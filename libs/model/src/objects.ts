@@ -301,6 +301,12 @@ export interface Revision extends ObjectMeta {
   registryAuth?: RegistryAuth;
 }
 
+/** Nodes may know one image by different digests, so compare the IDs. */
+export interface TaskImage {
+  id: string;
+  digest: string;
+}
+
 export interface TaskStatus {
   state: TaskState;
   atMs: number;
@@ -324,6 +330,8 @@ export interface TaskStatus {
     sharedVolumes?: string[];
     /** Includes the `VOLUME` directories of its image. */
     hasAnonymousVolumes?: true;
+    /** The image that the container runs. Reported from 0.8.0 on, and only if the spec names it without a digest. */
+    image?: TaskImage;
     /** The first few TCP ports that the image exposes. If there is exactly one, the gateway uses it by default. */
     exposedPorts?: number[];
   };

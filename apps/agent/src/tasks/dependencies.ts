@@ -30,7 +30,7 @@ export interface TaskDependencies {
     ServiceVolumes,
     'findFault' | 'inheritedBy' | 'claim' | 'noteImage' | 'hasAnonymous' | 'taskRemoved'
   >;
-  images: Pick<ImageStore, 'pull'>;
+  images: Pick<ImageStore, 'pull' | 'find'>;
   network: Pick<
     NodeNetwork,
     | 'clusterNetworks'

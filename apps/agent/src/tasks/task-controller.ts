@@ -37,6 +37,7 @@ import { describeFault } from './volume-guard.js';
 import { PortWait } from './port-wait.js';
 import { prepareContainer, prepareFiles } from './preparation.js';
 import { sharedVolumesOf } from './writable-data.js';
+import { unpinnedImageOf } from './task-image.js';
 
 /** The result of a step: run the next one, or wait for a kick. */
 type StepOutcome = 'again' | 'wait';
@@ -582,9 +583,10 @@ function exposedPortsOf({ config }: ContainerState): number[] {
 }
 
 function containerStatusOf(
-  { volumes }: TaskDependencies,
+  { volumes, images }: TaskDependencies,
   container: ContainerState,
 ): NonNullable<TaskStatus['container']> {
+  const image = unpinnedImageOf(images, container.config.image);
   const sharedVolumes = sharedVolumesOf(container);
   const exposedPorts = exposedPortsOf(container);
   return {
@@ -593,6 +595,7 @@ function containerStatusOf(
     ...(exposedPorts.length > 0 ? { exposedPorts } : {}),
     ...(sharedVolumes.length > 0 ? { sharedVolumes } : {}),
     ...(volumes.hasAnonymous(container) ? { hasAnonymousVolumes: true } : {}),
+    ...(image && { image }),
     ...(container.exit ? { exitCode: container.exit.exitCode } : {}),
     ...(container.exit?.oomKilled ? { oomKilled: true } : {}),
   };

@@ -85,7 +85,8 @@ describe('tasks of a node', () => {
         create: async (body, { id = container, name = '' } = {}) => {
           const { Labels: labels, Healthcheck: health } = body as ContainerCreateDto;
           const mounts = [{ type: 'bind', source: '/srv/data', target: '/data', readOnly: !writes }];
-          await runtime.create({ id, name, labels, health, mounts } as unknown as ContainerConfig);
+          const made = { id, name, labels, health, mounts, image: { id: image.id, reference: 'demo:1' } };
+          await runtime.create(made as unknown as ContainerConfig);
           return id;
         },
         remove: (id) => runtime.remove(id),
@@ -114,6 +115,7 @@ describe('tasks of a node', () => {
         },
       },
       images: {
+        find: () => undefined,
         pull: (reference, { auth, cluster, forTask, signal }) => {
           if (local) return Promise.resolve(image);
           pulled.push({ reference, forTask, asksCluster: cluster !== undefined, ...auth });

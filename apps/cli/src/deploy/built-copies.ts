@@ -1,7 +1,7 @@
 /** Checks that nodes have the images which were built for a stack. */
 import { ApiError, jsonLines, type ApiClient } from '#libs/api-client';
 import { imageNameOf, type Plan } from '#libs/compose';
-import { imageCopiesParameter, type ImageCopies } from '#libs/model';
+import { describeError, imageCopiesParameter, type ImageCopies } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { retryDuringOutage } from '../retry-outage.js';
 import { unless } from './existing-data.js';
@@ -44,10 +44,9 @@ export async function awaitCopies(api: ApiClient, plan: Plan, terminal: Terminal
   const untilMs = performance.now() + copyWaitMsMax;
   for (const image of builtImagesIn(plan)) {
     const name = image.replace(/@.*/, '');
-    await unless(403, restoreName(api, image, name)).catch((error: unknown) => {
-      if (!(error instanceof ApiError)) throw error;
-      terminal.warn(`cannot fetch image ${name} to this manager: ${error.message}`);
-    });
+    await unless(403, restoreName(api, image, name)).catch((error: unknown) =>
+      terminal.warn(`cannot fetch image ${name} to this manager: ${describeError(error)}`),
+    );
     for (;;) {
       const { copies, wanted } = await retryDuringOutage(() => countCopies(api, image));
       if (copies >= wanted) break;

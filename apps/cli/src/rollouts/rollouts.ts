@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { apiClient } from '../api.js';
 import { warn } from '../output.js';
 import { printJson } from '../print-json.js';
-import { retryDuringOutage } from '../retry-outage.js';
+import { retryDuringOutage, retryDuringRestart } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import {
   historyLines,
@@ -32,10 +32,15 @@ const pollMs = 250;
 export async function showRollout(service: string, options: Watched & { watch: boolean }): Promise<void> {
   const client = apiClient();
   const { id, json, untilPromotion } = options;
-  const rollout = await client.call('getRollout', { params: { service } });
-  const named = id === undefined ? undefined : await namedRecord(client, rollout, id);
-  if (!options.watch && !untilPromotion) return print(rollout, named, json);
-  await watch(client, rollout, { id: id ?? (await watchedId(client, rollout)), json, untilPromotion });
+  const read = async () => {
+    const rollout = await client.call('getRollout', { params: { service } });
+    return { rollout, named: id === undefined ? undefined : await namedRecord(client, rollout, id) };
+  };
+  const isWatching = options.watch || untilPromotion;
+  const { rollout, named } = await (isWatching ? retryDuringRestart(read) : read());
+  if (!isWatching) return print(rollout, named, json);
+  const watched = id ?? (await retryDuringOutage(() => watchedId(client, rollout)));
+  await watch(client, rollout, { id: watched, json, untilPromotion });
 }
 
 /**

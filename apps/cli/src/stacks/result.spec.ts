@@ -2,35 +2,82 @@ import { ApiClient } from '#libs/api-client';
 import { expect } from 'chai';
 import { Readable } from 'node:stream';
 import { printSuccess } from './result.js';
+import { readStackRoutes } from './stack-routes.js';
 
-async function printed(stack: string, gateway: object): Promise<string[]> {
-  const items = [{ stack: 'shop', service: 'shop_web', state: 'open', urls: ['https://a.test'], errors: [] }];
-  const body = Readable.from([Buffer.from(JSON.stringify({ items, problems: [], ...gateway }))]);
+const route = {
+  name: 'shop_web@enxame',
+  stack: 'shop',
+  service: 'shop_web',
+  state: 'active',
+  urls: ['https://a.test'],
+  certificates: [],
+  errors: [],
+};
+
+/** Answers with the route in each of these states in turn, and then keeps the last one. */
+function apiWith(states: object[], gateway: object = {}): ApiClient {
+  return new ApiClient(() => {
+    const items = [{ ...route, ...(states.length > 1 ? states.shift() : states[0]) }];
+    const body = Readable.from([Buffer.from(JSON.stringify({ items, problems: [], ...gateway }))]);
+    return Promise.resolve({ status: 200, body });
+  });
+}
+
+async function printed(api: ApiClient, stack = 'shop'): Promise<string[]> {
   const lines: string[] = [];
   const add = (...more: string[]): void => void lines.push(...more);
   const deployment = { stack, kind: 'deploy', state: 'succeeded', steps: [], notes: [] };
-  const api = new ApiClient(() => Promise.resolve({ status: 200, body }));
-  await printSuccess(api, deployment as never, String, { print: add, warn: add } as never);
+  await printSuccess(api, deployment as never, String, { print: add, warn: add } as never).catch(
+    ({ message }: Error) => add(`error: ${message.split('\n').at(-1)!.trim()}`),
+  );
   return lines;
 }
 
 describe('the result of a deployment that succeeded', () => {
   const problems = [{ message: 'port 443 is in use', nodes: ['n1'] }];
-  const doubtful = 'shop is up, but the gateway has a problem and may not serve: https://a.test';
+  const up = 'shop is up: https://a.test';
 
-  it('promises an address only if the gateway has no problem', async () => {
-    expect(await printed('shop', {})).to.deep.equal(['shop is up: https://a.test']);
-    expect(await printed('shop', { problems })).to.deep.equal([
+  it('is up once a gateway listens, and warns about those that do not', async () => {
+    expect(await printed(apiWith([{ noGateway: 'starting' }, {}]))).to.deep.equal([up]);
+    expect(await printed(apiWith([{}], { problems }))).to.deep.equal([
       'the gateway has a problem on n1: port 443 is in use',
-      doubtful,
+      up,
     ]);
-    expect(await printed('shop', { hasHiddenProblems: true })).to.deep.equal([
+    expect(await printed(apiWith([{}], { hasHiddenProblems: true }))).to.deep.equal([
       'the gateway has a problem. Ask an admin to run "enxame status"',
-      doubtful,
+      up,
     ]);
   });
 
+  it('is not up if no gateway listens', async () => {
+    expect(await printed(apiWith([{ noGateway: 'disabled' }]))).to.deep.equal([
+      'error: https://a.test: the gateway is disabled. Run "enxame gateway enable"',
+    ]);
+    for (const noGateway of ['starting', 'down']) {
+      const noWait = { starting: 0, down: 0, disabled: 0 };
+      const { failures } = await readStackRoutes(apiWith([{ noGateway }]), 'shop', noWait);
+      expect(failures).to.deep.equal([
+        'https://a.test: no node\'s gateway listens on its port. See "enxame status"',
+      ]);
+    }
+  });
+
+  it('is not up if a route cannot work', async () => {
+    for (const state of ['refused', 'closed', 'no-tasks'])
+      expect(await printed(apiWith([{ state, errors: ['why'] }]))).to.deep.equal([
+        'route of shop_web: why',
+        'error: https://a.test: why',
+      ]);
+  });
+
+  it('is up with a service that sleeps while its certificate is missing', async () => {
+    const asleep = { state: 'no-tasks', certificates: [{ error: 'later' }], errors: ['later'] };
+    expect(await printed(apiWith([asleep]))).to.deep.equal(['route of shop_web: later', up]);
+  });
+
   it('does not mention the gateway for a stack without routes', async () => {
-    expect(await printed('blog', { problems })).to.deep.equal(['blog is up']);
+    expect(await printed(apiWith([{ noGateway: 'down' }], { problems }), 'blog')).to.deep.equal([
+      'blog is up',
+    ]);
   });
 });

@@ -4,33 +4,24 @@ import { describeError } from '#libs/model';
 import { inComposeTerms } from '../deploy/compose-advice.js';
 import type { Terminal } from '../deploy/terminal.js';
 import { retryDuringOutage } from '../retry-outage.js';
+import { UserError } from '../user-error.js';
 import { whyLines } from '../why/why.js';
 import type { Deployment, Step } from './deployments.js';
 import { isAboutDigests, undoResult } from './stack-lines.js';
+import { readStackRoutes, routeFailureText } from './stack-routes.js';
 
 type NameOf = (name: string) => string;
 
+/** Throws if the cluster knows that one of the stack's addresses does not work. */
 export async function printSuccess(
   api: ApiClient,
-  { stack: name, state, steps, restores, kind, notes }: Deployment,
+  { stack: name, state, steps, restores, kind, notes, since = [] }: Deployment,
   nameOf: NameOf,
   terminal: Terminal,
 ): Promise<void> {
-  const { items, problems, hasHiddenProblems } = await retryDuringOutage(() => api.call('listRoutes'));
-  const routes = items.filter(({ stack }) => stack === name);
-  for (const { service, errors } of routes)
-    for (const error of errors) terminal.warn(`route of ${service}: ${error}`);
-  const urls = new Set(
-    routes.flatMap(({ urls, state }) => (state === 'closed' || state === 'refused' ? [] : urls)),
-  );
-  const troubles = hasHiddenProblems
-    ? ['the gateway has a problem. Ask an admin to run "enxame status"']
-    : problems.map(
-        ({ message, nodes }) =>
-          `the gateway has a problem${nodes.length > 0 ? ` on ${nodes.join(', ')}` : ''}: ${message}`,
-      );
-  if (urls.size > 0) for (const trouble of troubles) terminal.warn(trouble);
-  const doubt = troubles.length > 0 ? ', but the gateway has a problem and may not serve' : '';
+  const { urls, warnings, failures } = await readStackRoutes(api, name);
+  for (const warning of warnings) terminal.warn(warning);
+  for (const line of since) terminal.warn(line);
   // For an undo, print only the notes that qualify its result. The plan has already shown the others.
   terminal.print(
     ...notes.filter(
@@ -46,7 +37,9 @@ export async function printSuccess(
         : undoResult({ restores, notes });
   if (state === 'waiting' && steps.some(({ action, state }) => action === 'remove' && state === 'queued'))
     terminal.print('Pruning follows the last promotion.');
-  terminal.print(`${name} ${result}${urls.size > 0 ? `${doubt}: ${[...urls].join(' ')}` : ''}`);
+  // Until the promotion, a route may still belong to the service that gives it up.
+  if (failures.length > 0 && state !== 'waiting') throw new UserError(routeFailureText(name, failures));
+  terminal.print(`${name} ${result}${urls.length > 0 && failures.length === 0 ? `: ${urls.join(' ')}` : ''}`);
 }
 
 /** Prints the causes of the failure with their log lines, then the outcome for each service. */

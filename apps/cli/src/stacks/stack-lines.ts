@@ -76,6 +76,9 @@ export function statusLines(deployment: Deployment): string[] {
     ...aligned(Object.entries(facts).flatMap(([name, value]) => (value ? [[`${name}:`, value]] : []))),
     ...(rows.length === 0 ? [] : ['', ...aligned([['NAME', 'ACTION', 'STATE', 'DETAILS'], ...rows])]),
     ...(notes.length === 0 ? [] : ['', ...notes.map(printable)]),
+    ...(deployment.since
+      ? ['', 'Since this deployment:', ...deployment.since.map((line) => `  ${line}`)]
+      : []),
   ];
 }
 

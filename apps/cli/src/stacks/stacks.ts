@@ -4,7 +4,7 @@ import { apiClient } from '../api.js';
 import { Terminal } from '../deploy/terminal.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printJson } from '../print-json.js';
-import { retryDuringOutage } from '../retry-outage.js';
+import { retryDuringOutage, retryDuringRestart } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import {
   awaitTurn,
@@ -16,6 +16,7 @@ import {
   type Step,
 } from './deployments.js';
 import { historyLines, stackListLines, statusLines, undoPlanLines } from './stack-lines.js';
+import { readStackRoutes, routeFailureText } from './stack-routes.js';
 import { reportDetached, watchToEnd } from './watch.js';
 
 interface Output {
@@ -38,8 +39,9 @@ export async function listStacks({ json }: Output): Promise<void> {
 }
 
 export async function showStatus(stack: string, { json, watch }: Output & { watch: boolean }): Promise<void> {
-  const api = await connect();
-  let deployment = await latestOf(api, stack);
+  const api = apiClient();
+  const read = (): Promise<Deployment> => requireDeployments(api).then(() => latestOf(api, stack));
+  let deployment = await (watch ? retryDuringRestart(read) : read());
   if (watch && !json) {
     const terminal = new Terminal(process.stdout);
     terminal.print(`Deployment ${deployment.number} of ${stack} by ${deployment.author}`);
@@ -51,6 +53,11 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
   // An automatic undo means that the deployment that the user requested has failed.
   if (!['running', 'waiting', 'succeeded'].includes(deployment.state) || deployment.causedBy !== undefined)
     process.exitCode = 1;
+  if (deployment.state !== 'succeeded') return;
+  const { failures } = await readStackRoutes(api, stack);
+  if (failures.length === 0) return;
+  console.error(`enxame: ${routeFailureText(stack, failures)}`);
+  process.exitCode = 1;
 }
 
 export async function showHistory(stack: string, { json }: Output): Promise<void> {

@@ -397,6 +397,8 @@ export interface Deployment {
   cancelledBy?: string;
   /** What the user should know, such as that data stays migrated */
   notes: Array<string>;
+  /** For the latest deployment, if it succeeded: how the stack differs now */
+  since?: Array<string>;
   steps: Array<DeploymentStep>;
   /** The snapshot that it took first, while that is kept */
   snapshot?: StackSnapshot;
@@ -1197,6 +1199,8 @@ export interface Route {
   state: 'active' | 'no-tasks' | 'closed' | 'refused';
   /** The number of tasks that can handle the route's requests */
   tasks: number;
+  /** Why no gateway listens on the route's port. `starting`: a gateway has not reported yet. Omitted if one listens, or if the route is left to Traefik */
+  noGateway?: 'disabled' | 'starting' | 'down';
   certificates: Array<RouteCertificate>;
   errors: Array<string>;
   warnings: Array<string>;

@@ -8,6 +8,7 @@ import { writes } from './data.js';
 import { lostGuards } from './label-consequences.js';
 
 export { mountedDataOf };
+export { imageLabel } from '../convert/stack.js';
 export { consequencesOfChange } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
 export { differences, type Difference } from './differences.js';
@@ -32,10 +33,20 @@ export function takesOver(taker: SpecChange, giver: SpecChange): boolean {
   );
 }
 
+/** A Traefik rule that names only a host is the same site as that host in `enxame.http`. */
+function sitesOf(spec: ServiceSpec | undefined): string[] {
+  if (spec === undefined) return [];
+  const routers = Object.entries(spec.Labels?.['traefik.enable'] === 'false' ? {} : (spec.Labels ?? {}));
+  return [
+    ...(settingsOf(spec).http.sites?.map(({ host, path }) => host + path) ?? []),
+    ...routers.flatMap(([name, rule]) =>
+      /^traefik\.http\.routers\..+\.rule$/.test(name) ? rule.trim().replace(/^Host\(`([^`]+)`\)$/, '$1') : [],
+    ),
+  ];
+}
+
 /** True if one service gets a route that the other one gives up. */
 export function takesSite(taker: SpecChange, giver: SpecChange): boolean {
-  const sitesOf = (spec: ServiceSpec | undefined): string[] =>
-    (spec && settingsOf(spec).http.sites)?.map(({ host, path }) => host + path) ?? [];
   return sitesOf(giver.before).some(
     (site) => !sitesOf(giver.after).includes(site) && sitesOf(taker.after).includes(site),
   );
@@ -43,24 +54,18 @@ export function takesSite(taker: SpecChange, giver: SpecChange): boolean {
 
 /** What it means for a service's visitors that it takes routes from other services. */
 export function takeoverConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
-  const unguarded = all
+  return all
     .filter((giver) => takesSite(change, giver))
     .flatMap(({ before }) =>
       lostGuards(before!, change.after!).map((text) => `takes a route from ${before!.Name}, and ${text}`),
     );
-  return [...unguarded, ...swapConsequences(change, all)];
 }
 
-/**
- * Warns if services swap routes in a cycle. A service normally gives up a route only when the new owner is up, but in a
- * cycle one of them has to give it up earlier.
- */
-function swapConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
+/** True if the service is one of several that pass their routes around in a circle. */
+export function swapsSites(change: SpecChange, all: readonly SpecChange[]): boolean {
   const givers = new Set(all.filter((giver) => takesSite(change, giver)));
   for (const taker of givers) for (const giver of all) if (takesSite(taker, giver)) givers.add(giver);
-  return [...givers].some((taker) => takesSite(taker, change))
-    ? ['swaps routes with another service, so one of these routes answers 404 during the change']
-    : [];
+  return [...givers].some((taker) => takesSite(taker, change));
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Decides which image each service runs, pinned by digest where that is known. */
 import { settingsOf, type Placement } from '#libs/model';
 import { imageNameOf } from '../convert/image.js';
-import type { Build, StackService } from '../convert/stack.js';
+import { imageLabel, type Build, type StackService } from '../convert/stack.js';
 import type { LiveService } from './cluster.js';
 
 export interface ResolvedImage {
@@ -28,9 +28,14 @@ export interface ImageChoice {
   needsBuild?: true;
 }
 
-/** Whether the live service runs the image that the file names, with any digest. */
-export function runsSameImage({ spec }: StackService, { Spec: live }: LiveService): boolean {
-  return `${imageNameOf(live)}@`.startsWith(`${imageNameOf(spec)}@`);
+/**
+ * Whether the live service runs the image that the file names, with any digest that was resolved from that name. A digest
+ * that was asked for, as an undo does, says nothing about the tag.
+ */
+export function runsSameImage({ spec, build }: StackService, { Spec: live }: LiveService): boolean {
+  const name = imageNameOf(spec);
+  if (build === undefined && !name.includes('@') && live.Labels?.[imageLabel]?.includes('@')) return false;
+  return `${imageNameOf(live)}@`.startsWith(`${name}@`);
 }
 
 export function chooseImage(

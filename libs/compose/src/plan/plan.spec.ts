@@ -2,7 +2,7 @@ import { plainVolumeLabel, shownServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import type { Stack } from '../convert/stack.js';
 import { stackOf, withWeb } from '../testing/example-project.js';
-import { takeoverConsequences } from './changes.js';
+import { swapsSites, takeoverConsequences, takesSite } from './changes.js';
 import type { ClusterState, LiveService, LiveTask } from './cluster.js';
 import { consequencesOf } from './consequences.js';
 import type { Images } from './images.js';
@@ -155,12 +155,12 @@ describe('the consequences of a plan', () => {
       expect(plan.services.flatMap(consequencesOf)).to.deep.equal(expected);
     });
 
-  it('include the 404 of services that pass their routes around in a circle', () => {
+  it('include whether services pass their routes around in a circle', () => {
     const specOf = (host: string) =>
       stackOf(withWeb(`labels: {enxame.http: ${host}.test}`)).services[0]!.spec;
     const warned = (...moves: string[]): number[] => {
       const changes = moves.map(([from, to]) => ({ before: specOf(from!), after: specOf(to!) }));
-      return changes.map((change) => takeoverConsequences(change, changes).length);
+      return changes.map((change) => Number(swapsSites(change, changes)));
     };
     expect(warned('ab', 'ba', 'cc')).to.deep.equal([1, 1, 0]);
     expect(warned('ab', 'bc', 'ca')).to.deep.equal([1, 1, 1]);
@@ -174,6 +174,13 @@ describe('the consequences of a plan', () => {
     expect(takeoverConsequences({ after: open }, [{ before: guarded }])).to.deep.equal([
       `takes a route from ${guarded!.Name}, and its sites no longer ask for a login`,
     ]);
+  });
+
+  it('include routes that pass between Traefik labels and enxame.http', () => {
+    const specOf = (labels: string) => stackOf(withWeb(`labels: {${labels}}`)).services[0]!.spec;
+    const giver = { before: specOf('traefik.http.routers.r.rule: "Host(`a.test`)"'), after: specOf('') };
+    expect(takesSite({ after: specOf('enxame.http: a.test') }, giver)).to.equal(true);
+    expect(takesSite({ after: specOf('enxame.http: b.test') }, giver)).to.equal(false);
   });
 
   it('include no downtime for a new ingress port beside a new placement', () => {

@@ -111,6 +111,7 @@ function keepsFailing({ health }: ServiceFacts): boolean {
 
 function jobProblem(job: ServiceFacts): string | undefined {
   const { abandoned = 0, isCrashLooping = false } = job.health ?? {};
+  if (job.health?.isUndone && abandoned > 0) return undefined;
   if (abandoned > 0 && keepsFailing(job)) return `Job ${job.name} has stopped succeeding.`;
   if (abandoned > 0)
     return `Job ${job.name} failed: ${abandoned} of its tasks failed and will not be retried.`;

@@ -5,6 +5,7 @@ import {
   historyOf,
   isOpen,
   latestDeployments,
+  pinnedSpecOf,
   type Deployment,
 } from '../../releases/deployments/deployment-table.js';
 
@@ -46,13 +47,13 @@ function* specsOfStacks(view: ClusterView, reach: Reach): Iterable<ServiceSpec> 
     const lastTwo = [...new Set(succeeded.toReversed().map(imagesKeyOf))].slice(0, 2);
     const targets = succeeded.filter((row) => reach === 'all' || lastTwo.includes(imagesKeyOf(row)));
     for (const { content } of isOpen(latest) ? [...targets, latest] : targets)
-      yield* content.services.map(({ spec }) => spec);
+      yield* content.services.map(pinnedSpecOf);
   }
 }
 
 function imagesKeyOf({ content }: Readonly<Deployment>): string {
   return content.services
-    .map(({ spec }) => spec.TaskTemplate.ContainerSpec?.Image)
+    .map((service) => pinnedSpecOf(service).TaskTemplate.ContainerSpec?.Image)
     .sort()
     .join();
 }

@@ -221,6 +221,9 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
               ...(typeof container.exitCode === 'number' ? { exitCode: container.exitCode } : {}),
               ...(container.oomKilled === true ? { oomKilled: true } : {}),
               ...(container.hasAnonymousVolumes === true ? { hasAnonymousVolumes: true } : {}),
+              ...(isDigest(container.image?.id) && isDigest(container.image.digest)
+                ? { image: { id: container.image.id, digest: container.image.digest } }
+                : {}),
               ...(Array.isArray(container.exposedPorts)
                 ? { exposedPorts: container.exposedPorts.slice(0, exposedPortsMax).filter(isPort) }
                 : {}),
@@ -233,6 +236,10 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
     },
   };
 }
+
+/** An undo puts the digest into a spec, so a node must not send anything else in its place. */
+const isDigest = (value: unknown): value is string =>
+  typeof value === 'string' && /^sha(256|384|512):[0-9a-f]{64,128}$/.test(value);
 
 const namesMax = 256;
 const idLengthMax = 128;

@@ -22,6 +22,7 @@ import {
 } from '#libs/orchestrator';
 import { placementRules, whyNodeRefuses } from '#libs/scheduler';
 import { aftermathMs } from '#libs/status';
+import { isUndoneJob } from '../../releases/deployments/deployment-table.js';
 import { scheduleNotes } from '../../scheduling/cron/schedule-health.js';
 import { takesRequests } from '../../traffic/gateway/takes-requests.js';
 
@@ -77,7 +78,7 @@ export function assessService(
     name: service.spec.Name,
     ...(restsBetweenRuns(view, service)
       ? { isScheduled: true, scheduleNotes: scheduleNotes(view, service, nowMs) }
-      : {}),
+      : isUndoneJob(view, service) && { isUndone: true }),
     completed: completed.size,
     abandoned: abandoned.length,
     isCrashLooping: looping.length > 0,

@@ -3,8 +3,15 @@
  * new leader begins the step again, from what the deployment's row says.
  */
 import type { Log } from '#libs/log';
-import { describeError, type Change, type ClusterStore, type ClusterView, type IdSource } from '#libs/model';
-import { operationOn, volumeLocks } from '#libs/orchestrator';
+import {
+  describeError,
+  errorCodeOf,
+  type Change,
+  type ClusterStore,
+  type ClusterView,
+  type IdSource,
+} from '#libs/model';
+import { keptSnapshots, operationOn, volumeLocks } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
@@ -24,6 +31,22 @@ const textLengthMax = 2_000;
 
 const isDue = (row: Readonly<Deployment> | undefined): row is Readonly<Deployment> =>
   row?.state === 'running' && row.data?.state === 'running' && row.cancel === undefined;
+
+/** Names the copies of the stack's other snapshots, whose removal makes room for a restore. */
+function roomNotes(view: ClusterView, { stack, data }: Readonly<Deployment>): string[] {
+  const copies = keptSnapshots(view, stack)
+    .filter(({ id }) => data!.action === 'restore' && id !== data!.snapshotId)
+    .flatMap(({ copies, dataOf }) =>
+      copies.flatMap(({ name, node, isRemoved }) =>
+        isRemoved
+          ? []
+          : `${name} on ${node.hostname}${dataOf === undefined ? '' : ` (the data of deployment ${dataOf})`}`,
+      ),
+    );
+  return copies.length === 0
+    ? []
+    : [`This restore does not need these volumes of other snapshots: ${copies.join(', ')}.`];
+}
 
 @Injectable()
 export class DataRunner extends LeaderLoop {
@@ -111,7 +134,7 @@ export class DataRunner extends LeaderLoop {
       const text = `cannot ${verb} the snapshot: ${describeError(error).replace(/cannot take a snapshot of [^:]+: /, '')}`;
       return {
         data: { state: 'failed', text: text.slice(0, textLengthMax) },
-        notes: [result],
+        notes: [result, ...(errorCodeOf(error) === 'resource-exhausted' ? roomNotes(view, row) : [])],
         changes: marks,
       };
     };

@@ -2,12 +2,16 @@
 import type { Difference } from '#libs/compose/changes';
 import {
   FeatureTable,
+  isJob,
+  stackLabel,
   type ClusterView,
   type Draft,
   type NetworkSpec,
   type ObjectMeta,
   type RegistryAuth,
+  type Service,
   type ServiceSpec,
+  type TaskImage,
 } from '#libs/model';
 import type { NodeReference } from '#libs/orchestrator';
 import type { Access } from '../../api/routing/index.js';
@@ -89,6 +93,8 @@ export interface Step {
    * that change.
    */
   isOverridden?: true;
+  /** The service hands routes over to another one, and keeps them until all services are up. */
+  keepsSites?: true;
   warnings?: string[];
 }
 
@@ -125,6 +131,16 @@ export interface DeployedService {
   auth?: RegistryAuth;
   /** The deployment did not include it, and no version of it had worked. An undo leaves it as it is. */
   isUnproven?: true;
+  /** What the spec's tag meant when the deployment succeeded, if the spec has no digest. */
+  image?: TaskImage;
+}
+
+/** The spec with the digest of the image that its tag meant, if that was recorded. */
+export function pinnedSpecOf({ spec, image }: Pick<DeployedService, 'spec' | 'image'>): ServiceSpec {
+  const { ContainerSpec: container } = spec.TaskTemplate;
+  if (image === undefined || container?.Image === undefined || container.Image.includes('@')) return spec;
+  const ContainerSpec = { ...container, Image: `${container.Image}@${image.digest}` };
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
 }
 
 /** The whole stack after a deployment, including the parts that the deployment does not change. */
@@ -203,6 +219,17 @@ export function latestDeployments(view: ClusterView): Readonly<Deployment>[] {
   for (const row of deployments.rows(view).all())
     if (row.number > (latest.get(row.stack)?.number ?? 0)) latest.set(row.stack, row);
   return [...latest.values()];
+}
+
+/** True if an undo of the job's stack has succeeded since the job was written. An undo leaves a failed job as it is. */
+export function isUndoneJob(view: ClusterView, { spec, revisionId }: Readonly<Service>): boolean {
+  const writtenAt = view.revisions.get(revisionId)?.version ?? Infinity;
+  return (
+    isJob(spec) &&
+    historyOf(view, spec.Labels?.[stackLabel] ?? '').some(
+      ({ kind, state, version }) => kind === 'undo' && state === 'succeeded' && version > writtenAt,
+    )
+  );
 }
 
 /** The secrets and configs that an undo may need. */

@@ -216,6 +216,11 @@ export class DeploymentDto extends DeploymentSummaryDto {
   @Field('string', { optional }) cancelledBy?: string;
   @Field(['string'], { description: 'What the user should know, such as that data stays migrated' })
   notes!: string[];
+  @Field(['string'], {
+    optional,
+    description: 'For the latest deployment, if it succeeded: how the stack differs now',
+  })
+  since?: string[];
   @Field([DeploymentStepDto]) steps!: DeploymentStepDto[];
   @Field(StackSnapshotDto, { optional, description: 'The snapshot that it took first, while that is kept' })
   snapshot?: StackSnapshotDto;

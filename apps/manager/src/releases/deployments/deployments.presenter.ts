@@ -2,6 +2,7 @@
 import { isCommandRun, stackLabel, type ClusterView } from '#libs/model';
 import { keptSnapshots, type StackSnapshot } from '#libs/orchestrator';
 import { seesValues, type Access } from '../../api/routing/index.js';
+import { changesSince } from './changes-since.js';
 import {
   isOpen,
   latestDeployments,
@@ -46,7 +47,9 @@ export function presentDeployment(
   const snapshot = presentSnapshot(
     keptSnapshots(view, row.stack).find(({ takenBy }) => takenBy === row.number),
   );
-  return { ...presentSummary(row), version, onFailure, cancelledBy: cancel?.by, notes, steps, snapshot };
+  const since = changesSince(view, row);
+  const summary = { ...presentSummary(row), ...(since.length > 0 && { since }) };
+  return { ...summary, version, onFailure, cancelledBy: cancel?.by, notes, steps, snapshot };
 }
 
 export function presentSnapshot(row: Readonly<StackSnapshot> | undefined): StackSnapshotDto | undefined {

@@ -72,8 +72,11 @@ function mayHaveUpgradedData(
   { spec, previousSpec, revisionId }: Readonly<Service>,
   tasks: readonly Readonly<Task>[],
 ): boolean {
+  const isOtherImage =
+    spec.TaskTemplate.ContainerSpec?.Image !== previousSpec?.TaskTemplate.ContainerSpec?.Image ||
+    new Set(tasks.flatMap(({ status }) => status.container?.image?.id ?? [])).size > 1;
   return (
-    spec.TaskTemplate.ContainerSpec?.Image !== previousSpec?.TaskTemplate.ContainerSpec?.Image &&
+    isOtherImage &&
     tasks.some(
       (task) =>
         task.revisionId === revisionId &&

@@ -18,6 +18,7 @@ import { plainly } from './service-steps.js';
 import {
   checkAfterCrash,
   checkAgain,
+  dropOldSites,
   haltJob,
   startStep,
   stopAwaitedJob,
@@ -25,6 +26,7 @@ import {
   withdraw,
 } from './step-writes.js';
 import { Transaction } from './transaction.js';
+import { withRunningImages } from './unpinned-images.js';
 
 /** The time since which each blocked step has been blocked. Kept only in the current leader's memory. */
 export type Watches = ReadonlyMap<string, number>;
@@ -42,7 +44,9 @@ const progressMs = 200;
 const logsKeptMs = 5_000;
 const jobWait = 'its running task to end';
 
-type Fields = Partial<Pick<Deployment, 'steps' | 'state' | 'reason' | 'notes' | 'undoneBy' | 'data'>>;
+type Fields = Partial<
+  Pick<Deployment, 'steps' | 'state' | 'reason' | 'notes' | 'undoneBy' | 'data' | 'content'>
+>;
 
 export function planDeployment(
   input: DeploymentInput,
@@ -65,7 +69,7 @@ export function planDeployment(
     if (isBlocked) watches.set(key, earlier.get(key) ?? input.nowMs);
     const isOverdue = input.nowMs - (watches.get(key) ?? input.nowMs) >= blockedMsMax;
     return withRerunWarning(input.view, {
-      ...step,
+      ...withInterruptionWarning(input.view, step),
       ...verdict,
       ...(verdict.state === 'done' && { doneAtIndex: input.view.index }),
       ...(isOverdue && { state: 'failing' }),
@@ -147,6 +151,9 @@ function advance(
       const reopened = checkAfterCrash(transaction, step);
       if (reopened !== undefined) return steps.with(index, { ...reopened, arrivedBefore: arrived });
     }
+  const areAllUp = steps.every(({ stage, state }) => stage === 'prune' || state === 'done');
+  if (areAllUp && steps.some(({ keepsSites }) => keepsSites))
+    return dropOldSites(transaction, deployment, steps);
   const isHalted = deployment.onFailure === 'rollback' && steps.some(hasFailed);
   for (const [index, step] of steps.entries()) {
     const mayWrite = !isHalted && steps.every((each, at) => each.hasWritten === judged[at]!.hasWritten);
@@ -284,7 +291,8 @@ function outcomeOf(deployment: Readonly<Deployment>, steps: readonly Step[], vie
       (failed.length > 1 ? ` (and ${failed.length - 1} more)` : '');
     return { state: 'failed', reason, steps: steps.map(closed) };
   }
-  return { state: steps.every(({ state }) => state === 'done') ? 'succeeded' : 'waiting' };
+  if (steps.some(({ state }) => state !== 'done')) return { state: 'waiting' };
+  return { state: 'succeeded', content: withRunningImages(view, deployment.content) };
 }
 
 /** The failure and its undo are one transaction, so no other deployment can come between them. */
@@ -322,4 +330,21 @@ function withRerunWarning(view: ClusterView, step: Step): Step {
   if (service === undefined || service.spec.TaskTemplate.RestartPolicy !== undefined) return step;
   if (isJob(service.spec) || isScheduled(view, service) || step.warnings?.includes(warning)) return step;
   return hasCompletedTask(view, service) ? { ...step, warnings: [...(step.warnings ?? []), warning] } : step;
+}
+
+/** A drain or a lost node stops a job in the middle, and its next task begins again. */
+function withInterruptionWarning(view: ClusterView, step: Step): Step {
+  const job = step.isJob && step.hasWritten ? view.services.get(step.objectId ?? '') : undefined;
+  const cut = (job ? view.tasksOfService(job.id) : []).find(
+    (task) =>
+      task.revisionId === job?.revisionId &&
+      task.status.state === 'shutdown' &&
+      task.status.upMs !== undefined,
+  );
+  if (cut === undefined) return step;
+  const node = view.nodes.get(cut.nodeId ?? '');
+  const why = node?.spec.Availability === 'drain' ? ' by a drain' : '';
+  const warning = `it was stopped in the middle of its run on ${node?.description.hostname ?? 'its node'}${why}. What it had changed by then stays`;
+  const isKnown = step.warnings?.some((each) => each.startsWith('it was stopped in the middle'));
+  return isKnown ? step : { ...step, warnings: [...(step.warnings ?? []), warning] };
 }

@@ -52,6 +52,7 @@ import {
 } from './stack-content.js';
 import { Transaction } from './transaction.js';
 import { withSiteOrder } from './undo-order.js';
+import { withRunningImages } from './unpinned-images.js';
 
 export interface Submission {
   record: NewDeployment;
@@ -192,7 +193,7 @@ function recordExisting(transaction: Transaction, stack: string, { onFailure }: 
     notes: [],
     steps: [],
     changes: [],
-    content: contentOf(view, stack),
+    content: withRunningImages(view, contentOf(view, stack)),
   });
 }
 

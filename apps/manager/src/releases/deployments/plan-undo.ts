@@ -31,7 +31,6 @@ import {
   type StackContent,
   type Step,
 } from './deployment-table.js';
-import { digestNotes } from './digest-notes.js';
 import { addRecord, requireTurn, undoTarget, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
@@ -42,6 +41,7 @@ import { refusal, snapshotFor, writtenBy } from './snapshot-rules.js';
 import { contentOf, differencesOf, isPartOf, isSameSpec, loginOf, runsOnce } from './stack-content.js';
 import { Transaction } from './transaction.js';
 import { withUndoOrder } from './undo-order.js';
+import { digestNotes, withRecordedImage } from './unpinned-images.js';
 
 export interface UndoRequest extends Origin {
   to?: number;
@@ -67,6 +67,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   const { content } = since.at(-1)?.restores === target.number ? since.at(-1)! : target;
   const transaction = new Transaction(context);
   const dataUndo = request.withData ? planDataUndo(context, target, request.to !== undefined) : undefined;
+  const restoredVolumes = dataUndo?.volumes.map(({ name }) => name) ?? [];
   const staleJobs = dataUndo?.jobs ?? [];
   const notes = dataUndo ? [...dataUndo.notes] : migrationNotes(before, target, since);
   if (request.to === undefined) notes.push(...skippedReleaseNotes(before, since.at(-1)));
@@ -94,7 +95,8 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
     .map((service) => ({
       ...service,
       spec: specToRestore(withoutJobs.view, service.spec, networkIds, jobs),
-    }));
+    }))
+    .map((service) => withRecordedImage(view, service, restoredVolumes));
   if (request.cause !== undefined) wanted.push(...releasedFromJobs(view, content, wanted, jobs));
   const removals = [
     ...staleJobs.map(({ id, spec }) => removalStep('service', spec.Name, id, true)),
@@ -123,12 +125,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   const services = tryOut(transaction, 'undo', stepsFor(wanted), wanted);
   const steps = stepsFor(services);
   requireKeptVolumes(view, steps);
-  const ofMounts = mountNotes(
-    view,
-    steps,
-    services,
-    dataUndo?.volumes.map(({ name }) => name),
-  );
+  const ofMounts = mountNotes(view, steps, services, restoredVolumes);
   notes.push(...ofMounts);
   const data = dataUndo && restoreStep(view, { ...dataUndo, notes: [...dataUndo.notes, ...ofMounts] }, steps);
   notes.push(...digestNotes(view, target, steps, data?.stops ?? []));

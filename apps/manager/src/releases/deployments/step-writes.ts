@@ -19,7 +19,7 @@ import {
   rollbackTarget,
   type ServiceWrite,
 } from '../../objects/services/service-changes.js';
-import type { Deployment, Step } from './deployment-table.js';
+import type { DeployedService, Deployment, Step } from './deployment-table.js';
 import {
   hasCrashedSince,
   hasNeverStarted,
@@ -29,6 +29,7 @@ import {
 } from './judge-service.js';
 import { isParked, planParking } from './parked-services.js';
 import { plainly, undoOrder, writeService } from './service-steps.js';
+import { withOldSites, withSitesOf } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
 import { Transaction } from './transaction.js';
 
@@ -55,11 +56,11 @@ export function startStep(transaction: Transaction, deployment: Readonly<Deploym
 }
 
 /** Adds all changes of `write` to the transaction, or none if the cluster refuses one. */
-function attempt(
+function attempt<Result = Step>(
   transaction: Transaction,
-  write: (draft: Transaction) => Step,
-  refused: (error: EnxameError) => Step,
-): Step {
+  write: (draft: Transaction) => NoInfer<Result>,
+  refused: (error: EnxameError) => NoInfer<Result>,
+): Result {
   const draft = new Transaction(transaction.context);
   try {
     const step = write(draft);
@@ -87,7 +88,8 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     return { ...step, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
   const service = content.services.find(({ spec }) => spec.Name === step.name)!;
   const isNew = live === undefined || step.action === 'recreate' || isHalted(live) || isParked(live);
-  const { spec, warnings, rolloutId } = writeService(transaction, kind, service);
+  const keeping = writeWithOldSites(transaction, deployment, service);
+  const { spec, warnings, rolloutId } = keeping ?? writeService(transaction, kind, service);
   return {
     ...step,
     state: 'running',
@@ -96,8 +98,66 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     rolloutId,
     hasWritten: true,
     ...(isNew && kind === 'deploy' && !step.isJob && { isNew }),
-    warnings: [...warnings, ...lastingRouteWarnings(transaction, deployment, spec)],
+    ...(keeping && { keepsSites: true }),
+    warnings: [...warnings, ...(keeping ? [] : lastingRouteWarnings(transaction, deployment, spec))],
   };
+}
+
+/** Returns undefined if the service need not keep its old routes, or if they do not fit its new spec. */
+function writeWithOldSites(
+  transaction: Transaction,
+  deployment: Readonly<Deployment>,
+  service: DeployedService,
+): ServiceWrite | undefined {
+  const spec = withOldSites(transaction.view, deployment, service.spec);
+  if (spec === undefined) return undefined;
+  return attempt<ServiceWrite | undefined>(
+    transaction,
+    (draft) => writeService(draft, deployment.kind, { ...service, spec }),
+    () => undefined,
+  );
+}
+
+/** Ends the handover of routes. The writes share a transaction, so that the gateways switch all routes at once. */
+export function dropOldSites(
+  transaction: Transaction,
+  { kind, content }: Readonly<Deployment>,
+  steps: readonly Step[],
+): Step[] {
+  const write = (draft: Transaction, { keepsSites, ...step }: Step): Step => {
+    if (!keepsSites) return step;
+    const live = draft.view.services.get(step.objectId ?? '');
+    if (
+      live === undefined ||
+      findRollout(draft.view, step.rolloutId ?? '')?.to.revisionId !== live.revisionId
+    )
+      throw new EnxameError('conflict', `service ${step.name} was changed by somebody else`);
+    const service = content.services.find(({ spec }) => spec.Name === step.name)!;
+    const { rolloutId } = writeService(draft, kind, {
+      after: [],
+      spec: withSitesOf(service.spec, live.spec),
+    });
+    return { ...step, state: 'running', text: 'switching routes', rolloutId };
+  };
+  const withWarnings = (draft: Transaction, step: Step): Step => ({
+    ...step,
+    warnings: [
+      ...(step.warnings ?? []),
+      ...routeWarnings(draft.view.serviceByName(step.name)!.spec, draft.view),
+    ],
+  });
+  return attempt<Step[]>(
+    transaction,
+    (draft) =>
+      steps
+        .map((step) => write(draft, step))
+        .map((step, index) => (steps[index]!.keepsSites ? withWarnings(draft, step) : step)),
+    (error) =>
+      steps.map(({ keepsSites, ...step }): Step => {
+        const text = `cannot switch the routes: ${plainly(error)}`;
+        return keepsSites ? { ...step, state: 'refused', text, isOverridden: true } : step;
+      }),
+  );
 }
 
 /** Leaves out conflicts with services that give up the route in a later step. */

@@ -7,6 +7,7 @@ import {
   type Change,
   type ClusterView,
   type Service,
+  type ServiceSpec,
 } from '#libs/model';
 import {
   isOnTrial,
@@ -18,6 +19,7 @@ import {
   type HistoryEntry,
 } from '#libs/orchestrator';
 import type { Restoration } from '../../objects/services/service-changes.js';
+import { withEarlierImage } from '../deployments/unpinned-images.js';
 
 /**
  * Throws if `id` is given and is not the latest rollout. A user who has tested one version must not release or stop
@@ -50,10 +52,16 @@ export function abortTarget(view: ClusterView, service: Readonly<Service>): Rest
     );
   }
   const earlier = previousRevisionId === revisionId ? undefined : previousSpec;
-  return {
-    spec: restoredSpec('undo', spec, earlier ?? lastGood(spec.Name, specHistory(view, service)).spec),
-    action: 'aborted',
-  };
+  return goingBack(view, service, earlier ?? lastGood(spec.Name, specHistory(view, service)).spec, 'aborted');
+}
+
+function goingBack(
+  view: ClusterView,
+  { spec }: Readonly<Service>,
+  earlier: ServiceSpec,
+  action: string,
+): Restoration {
+  return { spec: withEarlierImage(view, restoredSpec('undo', spec, earlier)), action };
 }
 
 export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: number): Restoration {
@@ -63,7 +71,7 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
   const isUnproven =
     stable?.revisionId !== service.revisionId && latestRollout(view, service).kind !== 'rollback';
   if (to === undefined && stable !== undefined && isUnproven)
-    return { spec: restoredSpec('undo', service.spec, stable.spec), action: 'undone' };
+    return goingBack(view, service, stable.spec, 'undone');
   const history = specHistory(view, service);
   const entry = to === undefined ? lastGood(name, history) : history.find(({ number }) => number === to);
   if (entry === undefined) {
@@ -79,7 +87,7 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
     if (Target !== hostNetwork && Target !== bridgeNetwork && findNetwork(view, Target) === undefined)
       throw refusal(`revision ${entry.number} of service ${name} uses network ${Target}, which was removed`);
   }
-  return { spec: restoredSpec('undo', service.spec, entry.spec), action: 'undone' };
+  return goingBack(view, service, entry.spec, 'undone');
 }
 
 function lastGood(name: string, history: readonly HistoryEntry[]): HistoryEntry {

@@ -45,6 +45,13 @@ export class RouteDto {
   state!: 'active' | 'no-tasks' | 'closed' | 'refused';
   @Field('integer', { description: "The number of tasks that can handle the route's requests" })
   tasks!: number;
+  @Field('string', {
+    optional: true,
+    values: ['disabled', 'starting', 'down'],
+    description:
+      "Why no gateway listens on the route's port. `starting`: a gateway has not reported yet. Omitted if one listens, or if the route is left to Traefik",
+  })
+  noGateway?: 'disabled' | 'starting' | 'down';
   @Field([RouteCertificateDto]) certificates!: RouteCertificateDto[];
   @Field(['string']) errors!: string[];
   @Field(['string']) warnings!: string[];

@@ -129,6 +129,21 @@ describe('the gateway on a manager', function () {
     expect(await routes(tokens.shop)).to.deep.include({ items: [], problems: [] });
   });
 
+  it("says why no gateway listens on a route's port", async () => {
+    await deploy('web', { 'enxame.http': 'a.test' });
+    const withReports = async (first: Node['description']['gateway'], second: typeof first) => {
+      await changeNode(managerId, { gateway: first });
+      await changeNode(workerId, { gateway: second });
+      return (await routes()).items[0]!.noGateway;
+    };
+    const onlyHttp = { ports: [80], errors: ['port 443 is in use'] };
+    expect(await withReports(onlyHttp, undefined)).to.equal('starting');
+    expect(await withReports(onlyHttp, onlyHttp)).to.equal('down');
+    expect(await withReports(onlyHttp, { ports: [80, 443] })).to.equal(undefined);
+    await configure({ enabled: false });
+    expect((await routes()).items[0]!.noGateway).to.equal('disabled');
+  });
+
   it('warns both sides when a service publishes a port of the gateway', async () => {
     const publishing = { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 80 }] } };
     const conflict = ['service traefik publishes port 80, so the gateway cannot serve routes on that port'];

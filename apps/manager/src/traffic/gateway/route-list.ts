@@ -7,7 +7,7 @@ import {
   type ServiceRoutes,
   type Target,
 } from '#libs/gateway';
-import { serviceLabels, type ClusterView, type Service } from '#libs/model';
+import { memoized, serviceLabels, type ClusterView, type Service } from '#libs/model';
 import { certificateStatus } from '../certificates/certificate-status.js';
 import { routesIn } from './cluster-routes.js';
 import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
@@ -32,6 +32,7 @@ function presentRoute(view: ClusterView, { service, routes }: ServiceRoutes, sta
     (isOwnRoute(status) ? undefined : routes.find((route) => route.name === name)?.certificateNames) ?? hosts;
   const certificates = isSecure && status.state !== 'refused' ? certificatesOf(view, certified) : [];
   const state = reach?.tasks === 0 ? 'no-tasks' : 'active';
+  const noGateway = whyNoGateway(view, status);
   return {
     name,
     rule,
@@ -44,6 +45,7 @@ function presentRoute(view: ClusterView, { service, routes }: ServiceRoutes, sta
     ...(service.stack !== undefined && { stack: service.stack }),
     state: status.state === 'open' ? state : status.state,
     tasks: reach?.tasks ?? 0,
+    ...(noGateway && { noGateway }),
     certificates,
     errors: [
       status.error ?? reach?.error ?? [],
@@ -54,6 +56,25 @@ function presentRoute(view: ClusterView, { service, routes }: ServiceRoutes, sta
     warnings: service.warnings,
   };
 }
+
+function whyNoGateway(view: ClusterView, status: RouteStatus): RouteDto['noGateway'] {
+  if (status.state !== 'open') return undefined;
+  const port = status.schemes.includes('https') ? 443 : 80;
+  const { isEnabled } = gatewaySettings(view);
+  // During a move from Traefik, its service still publishes the port and serves its own routes.
+  if (!isOwnRoute(status) && (!isEnabled || view.servicesOfPort(`${port}/tcp`).length > 0)) return undefined;
+  if (!isEnabled) return 'disabled';
+  const reports = gatewayReports(view.nodes);
+  if (reports.some((report) => report?.ports.includes(port))) return undefined;
+  return reports.some((report) => report?.errors === undefined) ? 'starting' : 'down';
+}
+
+/** Cached, because every route needs it. */
+const gatewayReports = memoized((nodes: ClusterView['nodes']) =>
+  gatewayNodes({ nodes }).flatMap(({ status, description }) =>
+    status.state === 'down' ? [] : [description.gateway],
+  ),
+);
 
 function certificatesOf(view: ClusterView, names: readonly string[]): RouteCertificateDto[] {
   return names.map((name) => {

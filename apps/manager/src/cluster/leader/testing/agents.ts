@@ -41,6 +41,8 @@ export interface Report {
 }
 
 export class Agents {
+  /** A digit that stands for the image that tags mean now. Until it is set, tasks report no image, as before 0.8.0. */
+  taggedImage: string | undefined;
   readonly #times: AgentTimes;
   readonly #steps = new Map<TaskId, Step>();
   readonly #dead = new Set<NodeId>();
@@ -180,14 +182,21 @@ export function containerOf(
   view: ClusterView,
   task: Readonly<Task>,
   state: TaskState,
+  taggedImage?: string,
 ): Pick<Task['status'], 'container'> {
-  const hasVolume = view.revisions
-    .get(task.revisionId)
-    ?.taskTemplate.ContainerSpec?.Env?.includes(imageVolume);
-  const exists = task.status.container !== undefined || state === 'ready';
-  return hasVolume && exists
-    ? { container: { id: `of-${task.id}` as ContainerId, pid: 0, hasAnonymousVolumes: true } }
-    : {};
+  if (task.status.container !== undefined) return { container: task.status.container };
+  const { Env, Image = '' } = view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec ?? {};
+  const hasVolume = Env?.includes(imageVolume);
+  const digest = taggedImage && !Image.includes('@') ? `sha256:${taggedImage.repeat(64)}` : undefined;
+  if (state !== 'ready' || (!hasVolume && digest === undefined)) return {};
+  return {
+    container: {
+      id: `of-${task.id}` as ContainerId,
+      pid: 0,
+      ...(hasVolume && { hasAnonymousVolumes: true }),
+      ...(digest !== undefined && { image: { id: digest, digest } }),
+    },
+  };
 }
 
 /** `demo:lives7s` crashes after 7 seconds, every time. */

@@ -172,7 +172,7 @@ export class World {
         message: state,
         ...(error && { error }),
         ...(upMs !== undefined && { upMs }),
-        ...containerOf(this.view, task, state),
+        ...containerOf(this.view, task, state, this.agents.taggedImage),
       };
       return [{ op: 'patch', table: 'tasks', id: taskId, fields: { status } }];
     });

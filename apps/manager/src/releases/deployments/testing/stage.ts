@@ -8,20 +8,27 @@ import {
   isWanted,
   supportedFeatures,
   type Change,
+  type ClusterView,
   type NodeId,
   type ServiceSpec,
 } from '#libs/model';
 import { keptSnapshots, stackSnapshots } from '#libs/orchestrator';
+import { serviceFacts } from '#libs/status';
 import { expect } from 'chai';
+import { serviceStates } from '../../../../../../libs/status/src/findings/services.js';
 import { parseCommand } from '../../../../../../libs/scheduler/src/testing/story-file.js';
 import { rootAccess } from '../../../api/routing/index.js';
 import { imageVolume } from '../../../cluster/leader/testing/agents.js';
 import { World } from '../../../cluster/leader/testing/world.js';
 import { explainService } from '../../../problems/why/explain-service.js';
 import { describePromotion } from '../../rollouts/promotion-plan.js';
-import { promotion } from '../../rollouts/rollout-commands.js';
-import { planRemoval, planUpdate } from '../../../objects/services/service-changes.js';
+import { promotion, undoTarget } from '../../rollouts/rollout-commands.js';
+import { planRemoval, planRestore, planUpdate } from '../../../objects/services/service-changes.js';
+import { presentRoutes } from '../../../traffic/gateway/route-list.js';
+import { serviceStatus } from '../../../objects/services/service.presenter.js';
+import { serviceHealth } from '../../../problems/health/service-health.js';
 import { describeCancel } from '../cancel-plan.js';
+import { changesSince } from '../changes-since.js';
 import { planHolds } from '../data-undo.js';
 import { deploymentFindings } from '../deployment-findings.js';
 import { deployments, historyOf, isOpen, type Deployment } from '../deployment-table.js';
@@ -95,6 +102,12 @@ function serviceOf(text: string): ServiceRequestDto {
   return { spec, after: values('after').map((name) => ({ service: `${stack}_${name}` })) };
 }
 
+function routesOf(view: ClusterView): string[] {
+  return presentRoutes(view, [...view.services.all()])
+    .flatMap(({ rule, service, state }) => (state === 'refused' ? [] : `${rule} -> ${service}`))
+    .sort();
+}
+
 export class Stage {
   /** How far the clock of the manager that takes the commands is ahead. */
   skewMs = 0;
@@ -131,6 +144,7 @@ export class Stage {
       .join('\n')
       .replaceAll(`${stack}_`, '')
       .replaceAll(digest, '')
+      .replace(/sha256:([1-9])\1{63}/g, 'image$1')
       .replace(/\b[a-z0-9]{25}\b/g, 'ID');
   }
 
@@ -186,6 +200,9 @@ export class Stage {
         spec.TaskTemplate.ContainerSpec!.Image = `demo:${first.split(':')[1]}${digest}`;
         return this.#commit(planUpdate(context, service(), spec, { version: service().version }).changes);
       }
+      case 'tag':
+        world.agents.taggedImage = first;
+        return;
       case 'outsider':
         world.createService(serviceOf(`outsider:${first}`).spec as ServiceSpec);
         return this.#commit([]);
@@ -207,6 +224,18 @@ export class Stage {
           ...(service().spec.TaskTemplate.ContainerSpec!.Mounts ?? []).map(({ Target }) => Target ?? ''),
         );
         return;
+      case 'routes':
+        return void this.#lines.push(routesOf(view).join(', '));
+      case 'status': {
+        const services = [...view.services.all()].map((each) =>
+          serviceFacts(
+            { Spec: each.spec, ServiceStatus: serviceStatus(view, each) },
+            serviceHealth(view, each, nowMs),
+          ),
+        );
+        const found = serviceStates({ services } as never).map(({ what }) => what);
+        return void this.#lines.push(found.join('\n') || 'no problem');
+      }
       case 'warnings':
         for (const { name, warnings = [] } of historyOf(view, stack).at(-1)!.steps)
           this.#lines.push(`${name}: ${warnings.join('; ') || 'no warning'}`);
@@ -219,6 +248,14 @@ export class Stage {
       }
       case 'remove':
         return this.#commit(planRemoval(context, service()));
+      case 'undo-service':
+        return this.#commit(planRestore(context, service(), undoTarget(view, service())).changes);
+      case 'since':
+        return void this.#lines.push(
+          changesSince(view, historyOf(view, stack).at(-1)!).join('\n') || 'nothing',
+        );
+      case 'drain':
+        return world.patchNode(first as NodeId, { spec: { Role: 'worker', Availability: 'drain' } });
       case 'promote':
         return this.#commit([promotion(service(), 'root')]);
       case 'crash':
@@ -322,7 +359,8 @@ export class Stage {
           const secrets = Secrets.map(
             ({ SecretID = '' }) => ` with ${atob(view.secrets.get(SecretID)!.spec.Data!)}`,
           );
-          return `${Image} ${status.state}${secrets.join('')}`;
+          const meant = status.container?.image?.id;
+          return `${Image}${meant ? ` (${meant})` : ''} ${status.state}${secrets.join('')}`;
         });
       this.#lines.push(`${spec.Name}: ${tasks.join(', ') || 'no task'}`);
     }

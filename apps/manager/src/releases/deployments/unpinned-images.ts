@@ -1,0 +1,139 @@
+/**
+ * A task without a digest runs whatever its tag means when the task starts. A deployment that succeeds therefore
+ * records which images its tasks ran, and an undo names those by digest. Pure.
+ */
+import { imageLabel, mountedDataOf } from '#libs/compose/changes';
+import {
+  isWanted,
+  shownTaskSpec,
+  stackLabel,
+  wantedReplicas,
+  type ClusterView,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
+import { isDeepStrictEqual } from 'node:util';
+import {
+  pinnedSpecOf,
+  type DeployedService,
+  type Deployment,
+  type StackContent,
+  type Step,
+} from './deployment-table.js';
+import { isSameSpec, runsOnce } from './stack-content.js';
+
+function unpinnedImageOf({ TaskTemplate }: ServiceSpec): string | undefined {
+  const image = TaskTemplate.ContainerSpec?.Image;
+  return image === undefined || /(^|@)sha(256|384|512):/.test(image) ? undefined : image;
+}
+
+function tasksOf(view: ClusterView, { Name }: ServiceSpec): readonly Readonly<Task>[] {
+  const live = view.serviceByName(Name);
+  return live === undefined ? [] : view.tasksOfService(live.id);
+}
+
+const isRunning = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
+
+function isTaskOf(view: ClusterView, { TaskTemplate }: ServiceSpec, { revisionId }: Readonly<Task>): boolean {
+  const template = view.revisions.get(revisionId)?.taskTemplate;
+  return template !== undefined && isDeepStrictEqual(shownTaskSpec(template), shownTaskSpec(TaskTemplate));
+}
+
+/** Adds the images that the tasks run. A service that sleeps or waits for its schedule counts with its last task. */
+export function withRunningImages(view: ClusterView, content: StackContent): StackContent {
+  const services = content.services.map((service) => {
+    const name = unpinnedImageOf(service.spec);
+    if (name === undefined || service.image !== undefined) return service;
+    const tasks = tasksOf(view, service.spec).filter(
+      ({ revisionId, status }) =>
+        status.container && view.revisions.get(revisionId)?.taskTemplate.ContainerSpec?.Image === name,
+    );
+    const { revisionId } = view.serviceByName(service.spec.Name) ?? {};
+    const witnesses = tasks.some(isRunning)
+      ? tasks.filter(isRunning)
+      : tasks
+          .filter((task) => task.revisionId === revisionId)
+          .sort((a, b) => a.version - b.version)
+          .slice(-1);
+    const [image, ...others] = witnesses.map(({ status }) => status.container?.image);
+    return image && others.every((other) => other?.id === image.id) ? { ...service, image } : service;
+  });
+  return { ...content, services };
+}
+
+/**
+ * Names the recorded image by its digest, unless the undo starts no task of the service: a digest would then replace
+ * tasks that already run the right image. `restored` lists the volumes whose services stop for a restore.
+ */
+export function withRecordedImage(
+  view: ClusterView,
+  service: DeployedService,
+  restored: readonly string[],
+): DeployedService {
+  const { spec, image } = service;
+  const name = unpinnedImageOf(spec);
+  if (name === undefined || image === undefined) return service;
+  const running = tasksOf(view, spec).filter(isRunning);
+  const kept = running.filter((task) => isTaskOf(view, spec, task));
+  const live = view.serviceByName(spec.Name);
+  const wanted = spec.Mode?.Replicated?.Replicas ?? (live && wantedReplicas(live)) ?? running.length;
+  const needsNoTask =
+    kept.length >= Math.max(1, wanted) &&
+    kept.every(({ status }) => status.container?.image?.id === image.id) &&
+    // A restore stops the services that mount its volumes, and all that change.
+    (restored.length === 0 ||
+      (isSameSpec(view, live!.spec, spec) &&
+        !mountedDataOf(spec).some((data) => restored.includes(data.name))));
+  if (needsNoTask) return service;
+  const pinned = pinnedSpecOf(service);
+  // A deployment that resolves no tags keeps the running digest while this label matches its file. It must not keep this
+  // one, or it could never release the tag's next image.
+  const Labels = {
+    ...spec.Labels,
+    ...(spec.Labels?.[stackLabel] && { [imageLabel]: `${name}@${image.digest}` }),
+  };
+  return { ...service, spec: { ...pinned, Labels } };
+}
+
+/** For a single service that goes back to `spec`: names its earlier image, if the tasks show that its tag has moved. */
+export function withEarlierImage(view: ClusterView, spec: ServiceSpec): ServiceSpec {
+  const name = unpinnedImageOf(spec);
+  const tasks = tasksOf(view, spec)
+    .filter(({ revisionId }) => view.revisions.get(revisionId)?.taskTemplate.ContainerSpec?.Image === name)
+    .filter(({ status }) => status.container?.image)
+    .sort((a, b) => a.createdAtMs - b.createdAtMs);
+  const image = tasks.find((task) => isTaskOf(view, spec, task))?.status.container?.image;
+  // Nodes of different architectures run different images for one tag, so compare only where that cannot be the reason.
+  const architectures = new Set(
+    tasks.map(({ nodeId = '' }) => view.nodes.get(nodeId)?.description.platform.architecture),
+  );
+  const hasMoved =
+    architectures.size === 1 && tasks.some(({ status }) => status.container!.image!.id !== image?.id);
+  return hasMoved ? withRecordedImage(view, { spec, image, after: [] }, []).spec : spec;
+}
+
+/**
+ * Names the services whose image is unknown, as when they had no task. The CLI recognizes the note by its first words,
+ * and then does not say that the stack is back.
+ */
+export function digestNotes(
+  view: ClusterView,
+  target: Readonly<Deployment>,
+  steps: readonly Step[],
+  restarts: readonly string[],
+): string[] {
+  const inDoubt = target.content.services.flatMap(({ spec, image }) => {
+    const name = unpinnedImageOf(spec);
+    if (name === undefined || image !== undefined || runsOnce(view, spec)) return [];
+    const changes = steps.some(
+      (step) => step.kind === 'service' && step.name === spec.Name && step.action !== 'keep',
+    );
+    const hasNewerTask = tasksOf(view, spec).some(({ createdAtMs }) => createdAtMs > target.updatedAtMs);
+    return changes || hasNewerTask || restarts.includes(spec.Name) ? `${spec.Name} (${name})` : [];
+  });
+  return inDoubt.length === 0
+    ? []
+    : [
+        `No digest was recorded for ${inDoubt.join(', ')}. If a tag has moved since deployment ${target.number}, the undo does not bring back its earlier image. To record digests, deploy with --resolve-image always.`,
+      ];
+}
