@@ -8,10 +8,6 @@ export class Terminal {
 
   constructor(output: NodeJS.WriteStream) {
     this.#output = output;
-    // If a reader such as `head` leaves, the command goes on, so that its exit code still gives the outcome.
-    output.on('error', (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EPIPE') throw error;
-    });
   }
 
   /** Whether a block of that many lines can be redrawn. Otherwise callers print each change as a line. */
