@@ -1,10 +1,12 @@
 /** Tests `enxame deploy` alongside `docker stack`, with failures, and from the client package with a token. */
 import { expect } from 'chai';
 import { once } from 'node:events';
-import { copyFileSync, readdirSync } from 'node:fs';
+import { copyFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { busyboxArchive, busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
+import { GatewayClient } from '../harness/gateway.js';
 import { ProjectDirectory } from '../harness/project-directory.js';
 
 const quickly = `
@@ -278,6 +280,58 @@ secrets: {key: {file: key.txt}}
     expect(code).to.equal(1);
     expect(stdout, stdout).to.include('| no licence').and.include('Rolled back to the previous version: b\n');
     expect(await inside('pass_b', 'echo up')).to.equal('up');
+  });
+
+  it('swaps host names, goes back to the image that a moved tag meant, and is not up without a gateway', async () => {
+    const service = (name: string, host: string): string =>
+      `  ${name}: {image: moving, command: [sh, -c, 'echo ${name}$$V > /tmp/index.html; exec httpd -f -h /tmp'], environment: [HOST=${host}], stop_signal: SIGKILL, deploy: {labels: [enxame.http=${host}.test, enxame.http.port=80], update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}}\n`;
+    const project = projectOf({});
+    const release = async (version: number, [first, second]: string) => {
+      const archive = join(project.path, 'image.tar');
+      writeFileSync(archive, await busyboxArchive('moving:latest', { Env: ['PATH=/bin', `V=${version}`] }));
+      await cluster.docker(['load', '-q', '-i', archive]);
+      project.write({
+        'compose.yaml': `name: swap\nservices:\n${service('a', first!)}${service('b', second!)}`,
+      });
+      await project.deploy('--yes', '--resolve-image', 'never');
+    };
+    const gateway = new GatewayClient(cluster);
+    const serves = (page: string) =>
+      eventually(
+        `x.test serves ${page}`,
+        60_000,
+        async () => (await gateway.send('https://x.test')).body === `${page}\n`,
+      );
+    await release(1, 'xy');
+    await serves('a1');
+
+    const statuses = new Set<number>();
+    const watch = { isOver: false };
+    const watching = (async () => {
+      for (; !watch.isOver; await sleep(50))
+        for (const host of 'xy') statuses.add((await gateway.send(`https://${host}.test`)).status);
+    })();
+    try {
+      await release(2, 'yx');
+      await serves('b2');
+      const undone = await enxame('stack', 'undo', 'swap', '--yes');
+      expect(undone.stdout, undone.stderr).to.include('swap is back at deployment 1: ');
+      await serves('a1');
+    } finally {
+      watch.isOver = true;
+      await watching;
+    }
+    expect([...statuses]).to.not.include(404);
+
+    await enxame('gateway', 'disable');
+    // The undo's digest must not keep this deployment from the tag's current image.
+    const { code, stdout, stderr } = await project.tryDeploy('--yes', '--resolve-image', 'never');
+    expect([code, stdout.includes('is up')], stderr).to.deep.equal([1, false]);
+    expect(stderr).to.include('https://x.test: the gateway is disabled');
+    expect(await inside('swap_b', 'echo $V')).to.equal('2');
+    expect(await enxame('stack', 'status', 'swap')).to.include({ code: 1 });
+    await cluster.docker(['stack', 'rm', 'swap']);
+    await enxame('gateway', 'enable');
   });
 
   it('keeps shared directories together, and stops a renamed service before its successor writes', async () => {

@@ -54,7 +54,7 @@ describe('the result of a deployment that succeeded', () => {
       'error: https://a.test: the gateway is disabled. Run "enxame gateway enable"',
     ]);
     for (const noGateway of ['starting', 'down']) {
-      const noWait = { starting: 0, down: 0, disabled: 0 };
+      const noWait = { starting: 0, down: 0, disabled: 0, traefik: 0 };
       const { failures } = await readStackRoutes(apiWith([{ noGateway }]), 'shop', noWait);
       expect(failures).to.deep.equal([
         'https://a.test: no node\'s gateway listens on its port. See "enxame status"',
@@ -68,6 +68,11 @@ describe('the result of a deployment that succeeded', () => {
         'route of shop_web: why',
         'error: https://a.test: why',
       ]);
+  });
+
+  it('is up with a route that Traefik still serves', async () => {
+    const theirs = { state: 'closed', errors: ['why'], noGateway: 'traefik' };
+    expect(await printed(apiWith([theirs]))).to.deep.equal(['route of shop_web: why', 'shop is up']);
   });
 
   it('is up with a service that sleeps while its certificate is missing', async () => {

@@ -6,7 +6,7 @@ import { retryDuringOutage } from '../retry-outage.js';
 type Route = Operations['listRoutes']['response']['items'][number];
 
 /** A gateway starts with the cluster's first route, and takes a port a few seconds after it has become free. */
-const gatewayWaitMs = { starting: 30_000, down: 6_000, disabled: 0 };
+const gatewayWaitMs = { starting: 30_000, down: 6_000, disabled: 0, traefik: 0 };
 const pollMs = 250;
 
 export interface StackRoutes {
@@ -51,6 +51,7 @@ export async function readStackRoutes(
 }
 
 function failureOf({ name, state, errors, certificates, noGateway }: Route): string | undefined {
+  if (noGateway === 'traefik') return undefined;
   if (noGateway === 'disabled') return 'the gateway is disabled. Run "enxame gateway enable"';
   if (noGateway !== undefined) return 'no node\'s gateway listens on its port. See "enxame status"';
   // Traefik's labels may describe routers that only Traefik serves, such as that of its dashboard.

@@ -1199,8 +1199,8 @@ export interface Route {
   state: 'active' | 'no-tasks' | 'closed' | 'refused';
   /** The number of tasks that can handle the route's requests */
   tasks: number;
-  /** Why no gateway listens on the route's port. `starting`: a gateway has not reported yet. Omitted if one listens, or if the route is left to Traefik */
-  noGateway?: 'disabled' | 'starting' | 'down';
+  /** Why no gateway listens on the route's port. `starting`: a gateway has not reported yet. `traefik`: the route is left to Traefik. Omitted if one listens */
+  noGateway?: 'disabled' | 'starting' | 'down' | 'traefik';
   certificates: Array<RouteCertificate>;
   errors: Array<string>;
   warnings: Array<string>;

@@ -15,6 +15,7 @@ import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './jud
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
 import { plainly } from './service-steps.js';
+import { handsOverSite } from './site-handover.js';
 import {
   checkAfterCrash,
   checkAgain,
@@ -231,6 +232,8 @@ function awaitedBy(
   if (giver !== undefined) return [`${giver.name} to release its port`];
   return (step.after ?? []).flatMap(({ name, isRequired }) => {
     const other = serviceStepOf(name, steps);
+    // The new owner of a route may still fail, and this service's next version may not serve the route meanwhile.
+    if (other.state === 'ready' && handsOverSite(view, deployment, step.name, name)) return name;
     return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
   });
 }

@@ -10,6 +10,19 @@ import type { Deployment } from './deployment-table.js';
 const { name: sitesLabel } = serviceLabels.http.sites;
 const isRouteLabel = ([name]: [string, string]): boolean => /^(enxame\.http(\.|$)|traefik\.)/.test(name);
 
+export function handsOverSite(
+  view: ClusterView,
+  { content }: Readonly<Deployment>,
+  giver: string,
+  taker: string,
+): boolean {
+  const changeOf = (name: string) => ({
+    before: view.serviceByName(name)?.spec,
+    after: content.services.find(({ spec }) => spec.Name === name)?.spec,
+  });
+  return takesSite(changeOf(taker), changeOf(giver));
+}
+
 /** Returns the spec with the live service's routes added, or undefined if it can give them up at once. */
 export function withOldSites(
   view: ClusterView,
@@ -25,7 +38,10 @@ export function withOldSites(
   const all = content.services.flatMap((each) => (stepOf(each.spec) ? changeOf(each.spec) : []));
   const takers = all.filter((taker) => takesSite(taker, change));
   if (takers.length === 0) return undefined;
-  if (takers.every(({ after }) => stepOf(after)!.state === 'done') && !swapsSites(change, all))
+  if (
+    takers.every(({ after }) => ['done', 'waiting'].includes(stepOf(after)!.state)) &&
+    !swapsSites(change, all)
+  )
     return undefined;
   const routers = Object.entries(old).filter(([name]) =>
     /^traefik\.(enable|http\.routers\..+\.rule)$/.test(name),

@@ -47,11 +47,11 @@ export class RouteDto {
   tasks!: number;
   @Field('string', {
     optional: true,
-    values: ['disabled', 'starting', 'down'],
+    values: ['disabled', 'starting', 'down', 'traefik'],
     description:
-      "Why no gateway listens on the route's port. `starting`: a gateway has not reported yet. Omitted if one listens, or if the route is left to Traefik",
+      "Why no gateway listens on the route's port. `starting`: a gateway has not reported yet. `traefik`: the route is left to Traefik. Omitted if one listens",
   })
-  noGateway?: 'disabled' | 'starting' | 'down';
+  noGateway?: 'disabled' | 'starting' | 'down' | 'traefik';
   @Field([RouteCertificateDto]) certificates!: RouteCertificateDto[];
   @Field(['string']) errors!: string[];
   @Field(['string']) warnings!: string[];

@@ -58,11 +58,11 @@ function presentRoute(view: ClusterView, { service, routes }: ServiceRoutes, sta
 }
 
 function whyNoGateway(view: ClusterView, status: RouteStatus): RouteDto['noGateway'] {
-  if (status.state !== 'open') return undefined;
   const port = status.schemes.includes('https') ? 443 : 80;
   const { isEnabled } = gatewaySettings(view);
   // During a move from Traefik, its service still publishes the port and serves its own routes.
-  if (!isOwnRoute(status) && (!isEnabled || view.servicesOfPort(`${port}/tcp`).length > 0)) return undefined;
+  if (!isOwnRoute(status) && (!isEnabled || view.servicesOfPort(`${port}/tcp`).length > 0)) return 'traefik';
+  if (status.state !== 'open') return undefined;
   if (!isEnabled) return 'disabled';
   const reports = gatewayReports(view.nodes);
   if (reports.some((report) => report?.ports.includes(port))) return undefined;
