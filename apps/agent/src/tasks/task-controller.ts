@@ -28,6 +28,7 @@ import type { ConnectionCount } from '#libs/network';
 import type { ContainerExit, ContainerState } from '#libs/runtime';
 import { containerIdOf } from '#libs/rpc';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { containerStatusOf, exposedPortsOf } from './container-status.js';
 import { stopGraceMsOf } from './create-request.js';
 import type { TaskDependencies } from './dependencies.js';
 import { drain } from './drain.js';
@@ -36,8 +37,6 @@ import { failingAs, failureOfExit, failureOfStart } from './failures.js';
 import { describeFault } from './volume-guard.js';
 import { PortWait } from './port-wait.js';
 import { prepareContainer, prepareFiles } from './preparation.js';
-import { sharedVolumesOf } from './writable-data.js';
-import { unpinnedImageOf } from './task-image.js';
 
 /** The result of a step: run the next one, or wait for a kick. */
 type StepOutcome = 'again' | 'wait';
@@ -575,28 +574,4 @@ export class TaskController {
     const state = !container ? 'assigned' : container.phase === 'created' ? 'ready' : 'starting';
     return { state, atMs: this.#deps.nowMs(), message: state };
   }
-}
-
-function exposedPortsOf({ config }: ContainerState): number[] {
-  const shown = config.inspect?.config as { ExposedPorts?: object } | undefined;
-  return Object.keys(shown?.ExposedPorts ?? {}).flatMap((port) => Number(port.replace('/tcp', '')) || []);
-}
-
-function containerStatusOf(
-  { volumes, images }: TaskDependencies,
-  container: ContainerState,
-): NonNullable<TaskStatus['container']> {
-  const image = unpinnedImageOf(images, container.config.image);
-  const sharedVolumes = sharedVolumesOf(container);
-  const exposedPorts = exposedPortsOf(container);
-  return {
-    id: container.config.id,
-    pid: container.pid,
-    ...(exposedPorts.length > 0 ? { exposedPorts } : {}),
-    ...(sharedVolumes.length > 0 ? { sharedVolumes } : {}),
-    ...(volumes.hasAnonymous(container) ? { hasAnonymousVolumes: true } : {}),
-    ...(image && { image }),
-    ...(container.exit ? { exitCode: container.exit.exitCode } : {}),
-    ...(container.exit?.oomKilled ? { oomKilled: true } : {}),
-  };
 }
