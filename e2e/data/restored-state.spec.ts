@@ -7,7 +7,7 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
-import { cronStarts, planFound, runsOf, standbys, volumeMoves } from '#libs/orchestrator';
+import { backupRecords, cronStarts, planFound, runsOf, standbys, volumeMoves } from '#libs/orchestrator';
 import { stateBackupOf, stateBackups, targetId } from '#libs/restic';
 import { expect } from 'chai';
 import { planLoss, type Loss } from '../../apps/cli/src/cluster/lost-machines.js';
@@ -264,6 +264,15 @@ describe('a restored state', () => {
       return fingerprintOf(world.view);
     });
     expect(new Set([before, ...seen]).size).to.equal(5);
+  });
+
+  it('is outdated by a sign of lost data, but not by other news of backups', () => {
+    const before = fingerprintOf(world.view);
+    world.commit([backupRecords.put({ id: 'data', target: '/backups' })]);
+    expect(fingerprintOf(world.view)).to.equal(before);
+    const doubt = { kind: 'replaced', good: { atMs: 1, kind: 'files', sizeBytes: 1 } } as const;
+    world.commit([backupRecords.patch(backupRecords.rows(world.view).get('data')!, { doubt })]);
+    expect(fingerprintOf(world.view)).not.to.equal(before);
   });
 
   it('says how to place a service whose node is gone, with its data', () => {

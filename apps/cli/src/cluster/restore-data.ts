@@ -50,9 +50,9 @@ export async function restoreVolume(
   api: ApiClient,
   volume: string,
   backup: VolumeBackup,
-  node: string,
+  choices: { node: string; goodBackupId: string | undefined },
 ): Promise<string | undefined> {
-  const body = { volumes: [volume], node, backupIds: [backup.id] };
+  const body = { volumes: [volume], ...choices, backupIds: [backup.id] };
   if (backup.kind === 'files') return void (await untilDone(api, await api.call('restoreVolumes', { body })));
   const as = `${volume}-dump-${backup.id.slice(0, 8)}`;
   if ((await directoryOf(api, as)) === undefined)

@@ -304,7 +304,12 @@ async function restoreLostVolume(
     writer: writerOf(cluster),
     limitMs: recovery.at === undefined ? undefined : Date.parse(recovery.at),
   };
-  const { backup, warnings = [], loss } = (await findVolumeBackup(source, state, name, choice)) ?? {};
+  const {
+    backup,
+    warnings = [],
+    loss,
+    largerId,
+  } = (await findVolumeBackup(source, state, name, choice)) ?? {};
   if (backup === undefined) {
     if (volume.chosen !== undefined || !needsNoBackup(state, name))
       throw new Error('the target has no backup of it');
@@ -317,7 +322,7 @@ async function restoreLostVolume(
   console.log(`  From line ${lineOf(backup)}: ${size}, backed up ${ageOf(at)}`);
   volume.chosen = { backupId: backup.id, at, size, warnings, loss };
   save();
-  const dumpFile = await restoreVolume(api, name, backup, head.nodeId);
+  const dumpFile = await restoreVolume(api, name, backup, { node: head.nodeId, goodBackupId: largerId });
   if (dumpFile === undefined) return undefined;
   volume.dumpFile = dumpFile;
   save();

@@ -114,9 +114,11 @@ export async function findVolumeBackup(
   volume: string,
   wanted: Parameters<typeof chooseForCluster>[2],
 ): Promise<ReturnType<typeof chooseForCluster>> {
+  const record = backupRecords.rows(view).get(volume);
   const choice = {
     ...wanted,
-    recordedAtMs: backupRecords.rows(view).get(volume)?.lastBackup?.atMs,
+    record,
+    recordedAtMs: record?.lastBackup?.atMs,
     isTargetShared: source.states.some(
       ({ clusterId, services }) => clusterId !== view.cluster?.id && services > 0,
     ),

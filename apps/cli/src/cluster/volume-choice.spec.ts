@@ -65,6 +65,31 @@ for (const version of ['0.6', '0.7'])
       expect(lossAfter({ sizeBytes: 0, isAccepted: true })).to.equal(undefined);
     });
 
+    describe('with what the cluster had on record', () => {
+      const [large, small, fresh] = [20e6, 1e3, 18e6].map(
+        (sizeBytes, index) => at([2 * index + 2], { sizeBytes })[0]!,
+      ) as [VolumeBackup, VolumeBackup, VolumeBackup];
+      const chooseWith = (backups: VolumeBackup[], record: object) =>
+        chooseForCluster('data', new Map([['data', backups]]), { writer, record })!;
+
+      it('warns of no loss that the user has accepted, also after that backup has expired', () => {
+        const listing = { atMs: 9, latest: small };
+        expect(chooseWith([large, small], { listing }).loss).to.equal(undefined);
+        expect(chooseWith([large, small], { listing: { atMs: 3, latest: large } }).largerId).to.equal('2');
+        expect(chooseWith([large, small], { listing, baseline: large }).largerId).to.equal('2');
+        expect(
+          chooseWith([large, small], { listing, doubt: { kind: 'collapsed', good: large } }).largerId,
+        ).to.equal('2');
+      });
+
+      it('warns of a volume that was created again, although a fresh database is nearly as large', () => {
+        const record = { doubt: { kind: 'replaced', good: large } };
+        expect(chooseWith([large, fresh], record).loss).to.match(/created again.*--id 2"$/);
+        expect(chooseWith([large], record).loss).to.equal(undefined);
+        expect(chooseWith([large, { ...fresh, isAccepted: true }], record).loss).to.equal(undefined);
+      });
+    });
+
     it('warns of no data loss if the volume has shrunk slowly', () => {
       const backups = [20e6, 10e6, 4e6, 2e6].flatMap((sizeBytes, time) => at([time], { sizeBytes }));
       expect(choose(backups, [])?.loss).to.equal(undefined);

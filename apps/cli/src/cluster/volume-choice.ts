@@ -8,11 +8,13 @@ import {
   type BackupChoice,
   type VolumeBackup,
 } from '#libs/model';
-import { describeBackup, goodBeforeCollapse } from '#libs/orchestrator';
+import { describeBackup, goodBeforeCollapse, type BackupRecord } from '#libs/orchestrator';
 
 interface ClusterChoice extends Omit<BackupChoice, 'line'> {
   /** Another cluster with services has written to the target. */
   isTargetShared?: boolean;
+  /** What the cluster knew of the volume's backups when its state was backed up. */
+  record?: Pick<BackupRecord, 'listing' | 'doubt' | 'baseline'> | undefined;
 }
 
 /**
@@ -24,8 +26,8 @@ interface ClusterChoice extends Omit<BackupChoice, 'line'> {
 export function chooseForCluster(
   volume: string,
   listed: ReadonlyMap<string, readonly VolumeBackup[]>,
-  { writer, limitMs = Infinity, recordedAtMs, isTargetShared }: ClusterChoice,
-): { backup: VolumeBackup; warnings: string[]; loss: string | undefined } | undefined {
+  { writer, limitMs = Infinity, recordedAtMs, isTargetShared, record }: ClusterChoice,
+): { backup: VolumeBackup; warnings: string[]; loss?: string; largerId?: string } | undefined {
   const all = listed.get(volume) ?? [];
   if (all.length === 0) return undefined;
   const { backup: latest } = chooseVolumeBackup(volume, all, { writer, limitMs });
@@ -53,7 +55,7 @@ export function chooseForCluster(
   return {
     backup,
     warnings: warningsAbout(volume, backup, all, writer),
-    loss: describeLoss(volume, backup, own),
+    ...lossOf(volume, backup, { own, all }, record),
   };
 }
 
@@ -81,18 +83,34 @@ function requireOwnLine(
 }
 
 /**
- * Warns if the backup is much smaller than an earlier good one. The restored cluster drops the original's backup
- * records, so nothing else would tell the user that the volume had been emptied.
+ * Describes the loss if the volume had lost its data before this backup. `largerId` is the good backup if that is much
+ * larger, so that the restored cluster can tell by itself when the data is back.
  */
-function describeLoss(
+function lossOf(
   volume: string,
   backup: VolumeBackup,
-  own: readonly VolumeBackup[],
-): string | undefined {
-  const good = goodBeforeCollapse(own, backup);
-  if (good === undefined) return undefined;
+  { own, all }: Record<'own' | 'all', readonly VolumeBackup[]>,
+  { listing, doubt, baseline }: NonNullable<ClusterChoice['record']> = {},
+): { loss?: string; largerId?: string } {
+  // Skip the backups that the cluster had seen without a doubt. Retention may have removed the ones that explain a
+  // smaller size, such as the one that the user accepted.
+  const seen = (doubt ?? baseline) ? -1 : own.findIndex(({ atMs }) => atMs === listing?.latest?.atMs);
+  const unseen = seen >= 0 && seen <= own.indexOf(backup) ? own.slice(seen) : own;
+  const doubted = all.find(({ atMs }) => doubt?.kind !== 'vanished' && atMs === doubt?.good.atMs);
+  const since = doubted ? all.slice(all.indexOf(doubted) + 1, all.indexOf(backup) + 1) : [];
+  const isOpen = since.length > 0 && !since.some((each) => each.isAccepted && own.includes(each));
+  const good = isOpen ? doubted : goodBeforeCollapse(unseen, backup);
+  if (good === undefined) return {};
+  const isLarger = good.kind === backup.kind && 2 * backup.sizeBytes < good.sizeBytes;
+  if (!isLarger && (doubt?.kind !== 'replaced' || backup.kind === 'command')) return {};
+  const reason = isLarger
+    ? `it has ${formatBytes(backup.sizeBytes)}, much less than`
+    : 'the volume was created again after';
   const as = good.kind === 'command' ? ` --as ${volume}-dump` : '';
-  return `The backup of volume ${volume} may lack data: it has ${formatBytes(backup.sizeBytes)}, much less than ${describeBackup(good)}. To restore that one, run "enxame volume restore ${volume} --id ${good.id.slice(0, 8)}${as}"`;
+  return {
+    loss: `The backup of volume ${volume} may lack data: ${reason} ${describeBackup(good)}. To restore that one, run "enxame volume restore ${volume} --id ${good.id.slice(0, 8)}${as}"`,
+    ...(isLarger && { largerId: good.id }),
+  };
 }
 
 function wereTakenTogether(own: VolumeBackup, theirs: VolumeBackup, latest: VolumeBackup): boolean {

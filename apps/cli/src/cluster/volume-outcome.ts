@@ -39,7 +39,10 @@ export function outcomeOf(
   if (chosen !== undefined && chosen.backupId === restoredBackupId)
     return {
       restored: { at: chosen.at, size: chosen.size },
-      notes: chosen.warnings.map((text) => `${text[0]!.toUpperCase()}${text.slice(1)}.`),
+      notes: [
+        ...chosen.warnings.map((text) => `${text[0]!.toUpperCase()}${text.slice(1)}.`),
+        ...(chosen.loss !== undefined && isAccepted ? [chosen.loss] : []),
+      ],
       problems: chosen.loss === undefined || isAccepted ? [] : [chosen.loss],
     };
   // A restore that an earlier version began has no `chosen`.

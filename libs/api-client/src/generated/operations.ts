@@ -1100,6 +1100,8 @@ export interface RestoreRequest {
   node?: string;
   /** Use only the backups with these IDs, such as those of a confirmed plan. An ID may be shortened */
   backupIds?: Array<string>;
+  /** For a volume that a restored cluster lacks: an earlier, much larger backup. The cluster reports a loss until that is settled */
+  goodBackupId?: string;
   /** Bring back the data that the last restore has replaced */
   undo?: boolean;
   /** With `undo`: bring back these volumes instead, which earlier restores have set aside */

@@ -10,6 +10,7 @@ import {
   type ObjectMeta,
   type Task,
 } from '#libs/model';
+import { backupRecords, type BackupRecord } from '#libs/orchestrator';
 import type { StateBackup } from '#libs/restic';
 import { createHash } from 'node:crypto';
 import { dayMs } from './daily-backup.js';
@@ -31,8 +32,12 @@ const specVersionOf = ({ specVersion, version }: Readonly<ObjectMeta>): number =
 const isFinishedJob = ({ desiredState, status, run }: Readonly<Task>): boolean =>
   desiredState === 'complete' && status.state === 'complete' && run === undefined;
 
+/** A sign of lost data triggers a backup, because a restore must warn of it, and must not once it is settled. */
+const doubtOf = (record: unknown): string | undefined => (record as BackupRecord | undefined)?.doubt?.kind;
+
 export function mayChangeFingerprint(change: AppliedChange): boolean {
   const { table, before, after } = change;
+  if (table === backupRecords.name) return doubtOf(before) !== doubtOf(after);
   if (change.table === 'tasks') return change.after !== undefined && isFinishedJob(change.after);
   if (specTables.some((name) => name === table))
     return !before || !after || specVersionOf(before) !== specVersionOf(after);
@@ -48,6 +53,8 @@ export function fingerprintOf(view: ClusterView): string {
   for (const table of view.tableNames().filter(holdsSettings))
     for (const { id, version } of view.table(table).all()) parts.push(`${id} ${version}`);
   for (const task of view.tasks.all()) if (isFinishedJob(task)) parts.push(task.id);
+  for (const record of backupRecords.rows(view).all())
+    if (doubtOf(record)) parts.push(`${record.id} ${doubtOf(record)}`);
   return createHash('sha256').update(parts.sort().join()).digest('hex');
 }
 

@@ -4,6 +4,7 @@ import {
   invalidArgument,
   isCommandRun,
   satisfiesConstraints,
+  type Change,
   type ClusterView,
   type Node,
   type Service,
@@ -21,9 +22,10 @@ import {
   type NodeReference,
   volumeDataOf,
 } from '#libs/orchestrator';
+import { requireTarget } from '../backup/target-table.js';
 import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
 import { isWrittenAfter, knownBackup } from './doubts.js';
-import { recordOf, type RestorePlan } from './tables.js';
+import { changeRecord, recordOf, type RestorePlan } from './tables.js';
 
 export { parseLimitMs } from '#libs/orchestrator';
 
@@ -174,6 +176,16 @@ export function lossWarnings(
   return [
     `this backup of ${volume} (${formatBytes(backup.sizeBytes)}) may lack data. To restore ${describeBackup(good)} instead: ${restoreCommand(volume, good, true)}`,
   ];
+}
+
+/**
+ * Makes a restored cluster report a loss that happened before it existed. It compares only its own backups, so it would
+ * otherwise take the emptied volume for the normal state. `good` is the last backup from before the loss.
+ */
+export function planInheritedDoubt(view: ClusterView, id: string, good: VolumeBackup | undefined): Change[] {
+  if (good === undefined || !isLostVolume(view, id)) return [];
+  const doubt = { kind: 'collapsed', good: knownBackup(good) } as const;
+  return [changeRecord(view, { id, target: requireTarget(view).address, doubt })];
 }
 
 /** A restore may have waited for a move, so its node is chosen and checked again when it starts. */

@@ -158,6 +158,12 @@ export class RestoreRequestDto {
       'Use only the backups with these IDs, such as those of a confirmed plan. An ID may be shortened',
   })
   backupIds?: string[];
+  @Field('string', {
+    optional: true,
+    description:
+      'For a volume that a restored cluster lacks: an earlier, much larger backup. The cluster reports a loss until that is settled',
+  })
+  goodBackupId?: string;
   @Field('boolean', { optional: true, description: 'Bring back the data that the last restore has replaced' })
   undo?: boolean;
   @Field(['string'], {

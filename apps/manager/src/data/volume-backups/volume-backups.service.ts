@@ -33,6 +33,7 @@ import {
   chooseNode,
   lossWarnings,
   parseLimitMs,
+  planInheritedDoubt,
   requireUsable,
   withIds,
 } from './restore-rules.js';
@@ -214,6 +215,13 @@ export class VolumeBackupsService {
         throw refusal(`volume ${restoring.volumes.join(' and ')} is already being restored`);
       return [
         ...others.filter(({ isManual }) => !isManual).map((other) => this.#cancellation(other)),
+        ...[...(listed ?? [])].flatMap(([volume, backups]) =>
+          planInheritedDoubt(
+            this.store.view(),
+            volume,
+            backups.find((each) => each.id === request.goodBackupId),
+          ),
+        ),
         backupOperations.put({
           id,
           kind: 'restore',

@@ -9,7 +9,14 @@ import {
   type ServiceSpec,
   type VolumeBackup,
 } from '#libs/model';
-import { formatInstant, referenceTo, replicaNodes, volumeHomes, restoreWarnings } from '#libs/orchestrator';
+import {
+  formatInstant,
+  lostVolumes,
+  referenceTo,
+  replicaNodes,
+  volumeHomes,
+  restoreWarnings,
+} from '#libs/orchestrator';
 import { expect } from 'chai';
 import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
 import { World } from '../../cluster/leader/testing/world.js';
@@ -26,6 +33,7 @@ import {
   chooseNode,
   lossWarnings,
   parseLimitMs,
+  planInheritedDoubt,
   restorePlanAtStart,
   withIds,
 } from './restore-rules.js';
@@ -331,6 +339,16 @@ describe('volume backups on the leader', () => {
     finish(undefined, 0);
     expect(warnings(0)).to.equal('');
     expect(warnings(1)).to.contain('may lack data');
+  });
+
+  it('goes on reporting a loss from before the cluster was restored', () => {
+    const good = { id: 'id0', atMs: 1, kind: 'files', sizeBytes: 20e6 } as VolumeBackup;
+    deploy(hourly);
+    expect(planInheritedDoubt(world.view, 'data', good)).to.deep.equal([]);
+    world.commit([lostVolumes.put({ id: 'data' })]);
+    world.commit([...planInheritedDoubt(world.view, 'data', good), lostVolumes.delete('data')]);
+    finish(undefined, 11);
+    expect(findings()).to.deep.equal(['wrong backup-collapsed/volume/data']);
   });
 
   it('forgets the records of a volume long after it has gone, and never those of one that exists', () => {
