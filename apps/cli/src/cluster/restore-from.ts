@@ -133,6 +133,11 @@ async function restoreCluster(address: string, options: RestoreFromOptions): Pro
   await startNode(node, backup);
   const save = (): void => replaceDurablySync(file, JSON.stringify(recovery));
   if (recovery.access !== hashOf(source.target)) {
+    // Ask now what became of an interrupted restore, because a new address makes the cluster drop its records.
+    for (const volume of recovery.volumes)
+      if (volume.chosen && !volume.restored && !(await isStillLost(api, volume.name)))
+        volume.restored = outcomeOf(volume, await readVolumeFacts(api, volume.name)).restored;
+    save();
     const [credentials, recoveryKey] = [options.credentials, options.keyFile].map(readSecretFile);
     await api.call('setBackupTarget', { body: { address, credentials, recoveryKey } });
     recovery.access = hashOf(source.target);

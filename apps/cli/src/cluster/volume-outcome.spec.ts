@@ -20,6 +20,14 @@ describe('the outcome of a volume in a restore of the cluster', () => {
     });
   });
 
+  it("keeps a restore that it has seen, although the cluster's record went with the target's address", () => {
+    const facts = { restoredBackupId: undefined, isAccepted: false };
+    expect(outcomeOf({ name: 'up', chosen, restored: backup }, facts)).to.deep.include({
+      restored: backup,
+      problems: ['emptied'],
+    });
+  });
+
   it('stops reporting a loss that the user has accepted', () => {
     const facts = { restoredBackupId: 'aaaaaaaa11', isAccepted: true };
     expect(outcomeOf({ name: 'up', chosen, restored: backup }, facts).problems).to.deep.equal([]);
@@ -39,6 +47,7 @@ describe('the outcome of a volume in a restore of the cluster', () => {
       'bbbbbbbb22',
       'by hand, from backup bbbbbbbb',
     ],
+    ['undone', { chosen, restored: backup }, '', 'was given earlier data'],
     ['forgotten after its restore had begun', { chosen }, undefined, 'was not restored from a backup'],
     ['started empty because it needs no backup', { startsEmpty: true }, undefined, 'starts empty'],
   ] as const)

@@ -20,7 +20,7 @@ export interface VolumeProgress {
 }
 
 export interface VolumeFacts {
-  /** The backup that the volume's last restore used. */
+  /** The backup that the volume's last restore used. Empty after an undo, and undefined if none is on record. */
   restoredBackupId: string | undefined;
   /** The cluster has backed the volume up since, and sees no sign of a loss. */
   isAccepted: boolean;
@@ -36,7 +36,9 @@ export function outcomeOf(
   { name, chosen, restored, startsEmpty, dumpFile }: VolumeProgress,
   { restoredBackupId, isAccepted }: VolumeFacts,
 ): VolumeOutcome {
-  if (chosen !== undefined && chosen.backupId === restoredBackupId)
+  // The cluster drops its records when the target's address changes.
+  const usedId = restoredBackupId ?? (restored && chosen?.backupId);
+  if (chosen !== undefined && chosen.backupId === usedId)
     return {
       restored: { at: chosen.at, size: chosen.size },
       notes: [
@@ -48,6 +50,7 @@ export function outcomeOf(
   // A restore that an earlier version began has no `chosen`.
   if (chosen === undefined && restored !== undefined) return { restored, notes: [], problems: [] };
   const only = (note: string): VolumeOutcome => ({ restored: undefined, notes: [note], problems: [] });
+  if (restoredBackupId === '') return only(`Volume ${name} was given earlier data of this machine by hand.`);
   if (restoredBackupId !== undefined)
     return only(`Volume ${name} was restored by hand, from backup ${restoredBackupId.slice(0, 8)}.`);
   if (startsEmpty)

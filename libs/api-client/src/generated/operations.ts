@@ -1829,7 +1829,7 @@ export interface VolumeData {
   backup?: Restorable;
   /** Why the target could not be read. `backup` is then the last one known */
   targetError?: string;
-  /** The backup that the volume's last restore used. Omitted after an undo */
+  /** The backup that the volume's last restore used. Empty after an undo */
   restoredBackupId?: string;
   /** If no current copy can be reached: other nodes that have files in a volume of this name */
   otherNodes?: Array<string>;

@@ -53,7 +53,7 @@ export interface BackupRecord extends ObjectMeta {
     node: NodeReference;
     replacedVolume?: string;
     formerNode?: NodeReference;
-    /** Absent after an undo, and in the records of 0.7.0. */
+    /** Empty after an undo, and absent in the records of 0.7.0. */
     backupId?: string;
     /** The latest backup was restored, so the volume needs no new one. */
     isOfLatest?: true;

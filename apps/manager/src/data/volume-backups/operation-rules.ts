@@ -231,7 +231,7 @@ export function planRestored(
       node,
       moment,
       ...(isOfLatest && { isOfLatest }),
-      ...(backupId && { backupId }),
+      backupId,
       ...(formerNode ? { formerNode } : { replacedVolume }),
     };
     return [

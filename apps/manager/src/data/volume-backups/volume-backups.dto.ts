@@ -115,7 +115,7 @@ export class VolumeDataDto {
   targetError?: string;
   @Field('string', {
     optional: true,
-    description: "The backup that the volume's last restore used. Omitted after an undo",
+    description: "The backup that the volume's last restore used. Empty after an undo",
   })
   restoredBackupId?: string;
   @Field(['string'], {
