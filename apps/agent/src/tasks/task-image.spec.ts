@@ -12,7 +12,8 @@ describe("the digest behind a task's tag", () => {
     expect(imageOf('unknown:1')).to.equal(undefined);
   });
 
-  it('is left out if the spec has a digest', () => {
+  it('is left out if the spec has a digest or an ID', () => {
+    for (const id of [ofApp!, 'b'.repeat(64)]) expect(imageOf(id)).to.equal(undefined);
     expect(imageOf(`app:1@${ofApp}`)).to.equal(undefined);
   });
 });

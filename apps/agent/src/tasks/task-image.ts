@@ -7,7 +7,8 @@ export function unpinnedImageOf(
   images: Pick<ImageStore, 'find'>,
   { id, reference }: { id: string; reference: string },
 ): TaskImage | undefined {
-  if (/(^|@)sha\d+:/.test(reference)) return undefined;
+  // A digest or an image's ID never moves, and an ID is not a valid name.
+  if (/(^|@)sha\d+:|^[0-9a-f]{64}$/.test(reference)) return undefined;
   const repository = (text: string): string => repositoryOf(parseReference(text));
   const pinned = images.find(id)?.repoDigests.find((each) => repository(each) === repository(reference));
   return pinned === undefined ? undefined : { id, digest: pinned.slice(pinned.indexOf('@') + 1) };

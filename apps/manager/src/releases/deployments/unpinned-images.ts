@@ -24,7 +24,7 @@ import { isSameSpec, runsOnce } from './stack-content.js';
 
 function unpinnedImageOf({ TaskTemplate }: ServiceSpec): string | undefined {
   const image = TaskTemplate.ContainerSpec?.Image;
-  return image === undefined || /(^|@)sha(256|384|512):/.test(image) ? undefined : image;
+  return image === undefined || /(^|@)sha(256|384|512):|^[0-9a-f]{64}$/.test(image) ? undefined : image;
 }
 
 function tasksOf(view: ClusterView, { Name }: ServiceSpec): readonly Readonly<Task>[] {
