@@ -56,8 +56,13 @@ export interface AwaitedPorts {
   entryPorts: number[];
   /** The ports that only other containers may use. A new version may have dropped them. */
   otherPorts: number[];
-  /** The routed ports, if the task is an update whose predecessor stops once it runs. It fails without them. */
+  /** The routed ports. */
   requiredPorts: number[];
+  /**
+   * For a task of an update: it fails after this time if a required port is closed, or all entry ports are, or it
+   * listens nowhere. 0 for any other task.
+   */
+  failsAfterMs: number;
 }
 
 /** How the status message of a task begins while it waits for its `AwaitedPorts`. */

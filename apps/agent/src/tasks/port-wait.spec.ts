@@ -43,16 +43,43 @@ describe("the wait for a new task's ports", () => {
     ],
     [
       'fails an update that would take a working route down',
-      { entryPorts: [80], requiredPorts: [80] },
+      { entryPorts: [80, 81], requiredPorts: [80], failsAfterMs: 300_000 },
       [
         [299, [81], 'waiting'],
         [300, [81], 'failed'],
       ],
     ],
+    [
+      'fails an update that opens no published port',
+      { entryPorts: [80], failsAfterMs: 300_000 },
+      [
+        [299, [81], 'waiting'],
+        [300, [81], 'failed'],
+      ],
+    ],
+    [
+      'fails an update that listens nowhere',
+      { otherPorts: [80], failsAfterMs: 300_000 },
+      [
+        [299, [], 'waiting'],
+        [300, [], 'failed'],
+      ],
+    ],
+    [
+      'lets an update give up one of its published ports',
+      { entryPorts: [80, 81], failsAfterMs: 300_000 },
+      [[120, [80], 'ready']],
+    ],
   ];
   for (const [what, ports, looks] of stories)
     it(what, () => {
-      const wait = new PortWait({ entryPorts: [], otherPorts: [], requiredPorts: [], ...ports });
+      const wait = new PortWait({
+        entryPorts: [],
+        otherPorts: [],
+        requiredPorts: [],
+        failsAfterMs: 0,
+        ...ports,
+      });
       expect(
         looks.map(([seconds, open]) => [seconds, open, wait.judge(open, seconds * 1_000).is]),
       ).to.deep.equal(looks);

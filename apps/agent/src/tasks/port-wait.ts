@@ -2,10 +2,8 @@
 import { formatDuration, waitingForPorts, type AwaitedPorts } from '#libs/model';
 
 export const portWaitMsMax = {
-  /** After this time the task runs anyway, because its program may listen only once the other task has stopped. */
+  /** After this time a task runs anyway, unless it belongs to an update and would serve nobody. */
   usual: 120_000,
-  /** After this time the task fails, and its predecessor keeps serving. */
-  required: 300_000,
   /** How long one open port waits for those that no route or published port leads to. */
   others: 15_000,
 };
@@ -30,10 +28,13 @@ export class PortWait {
 
   judge(open: readonly number[], waitedMs: number): PortVerdict {
     const closed = (ports: readonly number[]): number[] => ports.filter((port) => !open.includes(port));
-    const { entryPorts, otherPorts, requiredPorts } = this.#ports;
-    const [required, entries, others] = [closed(requiredPorts), closed(entryPorts), closed(otherPorts)];
-    if (required.length > 0 && waitedMs >= portWaitMsMax.required) {
-      const error = `the program did not listen on ${named(required)} within ${formatDuration(portWaitMsMax.required)}, so it did not take over the route. If it needs longer, give it a health check. If it waits for the old task to exit, use the update order stop-first`;
+    const { entryPorts, otherPorts, requiredPorts, failsAfterMs } = this.#ports;
+    const [entries, others] = [closed(entryPorts), closed(otherPorts)];
+    const servesNobody = open.length === 0 || (entries.length > 0 && entries.length === entryPorts.length);
+    const missing = servesNobody ? (entries.length > 0 ? entries : others) : closed(requiredPorts);
+    const required = failsAfterMs > 0 ? missing : [];
+    if (required.length > 0 && waitedMs >= failsAfterMs) {
+      const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, as the service's other tasks do. If it needs longer or is not meant to listen, give it a health check. If it waits for the old task to exit, use the update order stop-first`;
       return { is: 'failed', error };
     }
     if (entries.length === 0 && open.length > 0) this.#listensSinceMs ??= waitedMs;

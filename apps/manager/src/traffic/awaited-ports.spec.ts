@@ -38,28 +38,43 @@ describe('the ports that a starting task waits for', () => {
     answer: () => Promise<AwaitedPorts>,
     entry: number[],
     other: number[],
-    required: number[],
+    mayFail: boolean,
   ][] = [
     [
       'are those that the old task serves',
       () => ask([80, 5432, 9000, 2019, 40_000], update),
       [80, 5432],
       [9000],
-      [80],
+      true,
     ],
-    ['follow a published port that moves', () => ask([5000], update), [5432], [], []],
-    ['are not required in a move', () => ask([80], { cause: 'drain' }), [80], [], []],
-    ['are not required of a further replica', () => ask([80], { ...update, slot: 2 }), [80], [], []],
-    ['are none if the old task listens nowhere', () => ask([], update), [], [], []],
-    ['are none if no other task runs', () => ask([80], update, 'shutdown'), [], [], []],
+    ['follow a published port that moves', () => ask([5000], update), [5432], [], true],
+    ['are required while another replica serves', () => ask([80], { ...update, slot: 2 }), [80], [], true],
+    [
+      "are required of the new version's second try",
+      () => ask([80], { ...update, cause: 'restart' }),
+      [80],
+      [],
+      true,
+    ],
+    ['are not required in a move', () => ask([80], { cause: 'drain' }), [80], [], false],
+    ['are not required of an added replica', () => ask([80], { cause: 'scale', slot: 2 }), [80], [], false],
+    ['are none if the old task listens nowhere', () => ask([], update), [], [], false],
+    ['are none if no other task runs', () => ask([80], update, 'shutdown'), [], [], false],
     [
       "are all entry ports if the old task's node does not answer",
       () => ask(undefined, update),
       [80, 81, 5432],
       [],
-      [],
+      false,
     ],
   ];
-  for (const [what, answer, entryPorts, otherPorts, requiredPorts] of table)
-    it(what, async () => expect(await answer()).to.deep.equal({ entryPorts, otherPorts, requiredPorts }));
+  for (const [what, answer, entryPorts, otherPorts, mayFail] of table)
+    it(what, async () =>
+      expect(await answer()).to.deep.equal({
+        entryPorts,
+        otherPorts,
+        requiredPorts: entryPorts.filter((port) => port !== 5432),
+        failsAfterMs: mayFail ? 300_000 : 0,
+      }),
+    );
 });

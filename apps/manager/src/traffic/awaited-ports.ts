@@ -12,6 +12,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
+import { isWriter } from '#libs/orchestrator';
 import { routesIn } from './gateway/cluster-routes.js';
 import { gatewayEndpoints } from './gateway/gateway-endpoints.js';
 
@@ -19,7 +20,9 @@ import { gatewayEndpoints } from './gateway/gateway-endpoints.js';
 const answerLifeMs = 1_000;
 /** A program that lets the kernel choose a port gets one from here upwards, and another one at each start. */
 const chosenPortMin = 32_768;
-const none: AwaitedPorts = { entryPorts: [], otherPorts: [], requiredPorts: [] };
+const none: AwaitedPorts = { entryPorts: [], otherPorts: [], requiredPorts: [], failsAfterMs: 0 };
+/** A task that writes data may be migrating or recovering it, and stopping that could do harm. */
+const failsAfterMs = { usual: 300_000, writer: 3_600_000 };
 
 export interface PortAdviserOptions {
   view(): ClusterView;
@@ -60,13 +63,16 @@ export class PortAdviser {
 const isInSlotOf = (task: Readonly<Task>, other: Readonly<Task>): boolean =>
   other.slot === task.slot && (task.slot !== 0 || other.nodeId === task.nodeId);
 
-/** Returns the running task whose ports the new one should open: its predecessor, or else any other. */
+/** Returns the running task whose ports the new one should open: its predecessor, else one of the earlier version, else any. */
 function modelFor(view: ClusterView, task: Readonly<Task>): Readonly<Task> | undefined {
   const tasks = view.tasksOfService(task.serviceId);
   const runs = (other: Readonly<Task>): boolean => other.id !== task.id && other.status.state === 'running';
   const serves = (other: Readonly<Task>): boolean => runs(other) && isWanted(other);
   return (
     (task.cause === 'scale' ? undefined : tasks.find((other) => serves(other) && isInSlotOf(task, other))) ??
+    (task.cause === 'scale'
+      ? undefined
+      : tasks.find((other) => serves(other) && other.revisionId !== task.revisionId)) ??
     tasks.find(serves) ??
     tasks.find(runs)
   );
@@ -119,10 +125,13 @@ function portsOf(view: ClusterView, { task, model, open, exposedPort }: Comparis
   ]);
   // A task on the host's network lists the ports of the whole machine.
   const others = model.networks.length === 0 ? [] : (open ?? []);
-  const displaces = isInSlotOf(task, model) && isWanted(model) && model.revisionId !== task.revisionId;
+  const isUpdate =
+    task.cause === 'update' || (task.cause !== 'drain' && model.revisionId !== task.revisionId);
+  const mayFail = isUpdate && isWanted(model) && open !== undefined;
   return {
     entryPorts: [...new Set([...routed, ...published])],
     otherPorts: [...new Set(others.filter((port) => port < chosenPortMin && !known.has(port)))],
-    requiredPorts: displaces && open !== undefined ? [...new Set(routed)] : [],
+    requiredPorts: [...new Set(routed)],
+    failsAfterMs: mayFail ? failsAfterMs[isWriter(view, task) ? 'writer' : 'usual'] : 0,
   };
 }

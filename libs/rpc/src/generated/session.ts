@@ -352,6 +352,7 @@ export interface PortsAnswer {
   entryPorts: number[];
   otherPorts: number[];
   requiredPorts: number[];
+  failsAfterMs: number;
 }
 
 export interface ImageQuery {
@@ -3500,7 +3501,7 @@ export const PortsQuery: MessageFns<PortsQuery> = {
 };
 
 function createBasePortsAnswer(): PortsAnswer {
-  return { queryId: 0, entryPorts: [], otherPorts: [], requiredPorts: [] };
+  return { queryId: 0, entryPorts: [], otherPorts: [], requiredPorts: [], failsAfterMs: 0 };
 }
 
 export const PortsAnswer: MessageFns<PortsAnswer> = {
@@ -3528,6 +3529,9 @@ export const PortsAnswer: MessageFns<PortsAnswer> = {
         writer.uint32(v);
       }
       writer.join();
+    }
+    if (message.failsAfterMs !== 0) {
+      writer.uint32(40).uint32(message.failsAfterMs);
     }
     return writer;
   },
@@ -3607,6 +3611,14 @@ export const PortsAnswer: MessageFns<PortsAnswer> = {
 
             break;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.failsAfterMs = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3628,6 +3640,7 @@ export const PortsAnswer: MessageFns<PortsAnswer> = {
     message.entryPorts = object.entryPorts?.map((e) => e) || [];
     message.otherPorts = object.otherPorts?.map((e) => e) || [];
     message.requiredPorts = object.requiredPorts?.map((e) => e) || [];
+    message.failsAfterMs = object.failsAfterMs ?? 0;
     return message;
   },
 };
