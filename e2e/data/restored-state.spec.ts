@@ -13,6 +13,8 @@ import { expect } from 'chai';
 import { planLoss, type Loss } from '../../apps/cli/src/cluster/lost-machines.js';
 import { planOlderState } from '../../apps/cli/src/cluster/older-state.js';
 import { planRehearsal } from '../../apps/cli/src/cluster/rehearsal.js';
+import { planDoubts } from '../../apps/cli/src/cluster/surviving-losses.js';
+import { changed, type OpenBackup } from '../../apps/cli/src/cluster/restore.js';
 import { mutedUntilMs } from '../../apps/manager/src/problems/alerts/alert-tables.js';
 import { dueAtMs, fingerprintOf } from '../../apps/manager/src/data/backup/state-schedule.js';
 import { Stage } from '../../apps/manager/src/releases/deployments/testing/stage.js';
@@ -273,6 +275,22 @@ describe('a restored state', () => {
     const doubt = { kind: 'replaced', good: { atMs: 1, kind: 'files', sizeBytes: 1 } } as const;
     world.commit([backupRecords.patch(backupRecords.rows(world.view).get('data')!, { doubt })]);
     expect(fingerprintOf(world.view)).not.to.equal(before);
+  });
+
+  it('keeps the signs of lost data, and nothing else about backups', () => {
+    const good = { id: 'a', atMs: 1, kind: 'files', sizeBytes: 3e6 } as const;
+    const doubt = { kind: 'collapsed', good } as const;
+    world.commit([
+      backupRecords.put({ id: 'known', target: '/old', doubt, prunedAtMs: 1 }),
+      ...['late', 'sound'].map((id) => backupRecords.put({ id, target: '/old', prunedAtMs: 1 })),
+    ]);
+    const older = planOlderState(world.view, { nowMs: world.nowMs, revokeTokens: false });
+    const backup = changed({ state: world.view } as OpenBackup, older.changes);
+    const losses = new Map([['late', { loss: '', larger: good as never }]]);
+    const { state } = changed(backup, planDoubts(backup.state, '/new', losses));
+    expect(
+      Array.from(backupRecords.rows(state).all(), (row) => [row.id, row.target, row.doubt, row.prunedAtMs]),
+    ).to.deep.equal(['known', 'late'].map((id) => [id, '/new', doubt, undefined]));
   });
 
   it('says how to place a service whose node is gone, with its data', () => {

@@ -1,6 +1,7 @@
 /** Keeps a restored cluster from repeating or undoing operations that happened after its backup was made. Pure. */
 import { isCommandRun, type Change, type ClusterView, type FeatureRow } from '#libs/model';
 import {
+  backupRecords,
   cronRuns,
   cronStarts,
   heldServices,
@@ -30,8 +31,6 @@ const tablesOfWork = [
   'volume-backups/operation',
   'alerts/message',
 ] as const;
-/** These tables describe the original cluster's backups. The restored cluster starts its own backup lines. */
-const tablesOfBackups = ['volume-backups/record', repositoryRecords.name] as const;
 const unknownOutcome = 'the cluster was restored from a backup that does not show how this ended';
 
 export interface Adjustment {
@@ -56,8 +55,14 @@ export function planOlderState(
 ): Adjustment {
   const changes: Change[] = [];
   const notes: string[] = [];
-  for (const table of [...tablesOfWork, ...tablesOfBackups])
+  for (const table of [...tablesOfWork, repositoryRecords.name])
     for (const { id } of view.table(table).all()) changes.push({ op: 'delete', table, id });
+  // The restored cluster starts its own lines of backups. Only a sign of lost data stays, because no one has settled it.
+  for (const { id, target, listing, doubt } of backupRecords.rows(view).all())
+    changes.push(
+      backupRecords.delete(id),
+      ...(doubt ? [backupRecords.put({ id, target, listing, doubt })] : []),
+    );
   for (const { id, spec } of view.services.all())
     if (isCommandRun(spec)) changes.push({ op: 'delete', table: 'services', id });
   for (const move of volumeMoves.rows(view).all())

@@ -70,6 +70,7 @@ import {
   readState,
   type TargetBackups,
 } from './target-backups.js';
+import { findSurvivingLosses, planDoubts } from './surviving-losses.js';
 import { drillTarget } from './target-drill.js';
 import { outcomeOf, type VolumeFacts, type VolumeProgress } from './volume-outcome.js';
 
@@ -125,8 +126,7 @@ async function restoreCluster(address: string, options: RestoreFromOptions): Pro
     `${begun ? 'Continuing to restore' : 'Restoring'} cluster ${snapshot.clusterId}, backed up ${ageOf(backup.head.atMs)}`,
   );
   if (begun === undefined) console.log(planLines(source.states, snapshot).join('\n'));
-  const recovery =
-    begun ?? (await begin(node.config, backup, { snapshot, target: source.target, limitMs }, options));
+  const recovery = begun ?? (await begin(node.config, backup, { snapshot, source, limitMs }, options));
 
   const api = apiClient({ host: `unix://${apiSocket}` }, answerWaitMs);
   console.log('Starting the node');
@@ -171,10 +171,15 @@ const hashOf = (value: Target | string): string =>
 async function begin(
   config: NodeConfig,
   backup: OpenBackup,
-  { snapshot, target, limitMs }: { snapshot: StateSnapshot; target: Target; limitMs: number | undefined },
+  {
+    snapshot,
+    source,
+    limitMs,
+  }: { snapshot: StateSnapshot; source: TargetBackups; limitMs: number | undefined },
   options: RestoreFromOptions,
 ): Promise<Recovery> {
   const { takeOver = false } = options;
+  const { target } = source;
   const rehearsal = options.rehearse ? { allowsOutside: options.allowOutside === true } : undefined;
   // A rehearsal runs alongside the original cluster, so it does not probe that cluster's machines.
   const [answered, survivors] = await Promise.all([
@@ -195,6 +200,9 @@ async function begin(
   const { state } = adjusted;
   const own = { id: backup.head.nodeId, hostname: config.nodeName, address: config.address };
   const { changes, notes, volumes, obstacles } = planLoss(state, { own, survivors }, present.state);
+  const losses = await findSurvivingLosses(source, backup, volumes);
+  obstacles.push(...Array.from(losses.values(), ({ loss }) => loss));
+  changes.push(...planDoubts(state, target.address, losses));
   // Store the target's address and credentials that this restore used, because those in the backup may be outdated.
   changes.push(backupTargets.patch(backupTargets.rows(state).get(targetId)!, { ssh: undefined, ...target }));
   changes.push(
@@ -309,12 +317,7 @@ async function restoreLostVolume(
     writer: writerOf(cluster),
     limitMs: recovery.at === undefined ? undefined : Date.parse(recovery.at),
   };
-  const {
-    backup,
-    warnings = [],
-    loss,
-    largerId,
-  } = (await findVolumeBackup(source, state, name, choice)) ?? {};
+  const { backup, warnings = [], loss, larger } = (await findVolumeBackup(source, state, name, choice)) ?? {};
   if (backup === undefined) {
     if (volume.chosen !== undefined || !needsNoBackup(state, name))
       throw new Error('the target has no backup of it');
@@ -327,7 +330,7 @@ async function restoreLostVolume(
   console.log(`  From line ${lineOf(backup)}: ${size}, backed up ${ageOf(at)}`);
   volume.chosen = { backupId: backup.id, at, size, warnings, loss };
   save();
-  const dumpFile = await restoreVolume(api, name, backup, { node: head.nodeId, goodBackupId: largerId });
+  const dumpFile = await restoreVolume(api, name, backup, { node: head.nodeId, goodBackupId: larger?.id });
   if (dumpFile === undefined) return undefined;
   volume.dumpFile = dumpFile;
   save();

@@ -75,10 +75,10 @@ for (const version of ['0.6', '0.7'])
       it('warns of no loss that the user has accepted, also after that backup has expired', () => {
         const listing = { atMs: 9, latest: small };
         expect(chooseWith([large, small], { listing }).loss).to.equal(undefined);
-        expect(chooseWith([large, small], { listing: { atMs: 3, latest: large } }).largerId).to.equal('2');
-        expect(chooseWith([large, small], { listing, baseline: large }).largerId).to.equal('2');
+        expect(chooseWith([large, small], { listing: { atMs: 3, latest: large } }).larger?.id).to.equal('2');
+        expect(chooseWith([large, small], { listing, baseline: large }).larger?.id).to.equal('2');
         expect(
-          chooseWith([large, small], { listing, doubt: { kind: 'collapsed', good: large } }).largerId,
+          chooseWith([large, small], { listing, doubt: { kind: 'collapsed', good: large } }).larger?.id,
         ).to.equal('2');
       });
 
@@ -101,6 +101,32 @@ for (const version of ['0.6', '0.7'])
       expect(() => choose(staging, [])).to.throw('enxame volume restore data --line staging.9');
     });
   });
+
+describe("a restored cluster's first backup of a volume", () => {
+  it("is compared with its original's last one", () => {
+    const restored = { ...writer, id: 'prod-1', ancestors: ['prod'] };
+    const [good, emptied] = [writer, restored].map(
+      (each, index): VolumeBackup => ({
+        id: `${index}`,
+        atMs: index,
+        kind: 'files',
+        isManual: false,
+        labels: {},
+        ...sizes,
+        sizeBytes: index === 0 ? 3e6 : 2,
+        writer: each,
+        line: `${each.id}.1`,
+      }),
+    );
+    const listed = new Map([['data', [good!, emptied!]]]);
+    const record = {
+      listing: { atMs: 2, latest: emptied! },
+      doubt: { kind: 'collapsed', good: good! },
+    } as never;
+    for (const more of [{}, { record }])
+      expect(chooseForCluster('data', listed, { writer: restored, ...more })?.larger).to.equal(good);
+  });
+});
 
 describe('two lines of version 0.6 on a target that another cluster uses', () => {
   const backups = [1, 2].map(

@@ -27,7 +27,7 @@ export function chooseForCluster(
   volume: string,
   listed: ReadonlyMap<string, readonly VolumeBackup[]>,
   { writer, limitMs = Infinity, recordedAtMs, isTargetShared, record }: ClusterChoice,
-): { backup: VolumeBackup; warnings: string[]; loss?: string; largerId?: string } | undefined {
+): { backup: VolumeBackup; warnings: string[]; loss?: string; larger?: VolumeBackup } | undefined {
   const all = listed.get(volume) ?? [];
   if (all.length === 0) return undefined;
   const { backup: latest } = chooseVolumeBackup(volume, all, { writer, limitMs });
@@ -52,10 +52,13 @@ export function chooseForCluster(
     return own.filter((each) => theirs !== undefined && wereTakenTogether(each, theirs, latest));
   });
   const backup = own.find((each) => matching.includes(each)) ?? latest;
+  const inherited = all
+    .slice(0, all.indexOf(own[0]!))
+    .findLast((each) => writer.ancestors.includes(each.writer?.id ?? ''));
   return {
     backup,
     warnings: warningsAbout(volume, backup, all, writer),
-    ...lossOf(volume, backup, { own, all }, record),
+    ...lossOf(volume, backup, { own, all, inherited }, record),
   };
 }
 
@@ -83,15 +86,20 @@ function requireOwnLine(
 }
 
 /**
- * Describes the loss if the volume had lost its data before this backup. `largerId` is the good backup if that is much
- * larger, so that the restored cluster can tell by itself when the data is back.
+ * Describes the loss if the volume had lost its data before this backup. `larger` is the good backup if that is much
+ * larger, so that the restored cluster can tell by itself when the data is back. `inherited` is the last backup of the
+ * cluster that this one was restored from.
  */
 function lossOf(
   volume: string,
   backup: VolumeBackup,
-  { own, all }: Record<'own' | 'all', readonly VolumeBackup[]>,
+  {
+    own,
+    all,
+    inherited,
+  }: Record<'own' | 'all', readonly VolumeBackup[]> & { inherited: VolumeBackup | undefined },
   { listing, doubt, baseline }: NonNullable<ClusterChoice['record']> = {},
-): { loss?: string; largerId?: string } {
+): { loss?: string; larger?: VolumeBackup } {
   // Skip the backups that the cluster had seen without a doubt. Retention may have removed the ones that explain a
   // smaller size, such as the one that the user accepted.
   const seen = (doubt ?? baseline) ? -1 : own.findIndex(({ atMs }) => atMs === listing?.latest?.atMs);
@@ -99,7 +107,8 @@ function lossOf(
   const doubted = all.find(({ atMs }) => doubt?.kind !== 'vanished' && atMs === doubt?.good.atMs);
   const since = doubted ? all.slice(all.indexOf(doubted) + 1, all.indexOf(backup) + 1) : [];
   const isOpen = since.length > 0 && !since.some((each) => each.isAccepted && own.includes(each));
-  const good = isOpen ? doubted : goodBeforeCollapse(unseen, backup);
+  const hasSeenOwn = own.some(({ atMs }) => atMs === listing?.latest?.atMs);
+  const good = isOpen ? doubted : goodBeforeCollapse(unseen, backup, hasSeenOwn ? undefined : inherited);
   if (good === undefined) return {};
   const isLarger = good.kind === backup.kind && 2 * backup.sizeBytes < good.sizeBytes;
   if (!isLarger && (doubt?.kind !== 'replaced' || backup.kind === 'command')) return {};
@@ -109,7 +118,7 @@ function lossOf(
   const as = good.kind === 'command' ? ` --as ${volume}-dump` : '';
   return {
     loss: `The backup of volume ${volume} may lack data: ${reason} ${describeBackup(good)}. To restore that one, run "enxame volume restore ${volume} --id ${good.id.slice(0, 8)}${as}"`,
-    ...(isLarger && { largerId: good.id }),
+    ...(isLarger && { larger: good }),
   };
 }
 
