@@ -61,13 +61,6 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
     );
 }
 
-/** True if the service is one of several that pass their routes around in a circle. */
-export function swapsSites(change: SpecChange, all: readonly SpecChange[]): boolean {
-  const givers = new Set(all.filter((giver) => takesSite(change, giver)));
-  for (const taker of givers) for (const giver of all) if (takesSite(taker, giver)) givers.add(giver);
-  return [...givers].some((taker) => takesSite(taker, change));
-}
-
 /**
  * Sorts changes so that a service that gives up a published port comes before the one that takes it. `needs` returns the
  * items that must come before an item in any case. They must not form a cycle.

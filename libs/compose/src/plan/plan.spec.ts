@@ -2,7 +2,7 @@ import { plainVolumeLabel, shownServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import type { Stack } from '../convert/stack.js';
 import { stackOf, withWeb } from '../testing/example-project.js';
-import { swapsSites, takeoverConsequences, takesSite } from './changes.js';
+import { takeoverConsequences, takesSite } from './changes.js';
 import type { ClusterState, LiveService, LiveTask } from './cluster.js';
 import { consequencesOf } from './consequences.js';
 import type { Images } from './images.js';
@@ -154,18 +154,6 @@ describe('the consequences of a plan', () => {
       const plan = planStack(next!, deployed(old!), imagesOf(next!));
       expect(plan.services.flatMap(consequencesOf)).to.deep.equal(expected);
     });
-
-  it('include whether services pass their routes around in a circle', () => {
-    const specOf = (host: string) =>
-      stackOf(withWeb(`labels: {enxame.http: ${host}.test}`)).services[0]!.spec;
-    const warned = (...moves: string[]): number[] => {
-      const changes = moves.map(([from, to]) => ({ before: specOf(from!), after: specOf(to!) }));
-      return changes.map((change) => Number(swapsSites(change, changes)));
-    };
-    expect(warned('ab', 'ba', 'cc')).to.deep.equal([1, 1, 0]);
-    expect(warned('ab', 'bc', 'ca')).to.deep.equal([1, 1, 1]);
-    expect(warned('ab', 'bc', 'cd')).to.deep.equal([0, 0, 0]);
-  });
 
   it('include the guard that a route leaves behind when it goes to another service', () => {
     const [guarded, open] = ['enxame.http.auth: users', ''].map(

@@ -292,7 +292,12 @@ function outcomeOf(deployment: Readonly<Deployment>, steps: readonly Step[], vie
     const reason =
       failed.map(({ name, text }) => `${name}: ${text}`)[0] +
       (failed.length > 1 ? ` (and ${failed.length - 1} more)` : '');
-    return { state: 'failed', reason, steps: steps.map(closed) };
+    const kept = steps.flatMap(({ name, keepsSites, state }) =>
+      keepsSites && state === 'done' && deployment.onFailure === 'stop'
+        ? `Service ${name} keeps its earlier routes.`
+        : [],
+    );
+    return { state: 'failed', reason, steps: steps.map(closed), notes: [...deployment.notes, ...kept] };
   }
   if (steps.some(({ state }) => state !== 'done')) return { state: 'waiting' };
   return { state: 'succeeded', content: withRunningImages(view, deployment.content) };

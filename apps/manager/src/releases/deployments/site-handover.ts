@@ -1,14 +1,21 @@
 /**
  * A service gives up a route only when the new owner is up. The order of the steps cannot always ensure that: services
- * may swap routes, or the new owner may depend on the old one. The old owner is then written with its old routes too,
- * and drops them when all services are up. Pure.
+ * may swap routes, or the new owner may depend on the old one. The old owner is then written with its old routes, and
+ * gets its new ones when all services are up. It never has both, because its logins and allow list cover all its routes.
+ * Pure.
  */
-import { swapsSites, takesSite } from '#libs/compose/changes';
-import { isJob, serviceLabels, settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
-import type { Deployment } from './deployment-table.js';
+import { takesSite } from '#libs/compose/changes';
+import { isJob, serviceLabels, type ClusterView, type ServiceSpec } from '#libs/model';
+import type { Deployment, Step } from './deployment-table.js';
 
-const { name: sitesLabel } = serviceLabels.http.sites;
-const isRouteLabel = ([name]: [string, string]): boolean => /^(enxame\.http(\.|$)|traefik\.)/.test(name);
+const isRouteLabel = (name: string): boolean => /^(enxame\.http(\.|$)|traefik\.)/.test(name);
+/** These say where the tasks listen, which may change with the version. */
+const isTargetLabel = (name: string): boolean =>
+  /^(enxame\.http\.(port|protocol)|traefik\.http\.services\..+\.server\.(port|scheme))$/.test(name);
+
+function labelsOf(spec: ServiceSpec, isWanted: (name: string) => boolean): Record<string, string> {
+  return Object.fromEntries(Object.entries(spec.Labels ?? {}).filter(([name]) => isWanted(name)));
+}
 
 export function handsOverSite(
   view: ClusterView,
@@ -23,55 +30,33 @@ export function handsOverSite(
   return takesSite(changeOf(taker), changeOf(giver));
 }
 
-/** Returns the spec with the live service's routes added, or undefined if it can give them up at once. */
+/** Returns the spec with the live service's routes instead of its own, or undefined if it can give them up at once. */
 export function withOldSites(
   view: ClusterView,
-  { content, steps }: Readonly<Deployment>,
+  deployment: Readonly<Deployment>,
   spec: ServiceSpec,
 ): ServiceSpec | undefined {
-  const changeOf = (after: ServiceSpec) => ({ before: view.serviceByName(after.Name)?.spec, after });
-  const change = changeOf(spec);
-  const old = Object.fromEntries(Object.entries(change.before?.Labels ?? {}).filter(isRouteLabel));
-  if (Object.keys(old).length === 0 || isJob(spec)) return undefined;
-  const stepOf = ({ Name }: ServiceSpec) =>
-    steps.find(({ stage, name }) => stage === 'services' && name === Name);
-  const all = content.services.flatMap((each) => (stepOf(each.spec) ? changeOf(each.spec) : []));
-  const takers = all.filter((taker) => takesSite(taker, change));
-  if (takers.length === 0) return undefined;
+  const live = view.serviceByName(spec.Name)?.spec;
+  if (live === undefined || isJob(spec) || !Object.keys(live.Labels ?? {}).some(isRouteLabel))
+    return undefined;
+  const isUnready = ({ stage, state, keepsSites }: Step): boolean =>
+    stage === 'services' && (keepsSites === true || (state !== 'done' && state !== 'waiting'));
   if (
-    takers.every(({ after }) => ['done', 'waiting'].includes(stepOf(after)!.state)) &&
-    !swapsSites(change, all)
+    !deployment.steps.some((step) => isUnready(step) && handsOverSite(view, deployment, spec.Name, step.name))
   )
     return undefined;
-  const routers = Object.entries(old).filter(([name]) =>
-    /^traefik\.(enable|http\.routers\..+\.rule)$/.test(name),
-  );
-  const sites = bothSites(old[sitesLabel], spec.Labels?.[sitesLabel]);
-  // The old routes keep the labels that the new version drops, such as their port and their password.
-  const Labels = {
-    ...old,
-    ...spec.Labels,
-    ...Object.fromEntries(routers),
-    ...(sites && { [sitesLabel]: sites }),
+  const kept = withSitesOf(live, spec);
+  const isUsed = (name: string): boolean =>
+    name.startsWith('enxame.') ? serviceLabels.http.sites.isSetOn(kept) : name in kept.Labels!;
+  return {
+    ...kept,
+    Labels: { ...kept.Labels, ...labelsOf(spec, (name) => isTargetLabel(name) && isUsed(name)) },
   };
-  return { ...spec, Labels };
 }
 
-/** If both versions have a site, perhaps with different ports, the new entry wins. */
-function bothSites(old = '', next = ''): string {
-  const bySite = new Map(
-    `${old},${next}`.split(',').flatMap((entry) => {
-      const [site] = settingsOf({ Labels: { [sitesLabel]: entry } }).http.sites ?? [];
-      return site === undefined ? [] : [[site.host + site.path, entry.trim()] as const];
-    }),
-  );
-  return [...bySite.values()].join();
-}
-
-export function withSitesOf(wanted: ServiceSpec, live: ServiceSpec): ServiceSpec {
-  const labels = [
-    ...Object.entries(live.Labels ?? {}).filter((label) => !isRouteLabel(label)),
-    ...Object.entries(wanted.Labels ?? {}).filter(isRouteLabel),
-  ];
-  return { ...live, Labels: Object.fromEntries(labels) };
+export function withSitesOf(source: ServiceSpec, spec: ServiceSpec): ServiceSpec {
+  return {
+    ...spec,
+    Labels: { ...labelsOf(spec, (name) => !isRouteLabel(name)), ...labelsOf(source, isRouteLabel) },
+  };
 }

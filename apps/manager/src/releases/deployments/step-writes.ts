@@ -168,9 +168,10 @@ function lastingRouteWarnings(
 ): string[] {
   const warnings = routeWarnings(spec, view);
   const later = new Transaction(context);
-  for (const { name, state, action, objectId } of steps) {
+  for (const { name, state, action, objectId, keepsSites } of steps) {
     const holder = view.services.get(objectId ?? '');
-    if (holder === undefined || name === spec.Name || state !== 'queued' || action === 'keep') continue;
+    if (holder === undefined || name === spec.Name || action === 'keep') continue;
+    if (state !== 'queued' && !keepsSites) continue;
     if (!warnings.some((warning) => warning.endsWith(`service ${name}`))) continue;
     const wanted = content.services.find((each) => each.spec.Name === name);
     try {

@@ -66,6 +66,7 @@ function serviceOf(text: string): ServiceRequestDto {
         'enxame.http': `${values('site')[0] || 'shop'}.example.com`,
         'enxame.http.port': '80',
       }),
+      ...(has('private') && { 'enxame.http.allow': '192.0.2.0/24' }),
       ...(has('needs') && { 'enxame.depends-on': values('needs').join() }),
     },
     TaskTemplate: {
@@ -104,7 +105,10 @@ function serviceOf(text: string): ServiceRequestDto {
 
 function routesOf(view: ClusterView): string[] {
   return presentRoutes(view, [...view.services.all()])
-    .flatMap(({ rule, service, state }) => (state === 'refused' ? [] : `${rule} -> ${service}`))
+    .flatMap(({ rule, service, state }) => {
+      const isPrivate = view.serviceByName(service)!.spec.Labels!['enxame.http.allow'] !== undefined;
+      return state === 'refused' ? [] : `${rule} -> ${service}${isPrivate ? ' (private)' : ''}`;
+    })
     .sort();
 }
 
