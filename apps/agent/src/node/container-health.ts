@@ -21,7 +21,9 @@ export class ContainerHealth {
   async report(
     listenersOf: string | null,
   ): Promise<Pick<NodeHealth, 'listeners' | 'memoryKills' | 'pausedTasks'>> {
-    const pid = listenersOf && this.#runtime.get(listenersOf as ContainerId)?.pid;
+    const container = listenersOf ? this.#runtime.get(listenersOf as ContainerId) : undefined;
+    // An external runtime such as gVisor may keep its sockets outside the kernel.
+    const pid = container?.config.runtime === undefined ? container?.pid : undefined;
     const listeners = pid ? await listeningPorts(pid).catch(() => undefined) : undefined;
     await this.#countKills();
     const memoryKills = Array.from(this.#kills, ([taskId, { count, atMs }]) => ({

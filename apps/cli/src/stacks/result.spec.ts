@@ -54,12 +54,21 @@ describe('the result of a deployment that succeeded', () => {
       'error: https://a.test: the gateway is disabled. Run "enxame gateway enable"',
     ]);
     for (const noGateway of ['starting', 'down']) {
-      const noWait = { starting: 0, down: 0, disabled: 0, traefik: 0 };
-      const { failures } = await readStackRoutes(apiWith([{ noGateway }]), 'shop', noWait);
+      const { failures } = await readStackRoutes(apiWith([{ noGateway }]), 'shop', { isImpatient: true });
       expect(failures).to.deep.equal([
         'https://a.test: no node\'s gateway listens on its port. See "enxame status"',
       ]);
     }
+  });
+
+  it('waits for the program to listen, and is not up without that', async () => {
+    const closed = { closedPort: 80 };
+    expect(await printed(apiWith([closed, {}]))).to.deep.equal([
+      'Waiting for shop_web to listen on port 80',
+      up,
+    ]);
+    const { failures } = await readStackRoutes(apiWith([closed]), 'shop', { isImpatient: true });
+    expect(failures.join()).to.match(/^https:..a.test: shop_web does not listen on port 80/);
   });
 
   it('is not up if a route cannot work', async () => {

@@ -19,7 +19,10 @@ export async function printSuccess(
   nameOf: NameOf,
   terminal: Terminal,
 ): Promise<void> {
-  const { urls, warnings, failures } = await readStackRoutes(api, name);
+  const { urls, warnings, failures } = await readStackRoutes(api, name, {
+    isImpatient: state === 'waiting',
+    waitsFor: (line) => terminal.print(line),
+  });
   for (const warning of warnings) terminal.warn(warning);
   for (const line of since) terminal.warn(line);
   // For an undo, print only the notes that qualify its result. The plan has already shown the others.

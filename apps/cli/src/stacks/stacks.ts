@@ -54,7 +54,7 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
   if (!['running', 'waiting', 'succeeded'].includes(deployment.state) || deployment.causedBy !== undefined)
     process.exitCode = 1;
   if (deployment.state !== 'succeeded') return;
-  const { failures } = await readStackRoutes(api, stack);
+  const { failures } = await readStackRoutes(api, stack, { isImpatient: !watch });
   if (failures.length === 0) return;
   console.error(`enxame: ${routeFailureText(stack, failures)}`);
   process.exitCode = 1;

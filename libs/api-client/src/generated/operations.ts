@@ -1203,6 +1203,8 @@ export interface Route {
   tasks: number;
   /** Why no gateway listens on the route's port. `starting`: a gateway has not reported yet. `traefik`: the route is left to Traefik. Omitted if one listens */
   noGateway?: 'disabled' | 'starting' | 'down' | 'traefik';
+  /** With `checkPortsOf`: the port that the gateway connects to, if a task does not listen there */
+  closedPort?: number;
   certificates: Array<RouteCertificate>;
   errors: Array<string>;
   warnings: Array<string>;
@@ -2410,6 +2412,8 @@ export interface Operations {
         service?: string;
         /** Return only routes with errors */
         failing?: boolean;
+        /** Ask the tasks of this stack whether they listen on the ports of their routes */
+        checkPortsOf?: string;
       };
     };
     response: RouteList;

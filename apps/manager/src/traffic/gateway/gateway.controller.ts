@@ -4,6 +4,7 @@ import { invalidArgument, type ClusterStore, type ClusterView } from '#libs/mode
 import { Body, Controller, Get, Inject, Patch, Query } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { storeToken } from '../../api/edge/providers.js';
+import { EngineClient } from '../../api/engine/engine-client.js';
 import {
   Caller,
   inScope,
@@ -22,6 +23,7 @@ import {
 } from './gateway-settings.js';
 import { GatewayChangeDto, GatewayDto, RouteListDto, RouteQueryDto } from './gateway.dto.js';
 import { countIgnoredTraefikServices, gatewayProblems, presentRoutes } from './route-list.js';
+import { withClosedPort } from './route-listeners.js';
 import { requireTraefikRead } from './traefik/import-plan.js';
 import { uncheckedLabels } from './traefik/unchecked-labels.js';
 
@@ -29,7 +31,10 @@ const trustedPeersMax = 1_000;
 
 @Controller('enxame/v1')
 export class GatewayController {
-  constructor(@Inject(storeToken) private readonly store: ClusterStore) {}
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(EngineClient) private readonly client: EngineClient,
+  ) {}
 
   @Get('routes')
   @Permission('viewer', { scoped: true })
@@ -37,14 +42,19 @@ export class GatewayController {
     summary: "List the gateway's routes with their certificates and errors",
     response: RouteListDto,
   })
-  listRoutes(@Query() query: RouteQueryDto, @Caller() access: Access): RouteListDto {
+  async listRoutes(@Query() query: RouteQueryDto, @Caller() access: Access): Promise<RouteListDto> {
     const view = this.store.view();
     const named = query.service === undefined ? undefined : findService(view, query.service);
     if (named) requireInScope(access, 'service', named.spec);
     const services = named ? [named] : [...view.services.all()].filter(({ spec }) => inScope(access, spec));
     const problems = gatewayProblems(view);
+    const items = presentRoutes(view, services)
+      .filter(({ errors }) => !query.failing || errors.length > 0)
+      .map(async (route) =>
+        route.stack && route.stack === query.checkPortsOf ? withClosedPort(this.client, view, route) : route,
+      );
     return {
-      items: presentRoutes(view, services).filter(({ errors }) => !query.failing || errors.length > 0),
+      items: await Promise.all(items),
       problems: access.stacks === undefined ? problems : [],
       ...(access.stacks !== undefined && problems.length > 0 && { hasHiddenProblems: true }),
       ignoredTraefikServices: countIgnoredTraefikServices(view, services),

@@ -7,6 +7,11 @@ export class RouteQueryDto {
   })
   service?: string;
   @Field('boolean', { optional: true, description: 'Return only routes with errors' }) failing?: boolean;
+  @Field('string', {
+    optional: true,
+    description: 'Ask the tasks of this stack whether they listen on the ports of their routes',
+  })
+  checkPortsOf?: string;
 }
 
 export class RouteCertificateDto {
@@ -52,6 +57,12 @@ export class RouteDto {
       "Why no gateway listens on the route's port. `starting`: a gateway has not reported yet. `traefik`: the route is left to Traefik. Omitted if one listens",
   })
   noGateway?: 'disabled' | 'starting' | 'down' | 'traefik';
+  @Field('integer', {
+    optional: true,
+    description:
+      'With `checkPortsOf`: the port that the gateway connects to, if a task does not listen there',
+  })
+  closedPort?: number;
   @Field([RouteCertificateDto]) certificates!: RouteCertificateDto[];
   @Field(['string']) errors!: string[];
   @Field(['string']) warnings!: string[];

@@ -19,6 +19,7 @@ import { TokenApi } from '../../access/tokens/testing/token-api.js';
 import { gatewayItemKinds } from './gateway-items.js';
 import { settingsId, traefikConfig, traefikTable } from './gateway-settings.js';
 import type { RouteListDto } from './gateway.dto.js';
+import { withClosedPort } from './route-listeners.js';
 
 type Labels = Record<string, string>;
 
@@ -142,6 +143,24 @@ describe('the gateway on a manager', function () {
     expect(await withReports(onlyHttp, { ports: [80, 443] })).to.equal(undefined);
     await configure({ enabled: false });
     expect((await routes()).items[0]!.noGateway).to.equal('disabled');
+  });
+
+  it("reports a route's port as closed only if a task is known not to listen there", async () => {
+    await deploy('web', { 'enxame.http': 'a.test', 'enxame.http.port': '80' });
+    await runTask('web', []);
+    const [route] = (await routes()).items;
+    const closedPort = async (listeners?: object[]) =>
+      (await withClosedPort({ call: async () => ({ body: { listeners } }) as never }, view(), route!))
+        .closedPort;
+    expect(await closedPort([{ port: 80, isLoopback: false }])).to.equal(undefined);
+    expect(await closedPort(undefined)).to.equal(undefined);
+    expect(
+      await closedPort([
+        { port: 80, isLoopback: true },
+        { port: 81, isLoopback: false },
+      ]),
+    ).to.equal(80);
+    expect(await closedPort([])).to.equal(80);
   });
 
   it('warns both sides when a service publishes a port of the gateway', async () => {

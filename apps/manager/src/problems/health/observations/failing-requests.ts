@@ -1,11 +1,8 @@
 /** Finds the services whose requests fail at the gateway, and asks one of their tasks where it listens. */
-import { targetFor } from '#libs/gateway';
 import {
-  nodeHealth,
   scaleRangeOf,
   wantedReplicas,
   type ClusterView,
-  type NodeHealth,
   type Service,
   type ServiceId,
   type TrafficReport,
@@ -13,11 +10,10 @@ import {
 import { aboutService, problem, type Identified } from '#libs/status';
 import type { EngineClient } from '../../../api/engine/engine-client.js';
 import { routesIn } from '../../../traffic/gateway/cluster-routes.js';
-import { gatewayEndpoints } from '../../../traffic/gateway/gateway-endpoints.js';
+import { findListeners } from '../../../traffic/gateway/route-listeners.js';
 import { RequestWindow, requestWindow } from './request-window.js';
 import { wrongPort, type PortFault } from './wrong-port.js';
 
-const answerWaitMs = 3_000;
 const answerLifeMs = 30_000;
 const routesPerServiceMax = 1_000;
 
@@ -145,28 +141,7 @@ export class FailingRequests {
     service: Readonly<Service>,
     route: string,
   ): Promise<PortFault | undefined> {
-    const statuses = routesIn(view).get(service.id)?.statuses ?? [];
-    const target = (
-      statuses.find(({ name }) => name === route) ?? (statuses.length === 1 ? statuses[0] : undefined)
-    )?.target;
-    const endpoint = gatewayEndpoints(view, service.id).find(
-      ({ revisionId }) => revisionId === service.revisionId,
-    );
-    if (target === undefined || endpoint === undefined) return undefined;
-    const port = targetFor(target, endpoint).port ?? endpoint.exposedPort;
-    const container = view.tasks.get(endpoint.taskId)?.status.container;
-    // A task on the host's network would list the ports of the whole machine.
-    if (port === undefined || container === undefined || endpoint.isOnHost) return undefined;
-    const answer = await this.#client
-      .call(
-        endpoint.nodeId,
-        'GET',
-        `${nodeHealth}?listeners=${encodeURIComponent(container.id)}`,
-        undefined,
-        AbortSignal.timeout(answerWaitMs),
-      )
-      .catch(() => undefined);
-    const listeners = (answer?.body as NodeHealth | undefined)?.listeners;
-    return listeners && wrongPort(service.spec, port, listeners);
+    const found = await findListeners(this.#client, view, service, route);
+    return found && wrongPort(service.spec, found.port, found.listeners);
   }
 }
