@@ -317,7 +317,13 @@ async function restoreLostVolume(
     writer: writerOf(cluster),
     limitMs: recovery.at === undefined ? undefined : Date.parse(recovery.at),
   };
-  const { backup, warnings = [], loss, larger } = (await findVolumeBackup(source, state, name, choice)) ?? {};
+  const {
+    backup,
+    warnings = [],
+    loss,
+    larger,
+    files,
+  } = (await findVolumeBackup(source, state, name, choice)) ?? {};
   if (backup === undefined) {
     if (volume.chosen !== undefined || !needsNoBackup(state, name))
       throw new Error('the target has no backup of it');
@@ -335,6 +341,10 @@ async function restoreLostVolume(
   volume.dumpFile = dumpFile;
   save();
   if (loss !== undefined) recovery.obstacles.push(loss);
+  if (files !== undefined)
+    recovery.obstacles.push(
+      `Volume ${name} also has a backup of its files, from ${ageOf(files.atMs)}. If the dump does not contain them, run this instead of "volume forget": enxame volume restore ${name} --id ${files.id.slice(0, 8)}`,
+    );
   return (
     `The backup of volume ${name} is a command's output (${size}, from ${ageOf(at)}), which you must load yourself. ` +
     `Scheduled backups wait until you have done so, and run "enxame volume backup ${name}". ` +

@@ -1,6 +1,6 @@
 /** `enxame restore --from --drill`: reads everything that a restore would read, without storing it. */
 import { describeError, formatBytes, settingsOf, writerOf, type ClusterView } from '#libs/model';
-import { servicesMounting } from '#libs/orchestrator';
+import { dumpVolumeOf, servicesMounting } from '#libs/orchestrator';
 import { imageFile, readAll, type StateSnapshot } from '#libs/restic';
 import { printable } from '../output.js';
 import { UserError } from '../user-error.js';
@@ -81,12 +81,10 @@ export async function drillTarget(
 function isExpected(view: ClusterView, volume: string): boolean {
   return servicesMounting(view, volume).some(({ spec }) => {
     const { schedule, command } = settingsOf(spec).backup;
-    const first = spec.TaskTemplate.ContainerSpec?.Mounts?.find(
-      ({ Type, Source, ReadOnly }) => Type === 'volume' && Source && !ReadOnly,
+    const writable = (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap(({ Type, Source, ReadOnly }) =>
+      Type === 'volume' && Source && !ReadOnly ? Source : [],
     );
-    return (
-      schedule !== undefined &&
-      (command === undefined || first?.Source === volume || first?.Source?.includes('{{'))
-    );
+    const holder = dumpVolumeOf(view, writable);
+    return schedule !== undefined && (command === undefined || holder === volume || holder?.includes('{{'));
   });
 }

@@ -21,13 +21,21 @@ interface ClusterChoice extends Omit<BackupChoice, 'line'> {
  * Chooses the latest backup in the backup lines of `writer`, the cluster that is being restored, or an earlier one that
  * was taken together with another volume's latest backup. `listed` has the backups of this volume and of the other
  * volumes that its services mount. Returns undefined if the target has no backup of the volume, and throws if none is
- * suitable.
+ * suitable. `files` is the latest backup of the volume's files, which matters if the chosen one is a dump.
  */
 export function chooseForCluster(
   volume: string,
   listed: ReadonlyMap<string, readonly VolumeBackup[]>,
   { writer, limitMs = Infinity, recordedAtMs, isTargetShared, record }: ClusterChoice,
-): { backup: VolumeBackup; warnings: string[]; loss?: string; larger?: VolumeBackup } | undefined {
+):
+  | {
+      backup: VolumeBackup;
+      warnings: string[];
+      loss?: string;
+      larger?: VolumeBackup;
+      files: VolumeBackup | undefined;
+    }
+  | undefined {
   const all = listed.get(volume) ?? [];
   if (all.length === 0) return undefined;
   const { backup: latest } = chooseVolumeBackup(volume, all, { writer, limitMs });
@@ -58,6 +66,7 @@ export function chooseForCluster(
   return {
     backup,
     warnings: warningsAbout(volume, backup, all, writer),
+    files: own.findLast(({ kind }) => kind === 'files'),
     ...lossOf(volume, backup, { own, all, inherited }, record),
   };
 }

@@ -3,6 +3,7 @@ import {
   FeatureTable,
   volumeBackupsFeature,
   type BackupResult,
+  type ClusterView,
   type DrillResult,
   type ObjectMeta,
   type VolumeBackup,
@@ -74,6 +75,18 @@ export function latestOf(
   record: Pick<BackupRecord, 'listing' | 'lastBackup'> | undefined,
 ): KnownBackup | undefined {
   return record?.listing === undefined ? record?.lastBackup : record.listing.latest;
+}
+
+/**
+ * Returns the volume under which a service's dumps are stored: the one with the latest dump, or else the first. The
+ * order alone is not enough, because the docker CLI sorts the mounts when it adds one.
+ */
+export function dumpVolumeOf(view: ClusterView, volumes: readonly string[]): string | undefined {
+  const dumpedAtMs = (volume: string): number => {
+    const latest = latestOf(backupRecords.rows(view).get(volume));
+    return latest?.kind === 'command' ? latest.atMs : 0;
+  };
+  return volumes.toSorted((a, b) => dumpedAtMs(b) - dumpedAtMs(a))[0];
 }
 
 /** Small volumes often shrink by large factors, so a smaller loss than this counts only if the backup is empty. */

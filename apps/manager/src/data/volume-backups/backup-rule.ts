@@ -1,6 +1,13 @@
 /** Rejects a backup label that would save nothing, and warns about the data that it leaves out. Pure. */
 import { isJob, scaleRangeOf, serviceLabels, settingsOf, type Objections, type RuleInput } from '#libs/model';
-import { fixedVolumesOf, homeOf, isPerNode, isScheduled, needsSeveralNodes } from '#libs/orchestrator';
+import {
+  dumpVolumeOf,
+  fixedVolumesOf,
+  homeOf,
+  isPerNode,
+  isScheduled,
+  needsSeveralNodes,
+} from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
 import { locate } from './exclusions.js';
 import { schedulesOf } from './schedule.js';
@@ -43,8 +50,9 @@ export function* backupRule({ view, spec, before }: RuleInput): Objections {
         spec,
         'the command needs a running task, which a job or a service that sleeps does not always have',
       );
+    const holder = dumpVolumeOf(view, fixed);
     if (fixed.length > 1)
-      yield `the output of ${labels.command.name} is stored as the backup of volume ${fixed[0]}. The files in ${fixed.slice(1).join(', ')} are not backed up`;
+      yield `the output of ${labels.command.name} is stored as the backup of volume ${holder}. The files in ${fixed.filter((name) => name !== holder).join(', ')} are not backed up`;
   }
   for (const path of settingsOf(spec).backup.exclude ?? []) {
     if (labels.command.isSetOn(spec))

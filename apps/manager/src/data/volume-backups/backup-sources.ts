@@ -19,6 +19,7 @@ import {
   hasTemplatedMounts,
   dataNodesOf,
   distinctNodes,
+  dumpVolumeOf,
   isPerNode,
   isLostVolume,
   lostVolumes,
@@ -43,8 +44,8 @@ export function volumeSetsOf(view: ClusterView, service: Readonly<Service>): str
       .toSorted((a, b) => Number(b.isWritable) - Number(a.isWritable))
       .flatMap(({ localVolume }) => localVolume ?? [])
       .filter((name) => !shared.includes(name) && !volumeHomes.rows(view).get(name)?.isShared);
-    // A command has one output, which is stored under the first volume's name.
-    return settingsOf(spec).backup.command === undefined ? [...new Set(names)] : names.slice(0, 1);
+    if (settingsOf(spec).backup.command === undefined) return [...new Set(names)];
+    return names.length === 0 ? [] : [dumpVolumeOf(view, names)!];
   });
   return [...new Map(sets.map((set) => [set.join(), set])).values()].filter((set) => set.length > 0);
 }

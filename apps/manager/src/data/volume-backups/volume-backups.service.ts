@@ -12,7 +12,7 @@ import {
   type IdSource,
   type VolumeBackup,
 } from '#libs/model';
-import { operationOn, referenceTo, restoreWarnings } from '#libs/orchestrator';
+import { isLostVolume, operationOn, referenceTo, restoreWarnings } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
@@ -203,8 +203,11 @@ export class VolumeBackupsService {
     const { plan, listed } = await this.#plan(access, request);
     // If the cluster has never listed the target, store this listing first, so that it notices a data loss in the list.
     // After the restore, backups are compared only with the restored one, and retention could remove the good ones.
-    for (const [volume, backups] of request.as ? [] : (listed ?? []))
-      if (recordOf(before, volume)?.listing?.latest === undefined)
+    for (const [volume, backups] of listed ?? [])
+      if (
+        (!request.as || isLostVolume(before, volume)) &&
+        recordOf(before, volume)?.listing?.latest === undefined
+      )
         await storeListing(this.store, before, volume, listedOf(before, backups), this.clock.nowMs());
     const volumes = plan.backups.map(({ volume }) => volume);
     const id = this.newId();
