@@ -59,8 +59,8 @@ export interface AwaitedPorts {
   /** The routed ports. */
   requiredPorts: number[];
   /**
-   * For a task of an update: it fails after this time if a required port is closed, or all entry ports are, or it
-   * listens nowhere. 0 for any other task.
+   * For a task of an update: it fails after this time if a required port is closed, or it has entry ports and all
+   * are closed. 0 for any other task.
    */
   failsAfterMs: number;
 }

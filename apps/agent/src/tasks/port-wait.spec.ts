@@ -20,8 +20,8 @@ describe("the wait for a new task's ports", () => {
       'covers the ports behind the virtual IP',
       { otherPorts: [5432] },
       [
-        [60, [], 'waiting'],
-        [61, [5432], 'ready'],
+        [20, [], 'waiting'],
+        [21, [5432], 'ready'],
       ],
     ],
     [
@@ -58,11 +58,12 @@ describe("the wait for a new task's ports", () => {
       ],
     ],
     [
-      'fails an update that listens nowhere',
+      'is short, and never fails, without a route or a published port',
       { otherPorts: [80], failsAfterMs: 300_000 },
       [
-        [299, [], 'waiting'],
-        [300, [], 'failed'],
+        [29, [], 'waiting'],
+        [30, [], 'ready'],
+        [300, [], 'ready'],
       ],
     ],
     [

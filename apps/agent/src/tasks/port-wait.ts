@@ -4,6 +4,8 @@ import { formatDuration, waitingForPorts, type AwaitedPorts } from '#libs/model'
 export const portWaitMsMax = {
   /** After this time a task runs anyway, unless it belongs to an update and would serve nobody. */
   usual: 120_000,
+  /** The limit without a route or a published port. Such a program may rightly have stopped listening, so it never fails. */
+  withoutEntry: 30_000,
   /** How long one open port waits for those that no route or published port leads to. */
   others: 15_000,
 };
@@ -30,8 +32,7 @@ export class PortWait {
     const closed = (ports: readonly number[]): number[] => ports.filter((port) => !open.includes(port));
     const { entryPorts, otherPorts, requiredPorts, failsAfterMs } = this.#ports;
     const [entries, others] = [closed(entryPorts), closed(otherPorts)];
-    const servesNobody = open.length === 0 || (entries.length > 0 && entries.length === entryPorts.length);
-    const missing = servesNobody ? (entries.length > 0 ? entries : others) : closed(requiredPorts);
+    const missing = entries.length === entryPorts.length ? entries : closed(requiredPorts);
     const required = failsAfterMs > 0 ? missing : [];
     if (required.length > 0 && waitedMs >= failsAfterMs) {
       const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, as the service's other tasks do. If it needs longer or is not meant to listen, give it a health check. If it waits for the old task to exit, use the update order stop-first`;
@@ -40,8 +41,8 @@ export class PortWait {
     if (entries.length === 0 && open.length > 0) this.#listensSinceMs ??= waitedMs;
     const waitsForOthers = waitedMs - (this.#listensSinceMs ?? waitedMs) < portWaitMsMax.others;
     const awaited = entries.length > 0 || !waitsForOthers ? entries : others;
-    if (awaited.length === 0 || (required.length === 0 && waitedMs >= portWaitMsMax.usual))
-      return { is: 'ready' };
+    const limitMs = portWaitMsMax[entryPorts.length > 0 ? 'usual' : 'withoutEntry'];
+    if (awaited.length === 0 || (required.length === 0 && waitedMs >= limitMs)) return { is: 'ready' };
     return { is: 'waiting', message: `${waitingForPorts} ${named(awaited)}` };
   }
 }

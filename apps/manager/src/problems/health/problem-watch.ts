@@ -51,6 +51,8 @@ import { VolumeHomesService } from '../../data/volumes/volume-homes.service.js';
 import { clusterSettings, gatherNodes } from './cluster-health.js';
 import { NodePoll, storedMachineFacts } from './node-poll.js';
 import { ambiguousNameFindings } from './observations/ambiguous-names.js';
+import { ClosedPorts } from './observations/closed-ports.js';
+import { findListeners } from '../../traffic/gateway/route-listeners.js';
 import { Crashes, crashesKeptMs, killedProcesses } from './observations/crashes.js';
 import { endingCertificates } from './observations/ending-certificates.js';
 import { FailingRequests } from './observations/failing-requests.js';
@@ -78,6 +80,7 @@ interface Term {
   services: ServiceSurvey;
   crashes: Crashes;
   requests: FailingRequests;
+  closedPorts: ClosedPorts;
   scaling: ScalingTroubles;
   /** When each open problem was first seen, by this leader or an earlier one. */
   beganAtMs: Map<string, number>;
@@ -188,8 +191,12 @@ export class ProblemWatch extends LeaderLoop {
         const [term, view, nowMs] = [this.#term, this.store.view(), this.clock.nowMs()];
         // Include unconfirmed findings only here. Errors from before a change must not start an alert, and
         // `mayBeHidden` keeps a sent alert open.
+        const closed = term?.closedPorts.findings(view, nowMs);
         const findings =
           term === undefined ? [] : await this.#observe(term, view, nowMs, { withUnconfirmed: true });
+        // A closed port starts an alert only once requests fail, and that finding names the port too.
+        const keys = new Set(findings.map(({ key }) => key));
+        findings.push(...((await closed) ?? []).filter(({ key }) => !keys.has(key)));
         // Suggestions start no alert, so the regular pass does not look for these.
         findings.push(...ambiguousNameFindings(view));
         return { findings: findings.map(toObservation), restarts: term?.crashes.restarts(view, nowMs) ?? [] };
@@ -213,6 +220,9 @@ export class ProblemWatch extends LeaderLoop {
       services: new ServiceSurvey(store.view(), this.client),
       crashes: new Crashes(store.view()),
       requests: new FailingRequests(this.client, clock.nowMs()),
+      closedPorts: new ClosedPorts((view, service, route) =>
+        findListeners(this.client, view, service, route),
+      ),
       scaling: new ScalingTroubles((id) => this.scaling.verdictOf(id)),
       beganAtMs: new Map(),
     };
