@@ -298,7 +298,14 @@ describe('the dispatcher', () => {
 
   for (const end of ['its successor runs', 'the time is up', 'its agent is given up'] as const)
     it(`keeps a service's last task on a node that is down with its agent away, until ${end}`, async () => {
-      const { store, lead, awayAgents, time } = await newCluster(1_000);
+      const ofGateways: ItemKind = {
+        kind: 'zoo/kept',
+        ids: () => ['web'],
+        build: (_view, id, kept) => kept && { kind: 'zoo/kept', id },
+        audience: () => true,
+        reaches: () => [],
+      };
+      const { store, lead, awayAgents, time } = await newCluster(1_000, [notes, ofGateways]);
       let leader = await lead();
       const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
       const [host, other] = [followers[0]!, followers[1]!];
@@ -334,10 +341,12 @@ describe('the dispatcher', () => {
         await store.propose(stopped(store, 't0'));
         await delay(20 * roundMs);
         expect(endpoints()).to.deep.equal(['t0']);
+        const isKeptForGateways = () => other.items.some(({ kind }) => kind === 'zoo/kept');
+        await eventually(isKeptForGateways);
         awayAgents.clear();
         if (end === 'its agent is given up') {
           leader.checkGates();
-          await eventually(() => endpoints().length === 0);
+          await eventually(() => endpoints().length === 0 && !isKeptForGateways());
           return;
         }
         if (end === 'the time is up') {

@@ -203,7 +203,9 @@ export class Dispatcher {
     const { kind } = of;
     const kept = kind === 'balance' ? this.#keepLastEndpoints(view, id as ServiceId) : undefined;
     const service = kept && view.services.get(id);
-    const item = service ? balanceItem(view, service, kept) : of.build(view, id);
+    const item = service
+      ? balanceItem(view, service, kept)
+      : of.build(view, id, of.reaches && this.#lastEndpoints.keptOf(id as ServiceId));
     const follow = (serviceId: ServiceId, balance: AssignmentItem | undefined): void =>
       needs.service(
         serviceId,
@@ -226,6 +228,7 @@ export class Dispatcher {
     const before = this.#lastEndpoints.keptOf(serviceId);
     this.#lastEndpoints.update(view, serviceId);
     const kept = this.#lastEndpoints.keptOf(serviceId);
+    if (before !== kept) for (const { of, rebuild } of this.#kinds) if (of.reaches) rebuild(serviceId);
     for (const taskId of kept ?? []) this.#gate.forget(taskId);
     for (const taskId of before ?? []) {
       const task = view.tasks.get(taskId);

@@ -29,8 +29,11 @@ export interface ItemKind {
   kind: AssignmentKind;
   /** Every id that may have an item. A new leader starts from these. */
   ids(view: ClusterView): Iterable<string>;
-  /** Returns undefined if there is no such item. */
-  build(view: ClusterView, id: string): AssignmentItem | undefined;
+  /**
+   * Returns undefined if there is no such item. A kind with `reaches` is keyed by service, and gets that service's
+   * tasks that stay endpoints whatever their state: see `LastEndpoints`.
+   */
+  build(view: ClusterView, id: string, kept?: ReadonlySet<string>): AssignmentItem | undefined;
   /** Calls `rebuild` for each item that a change of the store may affect. Runs for every change, so it must be quick. */
   onChange?(change: AppliedChange, view: ClusterView, rebuild: (id: string) => void): void;
   /** Like `onChange`, for sources outside the store. Returns a function that stops watching. */

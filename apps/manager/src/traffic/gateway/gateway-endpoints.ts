@@ -17,11 +17,17 @@ export function isServing(task: Readonly<Task> | undefined): boolean {
   );
 }
 
-export function gatewayEndpoints(view: ClusterView, serviceId: ServiceId): GatewayEndpoint[] {
+/** The tasks in `kept` are endpoints whatever their state, as for the load balancers. */
+export function gatewayEndpoints(
+  view: ClusterView,
+  serviceId: ServiceId,
+  kept?: ReadonlySet<string>,
+): GatewayEndpoint[] {
   const byRevision = new Map<RevisionId, GatewayEndpoint['listeners']>();
   return view.tasksOfService(serviceId).flatMap((task): GatewayEndpoint | [] => {
-    const node = isServing(task) ? view.nodes.get(task.nodeId ?? '') : undefined;
-    if (node === undefined || !mayBalanceTo(node)) return [];
+    const isKept = kept?.has(task.id) === true;
+    const node = isKept || isServing(task) ? view.nodes.get(task.nodeId ?? '') : undefined;
+    if (node === undefined || !(isKept || mayBalanceTo(node))) return [];
     const isOnHost = isUnconfined(view, task) && view.revisions.get(task.revisionId) !== undefined;
     const address = isOnHost ? node.status.address : task.networks[0]?.address;
     if (!address) return [];

@@ -97,12 +97,12 @@ export function gatewayItemKinds(): ItemKind[] {
     kind: 'gateway/endpoints',
     ...gatewayAudience,
     ids: () => table.serviceIds().filter((id) => table.isReached(id)),
-    build(view, id): EndpointsItem | undefined {
+    build(view, id, kept): EndpointsItem | undefined {
       const service = view.services.get(id);
       unserved.delete(id);
       if (service === undefined || !table.isReached(id) || !gatewaySettings(view).isEnabled) return undefined;
       const { traffic, spec } = service;
-      const all = gatewayEndpoints(view, service.id);
+      const all = gatewayEndpoints(view, service.id, kept);
       if (all.length === 0) unserved.add(id);
       const graceMs = all.length === 0 ? oldTaskGraceMs(view, service.id) : undefined;
       return {

@@ -298,6 +298,13 @@ describe('the gateway on a manager', function () {
       `gateway/endpoints ${id}`,
     ]);
     expect(items.get(`gateway/endpoints ${id}`)).to.have.nested.property('endpoints[0].exposedPort', 8080);
+    const task = view().tasksOfService(id)[0]!;
+    await propose({ op: 'patch', table: 'tasks', id: task.id, fields: { desiredState: 'shutdown' } });
+    expect(items.get(`gateway/endpoints ${id}`)).to.deep.include({ endpoints: [] });
+    expect(kinds[2]!.build(view(), id, new Set([task.id]))).to.have.nested.property(
+      'endpoints[0].taskId',
+      task.id,
+    );
     await configure({ enabled: false });
     expect(items.size).to.equal(0);
     await configure({ enabled: true });
