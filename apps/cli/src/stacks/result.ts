@@ -105,6 +105,11 @@ export async function printFailure(
     ...(canUndo && snapshot?.dataOf !== undefined
       ? [`To bring its data back too, run: enxame stack undo ${stack} --with-data`]
       : []),
+    ...(snapshot !== undefined && snapshot.dataOf === undefined && deployment.state !== 'running'
+      ? [
+          `No undo can restore the snapshot, because no earlier deployment has succeeded. To return to its data, export and import the volumes that "enxame stack history ${stack}" lists. The oldest are from before the first failure.`,
+        ]
+      : []),
   );
 }
 

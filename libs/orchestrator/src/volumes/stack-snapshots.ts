@@ -37,6 +37,8 @@ export interface StackSnapshot extends ObjectMeta {
   takenBy?: number;
   /** The last deployment that had succeeded when the snapshot was taken. */
   dataOf?: number;
+  /** The stack was removed after the deployments that followed this snapshot had failed. It stays until one succeeds. */
+  precedesFailure?: true;
   /** The services that deployments had changed since `dataOf`, without succeeding. */
   changed: string[];
   /** The earliest time at which a node took its copies, by the leader's clock. */

@@ -125,7 +125,7 @@ export function earlierMigration(
   { stack, number }: Readonly<Deployment>,
 ): string | undefined {
   const sentences = beforeFailures(historyOf(view, stack), keptSnapshots(view, stack))
-    .filter((failure) => failure.number <= number)
+    .filter((failure) => failure.number <= number && failure.snapshot.dataOf !== undefined)
     .map(({ snapshot, number: failed, jobs, written }) => {
       const what =
         jobs.length > 0 ? `what job ${jobs.join(', ')} did` : `whatever ${written.join(', ')} did to it`;

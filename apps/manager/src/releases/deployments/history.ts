@@ -93,8 +93,20 @@ export function addRecord(
  * until newer ones push them out.
  */
 export function detachSnapshots(view: ClusterView, stack: string): Change[] {
-  return keptSnapshots(view, stack).map((row) =>
-    stackSnapshots.patch(row, { takenBy: undefined, dataOf: undefined }),
+  const snapshots = keptSnapshots(view, stack);
+  const history = historyOf(view, stack);
+  const lastGood =
+    history.findLast(({ kind, state }) => kind === 'deploy' && state === 'succeeded')?.number ?? 0;
+  // Removing the stack between the tries of a failed migration must not cost the data from before the first try.
+  const unspoiled = snapshots.find(
+    ({ takenBy = 0, precedesFailure }) => takenBy > lastGood || (precedesFailure && lastGood === 0),
+  );
+  return snapshots.map((row) =>
+    stackSnapshots.patch(row, {
+      takenBy: undefined,
+      dataOf: undefined,
+      precedesFailure: row === unspoiled || undefined,
+    }),
   );
 }
 

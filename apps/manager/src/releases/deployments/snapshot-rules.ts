@@ -216,9 +216,7 @@ export function beforeFailures<T extends Snapshot>(
     history.findLast(({ kind, state, data }) =>
       kind === 'undo' ? data?.state === 'done' : kind === 'deploy' && state === 'succeeded',
     )?.number ?? 0;
-  const candidates = snapshots.filter(
-    ({ takenBy = 0, dataOf }) => takenBy > lastGood && dataOf !== undefined,
-  );
+  const candidates = snapshots.filter(({ takenBy = 0 }) => takenBy > lastGood);
   const failed = history.filter(
     ({ kind, number }) => kind === 'deploy' && number >= (candidates[0]?.takenBy ?? Infinity),
   );
@@ -245,7 +243,10 @@ export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>
   const target = lastOtherSuccess(view, history, deployment)?.number;
   const needed = target === undefined ? undefined : snapshotFor<Snapshot>(history, [...older, added], target);
   const unspoiled = beforeFailures(history, older).map(({ snapshot }) => snapshot);
-  const wanted = older.filter((row) => row === needed || unspoiled.includes(row));
+  const hasSucceeded = history.some(({ state }) => state === 'succeeded');
+  const wanted = older.filter(
+    (row) => row === needed || unspoiled.includes(row) || (row.precedesFailure && !hasSucceeded),
+  );
   const kept = wanted.length > 0 ? wanted.slice(0, snapshotsMax - 1) : older.slice(-1);
   return older
     .filter((row) => !kept.includes(row))

@@ -371,8 +371,12 @@ export class Stage {
     for (const { spec } of view.secrets.all())
       if (!spec.Name.includes('@')) this.#lines.push(`secret ${spec.Name}: ${atob(spec.Data!)}`);
     for (const { spec } of view.networks.all()) if (!spec.Ingress) this.#lines.push(`network ${spec.Name}`);
-    for (const { takenBy, dataOf } of keptSnapshots(view))
-      this.#lines.push(`snapshot by deployment ${takenBy}, with the data of ${dataOf}`);
+    for (const { takenBy, dataOf, precedesFailure, sequence } of keptSnapshots(view))
+      this.#lines.push(
+        precedesFailure
+          ? `snapshot ${sequence}, from before a failure`
+          : `snapshot by deployment ${takenBy}, with the data of ${dataOf}`,
+      );
     for (const { what } of deploymentFindings(view)) this.#lines.push(`problem: ${what}`);
   }
 
