@@ -24,6 +24,7 @@ const specs = [
   'sandbox/app-armor.system.spec.js',
   'container-runtime.system.spec.js',
   'container/lifecycle.system.spec.js',
+  'container/fences.system.spec.js',
   'launcher/launcher.system.spec.js',
   'launcher/shim.system.spec.js',
 ];
