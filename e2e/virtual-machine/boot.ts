@@ -31,9 +31,10 @@ export function bootMachine(options: MachineOptions): Promise<void> {
     ['kernel', options.kernel],
     ['initrd', options.initramfs],
     // The emulator translates code again for every address that it is loaded at, hence `norandmaps`.
+    // On a busy host, the kernel would take its slow timer for a broken one and panic, hence `no_timer_check`.
     [
       'append',
-      `console=ttyS0 panic=-1 quiet mitigations=off tsc=unstable norandmaps init_on_alloc=0 ${options.kernelOptions ?? ''}`,
+      `console=ttyS0 panic=-1 quiet mitigations=off tsc=unstable norandmaps init_on_alloc=0 no_timer_check ${options.kernelOptions ?? ''}`,
     ],
     ['serial', `file:${options.consoleFile}`],
     ['serial', 'stdio'],
