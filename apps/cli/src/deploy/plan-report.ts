@@ -1,7 +1,7 @@
 /** Formats a plan as text and as JSON. Neither includes the content of a secret or config. */
 import type { Operations } from '#libs/api-client';
 import { consequencesOf, type Plan, type ServicePlan, type Stack, type Warning } from '#libs/compose';
-import { takeoverConsequences } from '#libs/compose/changes';
+import { removalConsequences, takeoverConsequences } from '#libs/compose/changes';
 import { isJob } from '#libs/model';
 import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
@@ -67,6 +67,9 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
       ? `  remove ${kind} ${name}${takeover ? `, before ${takeover.by.key} starts writing to ${takeover.data}` : ''}${isBackedUp ? '; its backups end' : ''}`
       : `  ${kind} ${name} is no longer in the project; --prune removes it`,
   );
+  const wanted = plan.services.map(({ spec }) => ({ after: spec }));
+  for (const spec of prunes ? plan.departed : [])
+    leftovers.push(...removalConsequences(spec, wanted).map((text) => `      ! ${spec.Name} ${text}`));
   const misfits = (fit?.services ?? [])
     .filter(({ fits }) => !fits)
     .flatMap(({ name, placed, wanted, reason, details }) => [
@@ -87,12 +90,13 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
   ];
 }
 
-function consequencesIn({ plan }: Report): Map<ServicePlan['service'], string[]> {
+function consequencesIn({ plan, prunes }: Report): Map<ServicePlan['service'], string[]> {
   const changes = plan.services.map(({ live, spec }) => ({ before: live?.Spec, after: spec }));
+  const all = [...changes, ...(prunes ? plan.departed.map((before) => ({ before })) : [])];
   return new Map(
     plan.services.map((each, index) => [
       each.service,
-      [...consequencesOf(each), ...takeoverConsequences(changes[index]!, changes)],
+      [...consequencesOf(each), ...takeoverConsequences(changes[index]!, all)],
     ]),
   );
 }

@@ -61,6 +61,16 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
     );
 }
 
+/** What it means for a service's visitors that it is removed, unless another service gets the same routes. */
+export function removalConsequences(removed: ServiceSpec, all: readonly SpecChange[]): string[] {
+  const kept = new Set(all.flatMap(({ after }) => sitesOf(after)));
+  const lost = sitesOf(removed).filter((site) => !kept.has(site));
+  if (lost.length === 0) return [];
+  const isGuarded = lostGuards(removed, { ...removed, Labels: {} }).length > 0;
+  const guards = isGuarded ? '. Any wider route then gets those requests, without its guards' : '';
+  return [`no longer answers at ${lost.join(', ')}${guards}`];
+}
+
 /**
  * Sorts changes so that a service that gives up a published port comes before the one that takes it. `needs` returns the
  * items that must come before an item in any case. They must not form a cycle.

@@ -79,7 +79,16 @@ function traefikGuardLines(before: ServiceSpec, after: ServiceSpec): Line[] {
     return listOf(list).filter((name) => !kept.includes(name));
   });
   const [oldRanges, nextRanges] = both(/^middlewares\.(.+)\.ip(?:allow|white)list\.sourcerange$/i);
+  const [oldRules, nextRules] = both(/^routers\.(.+)\.rule$/i);
+  // Requests for the earlier path may go to another router, which need not have these middlewares.
+  const moved = [...oldRules].filter(
+    ([router, rule]) =>
+      oldLists.has(router) && /Path/i.test(rule) && (nextRules.get(router) ?? rule) !== rule,
+  );
   return [
+    ...moved.map(
+      ([router, rule]) => `its middlewares for ${rule} now apply to ${nextRules.get(router)} instead`,
+    ),
     ...Array.from(new Set(lost), (name) => `its requests no longer pass the middleware ${name}`),
     ...Array.from(
       oldRanges,

@@ -2,7 +2,7 @@ import { plainVolumeLabel, shownServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import type { Stack } from '../convert/stack.js';
 import { stackOf, withWeb } from '../testing/example-project.js';
-import { takeoverConsequences, takesSite } from './changes.js';
+import { removalConsequences, takeoverConsequences, takesSite } from './changes.js';
 import type { ClusterState, LiveService, LiveTask } from './cluster.js';
 import { consequencesOf } from './consequences.js';
 import type { Images } from './images.js';
@@ -134,6 +134,14 @@ describe('the consequences of a plan', () => {
     ],
     [router('r', 'login'), router('renamed', 'login@swarm'), []],
     [router('r', 'login'), site(''), ['its requests no longer pass the middleware login']],
+    [
+      ...(['/a', '/b'].map((path) =>
+        labelled(
+          `traefik.http.routers.r.rule: "Host(\`a.test\`) && Path(\`${path}\`)", traefik.http.routers.r.middlewares: login`,
+        ),
+      ) as [string, string]),
+      ['its middlewares for Host(`a.test`) && Path(`/a`) now apply to Host(`a.test`) && Path(`/b`) instead'],
+    ],
     [router('r', 'login'), labelled(''), ['no longer answers at a.test']],
     [
       saved(''),
@@ -162,6 +170,8 @@ describe('the consequences of a plan', () => {
     expect(takeoverConsequences({ after: open }, [{ before: guarded }])).to.deep.equal([
       `takes a route from ${guarded!.Name}, and its sites no longer ask for a login`,
     ]);
+    expect(removalConsequences(guarded!, [{ after: open }])).to.deep.equal([]);
+    expect(removalConsequences(guarded!, []).join()).to.match(/^no longer answers at .* without its guards$/);
   });
 
   it('include routes that pass between Traefik labels and enxame.http', () => {
@@ -208,7 +218,7 @@ describe('planning a stack', () => {
     const { services, data: _data, ...others } = planStack(stack, deployed(stack), imagesOf(stack));
     expect([services[0]?.action, others]).to.deep.equal([
       'unchanged',
-      { networks: [], payloads: [], leftovers: [], warnings: [] },
+      { networks: [], payloads: [], leftovers: [], departed: [], warnings: [] },
     ]);
   });
 

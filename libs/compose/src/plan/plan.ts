@@ -31,6 +31,8 @@ export interface Plan {
   payloads: { payload: StackPayload; live: LivePayload | undefined }[];
   /** Parts of the stack that are no longer in the project, in the order of their removal. */
   leftovers: Leftover[];
+  /** The specs of the services among `leftovers`. */
+  departed: ServiceSpec[];
   data: DataPlan[];
   warnings: Warning[];
 }
@@ -92,6 +94,7 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
       .map((payload) => ({ payload, live: payloads.get(`${payload.kind} ${payload.spec.Name}`) }))
       .filter(({ payload, live }) => live === undefined || needsUpdate(payload, live, stack)),
     leftovers,
+    departed: departed.map(({ Spec }) => Spec),
     data: planData(planned, departed, cluster),
     warnings: stack.networks.flatMap(({ at, spec }) => {
       const live = networks.get(spec.Name);
