@@ -62,8 +62,10 @@ export function assessService(
     .flatMap((slot) => lastExit(service, slot) ?? [])
     .sort((a, b) => b.status.atMs - a.status.atMs)[0];
   const unplaced = live.find(({ status }) => status.state === 'pending' && status.error);
-  // After a failure, the starting replacement adds no information, so report it only if it cannot be placed.
-  const waiting = unplaced ?? (exit === undefined ? live.find((task) => !isUp(task)) : undefined);
+  // After a failure, the starting replacement adds no information, so report it only if it cannot be placed or is
+  // held back.
+  const waiting =
+    unplaced ?? live.find((task) => !isUp(task) && (exit === undefined || task.waitsFor !== undefined));
   const onlyNode = onlyNodeOf(view, service, live);
   const noNode = live.length + abandoned.length === 0 ? whyNoNode(view, service) : undefined;
   const lostNode = noNode

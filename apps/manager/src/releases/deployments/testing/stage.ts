@@ -240,6 +240,10 @@ export class Stage {
         const found = serviceStates({ services } as never).map(({ what }) => what);
         return void this.#lines.push(found.join('\n') || 'no problem');
       }
+      case 'troubles':
+        for (const { state, error } of serviceHealth(view, service(), nowMs).tasks)
+          this.#lines.push(`${state}: ${error}`);
+        return;
       case 'warnings':
         for (const { name, warnings = [] } of historyOf(view, stack).at(-1)!.steps)
           this.#lines.push(`${name}: ${warnings.join('; ') || 'no warning'}`);
