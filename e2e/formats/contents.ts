@@ -252,14 +252,11 @@ async function updated(cluster: TestCluster, service: string): Promise<void> {
   });
 }
 
-/** Repeats a request that the cluster cannot answer yet, as during an election just after its start. */
+/** Status 404 is an answer too, because an older format lacks some of the objects. */
 async function read<T>(cluster: TestCluster, path: string, node = 1): Promise<T> {
-  const answer = await eventually(`an answer to ${path}`, 60_000, async () => {
-    const { status, body } = await cluster.ask<T>(node, 'GET', path);
-    if (status !== 200 && status !== 404) throw new Error(`${status} ${JSON.stringify(body)}`);
-    return { body };
-  });
-  return answer.body;
+  const { status, body } = await cluster.ask<T>(node, 'GET', path);
+  if (status !== 200 && status !== 404) throw new Error(`GET ${path}: ${status} ${JSON.stringify(body)}`);
+  return body;
 }
 
 /** Reads everything that must be the same whichever version reports it. */

@@ -6,6 +6,7 @@ import { get, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 export { eventually };
@@ -13,6 +14,14 @@ export { eventually };
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 export const enxameMain = join(root, 'dist/programs/enxame.js');
 export const demoImages = join(root, 'build/demo');
+
+const electionMsMax = 15_000;
+
+interface AskOptions {
+  body?: unknown;
+  waitMs?: number;
+  socketPath?: string;
+}
 
 /** The package starts `enxame` from this snapshot too. Without it, each start takes 0.1 s longer. */
 const startupSnapshot = join(process.execPath, '../../lib/node.snapshot');
@@ -209,12 +218,31 @@ export class TestCluster {
     });
   }
 
-  /** Calls a node's API without spawning a process. Rejects if no complete response arrives. */
-  ask<T>(
+  /**
+   * Calls a node's API without spawning a process. Rejects if no complete response arrives. A busy machine can cause
+   * an election at any time, so a GET without `waitMs` is repeated for a while if it gets status 503.
+   */
+  async ask<T>(
     node: number,
     method: string,
     path: string,
-    options: { body?: unknown; waitMs?: number; socketPath?: string } = {},
+    options: AskOptions = {},
+  ): Promise<{ status: number; body: T }> {
+    const untilMs =
+      performance.now() + (method === 'GET' && options.waitMs === undefined ? electionMsMax : 0);
+    for (;;) {
+      const answer = await this.#askOnce<T>(node, method, path, options);
+      if (answer.status !== 503 || performance.now() >= untilMs) return answer;
+      console.log(`      repeating GET ${path} on node ${node} after: ${JSON.stringify(answer.body)}`);
+      await sleep(500);
+    }
+  }
+
+  #askOnce<T>(
+    node: number,
+    method: string,
+    path: string,
+    options: AskOptions,
   ): Promise<{ status: number; body: T }> {
     const payload = options.body === undefined ? undefined : JSON.stringify(options.body);
     const waitMs = options.waitMs ?? 30_000;
