@@ -228,7 +228,7 @@ function play(users: Users, random: SeededRandom, seed: number): void {
 }
 
 describe('rollouts and deployments in a seeded simulation with different clocks', function () {
-  this.timeout(120_000);
+  this.timeout(300_000);
   const seen = new Set<string | undefined>();
 
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++)

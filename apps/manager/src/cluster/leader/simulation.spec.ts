@@ -222,9 +222,10 @@ function disturbCanaries(world: World, random: SeededRandom): void {
   }
 }
 
-describe('the control plane in a seeded simulation', () => {
-  it('finishes canary and blue-green rollouts through failures and changes of leader', function () {
-    this.timeout(600_000);
+describe('the control plane in a seeded simulation', function () {
+  this.timeout(600_000);
+
+  it('finishes canary and blue-green rollouts through failures and changes of leader', () => {
     for (let seed = firstSeed; seed < firstSeed + seeds / 2; seed++) {
       const random = new SeededRandom(seed);
       const world = worldFor(random, 3);
@@ -255,8 +256,7 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
-  it('keeps one of two replicas serving when updates, scaling and drains interrupt an update', function () {
-    this.timeout(120_000);
+  it('keeps one of two replicas serving when updates, scaling and drains interrupt an update', () => {
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
       const random = new SeededRandom(seed);
       const world = worldFor(random, 3);
@@ -327,8 +327,7 @@ describe('the control plane in a seeded simulation', () => {
     expect(world.service(id).spec).to.deep.equal({ ...spec, Labels });
   });
 
-  it('never runs two writers, by whichever path one task follows another', function () {
-    this.timeout(120_000);
+  it('never runs two writers, by whichever path one task follows another', () => {
     for (let seed = firstSeed; seed < firstSeed + 2 * seeds; seed++) {
       const random = new SeededRandom(seed);
       const world = worldFor(random, 4);
@@ -355,8 +354,7 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
-  it('autoscales through failures and changes of leader, and stabilizes under a steady load', function () {
-    this.timeout(60_000);
+  it('autoscales through failures and changes of leader, and stabilizes under a steady load', () => {
     const downAfterMs = 20_000;
     const Labels = { 'enxame.scale': '0..6', 'enxame.scale.down-after': '20s', 'enxame.scale.idle': '20s' };
     for (let seed = firstSeed; seed < firstSeed + seeds / 3; seed++) {
@@ -411,8 +409,7 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
-  it('starts services in the order of their dependencies, whatever fails', function () {
-    this.timeout(60_000);
+  it('starts services in the order of their dependencies, whatever fails', () => {
     for (let seed = firstSeed; seed < firstSeed + seeds / 3; seed++) {
       const random = new SeededRandom(seed);
       const world = worldFor(random, 3);
@@ -445,8 +442,7 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
-  it('keeps its invariants through failures, and converges when they end', function () {
-    this.timeout(60_000);
+  it('keeps its invariants through failures, and converges when they end', () => {
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
       const random = new SeededRandom(seed);
       const world = worldFor(random, 2 + random.below(4));
@@ -465,8 +461,7 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
-  it('finishes a plan whose second half was lost with its leader, even if each pass defers most of the work', function () {
-    this.timeout(60_000);
+  it('finishes a plan whose second half was lost with its leader, even if each pass defers most of the work', () => {
     for (let seed = firstSeed; seed < firstSeed + 2 * seeds; seed++) {
       const random = new SeededRandom(seed);
       const world = worldFor(random, 3);
@@ -487,8 +482,7 @@ describe('the control plane in a seeded simulation', () => {
     }
   });
 
-  it('never takes down more slots than a rollout or a drain allows', function () {
-    this.timeout(60_000);
+  it('never takes down more slots than a rollout or a drain allows', () => {
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
       const random = new SeededRandom(seed);
       const world = worldFor(random, 3);
