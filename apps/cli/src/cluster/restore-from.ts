@@ -320,7 +320,8 @@ async function restoreLostVolume(
   const {
     backup,
     warnings = [],
-    loss,
+    loss: emptied,
+    gap,
     larger,
     files,
   } = (await findVolumeBackup(source, state, name, choice)) ?? {};
@@ -334,6 +335,7 @@ async function restoreLostVolume(
   }
   const [at, size] = [new Date(backup.atMs).toISOString(), formatBytes(backup.sizeBytes)];
   console.log(`  From line ${lineOf(backup)}: ${size}, backed up ${ageOf(at)}`);
+  const loss = [gap, emptied].filter(Boolean).join(' ') || undefined;
   volume.chosen = { backupId: backup.id, at, size, warnings, loss };
   save();
   const dumpFile = await restoreVolume(api, name, backup, { node: head.nodeId, goodBackupId: larger?.id });

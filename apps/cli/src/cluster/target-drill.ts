@@ -37,7 +37,12 @@ export async function drillTarget(
   for (const volume of loss.volumes)
     try {
       const choice = { writer: writerOf(cluster), limitMs };
-      const { backup, warnings = [], loss } = (await findVolumeBackup(source, state, volume, choice)) ?? {};
+      const {
+        backup,
+        warnings = [],
+        loss,
+        gap,
+      } = (await findVolumeBackup(source, state, volume, choice)) ?? {};
       if (backup === undefined) {
         if (isExpected(state, volume)) throw new Error('the target has no backup of it');
         untested.push(`Volume ${volume} has no backup.`);
@@ -46,7 +51,7 @@ export async function drillTarget(
       await readAll(source.volume(volume), backup.id);
       console.log(`Volume ${volume} is whole: ${formatBytes(backup.sizeBytes)}, from ${ageOf(backup.atMs)}.`);
       for (const warning of warnings) console.log(`  Note: ${printable(warning)}`);
-      if (loss !== undefined) failures.push(loss);
+      failures.push(...[gap, loss].filter((text) => text !== undefined));
     } catch (error) {
       failures.push(`Volume ${volume}: ${describeError(error)}`);
     }

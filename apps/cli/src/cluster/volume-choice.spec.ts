@@ -128,6 +128,51 @@ describe("a restored cluster's first backup of a volume", () => {
   });
 });
 
+describe('two volumes that a cluster and its restored copy back up together', () => {
+  const restored = { ...writer, id: 'prod-1', ancestors: ['prod'] };
+  const made = (atMs: number, volumes = ['data', 'log']): VolumeBackup => ({
+    id: `${atMs}`,
+    atMs,
+    kind: 'files',
+    isManual: false,
+    labels: {},
+    ...sizes,
+    writer: atMs < 5 ? writer : restored,
+    set: { id: `${atMs}`, volumes },
+  });
+  const both = (data: VolumeBackup[], log: VolumeBackup[], more: object = {}) =>
+    ['data', 'log'].map(
+      (name) =>
+        chooseForCluster(name, new Map(Object.entries({ data, log })), { writer: restored, ...more })!,
+    );
+
+  for (const [title, data, log, expected] of [
+    ["get the copy's pair", [made(2), made(6)], [made(2), made(6)], ['6', '6']],
+    ["get the original's pair if the copy's is incomplete", [made(2)], [made(2), made(6)], ['2', '2']],
+    ['are reported if no pair is left', [made(2)], [made(6)], ['2 gap', '6 gap']],
+    ['need not match once they have parted', [made(2)], [made(6, ['log'])], ['2', '6']],
+  ] as const)
+    it(title, () => {
+      expect(
+        both([...data], [...log]).map(({ backup, gap }) => `${backup.id}${gap ? ' gap' : ''}`),
+      ).to.deep.equal(expected);
+    });
+
+  it('are reported if the target has lost the latest backup on record', () => {
+    const gapOf = (times: number[], more: object) =>
+      both(
+        times.map((atMs) => made(atMs)),
+        [made(2)],
+        more,
+      )[0]!.gap;
+    for (const record of [{ listing: { latest: made(6) } }, { doubt: { kind: 'vanished', good: made(6) } }]) {
+      expect(gapOf([2], { record })).to.match(/target has lost .* of volume data/);
+      expect(gapOf([2], { record, limitMs: 3 })).to.equal(undefined);
+      expect([6, 8].map((atMs) => gapOf([2, atMs], { record }))).to.deep.equal([undefined, undefined]);
+    }
+  });
+});
+
 describe('two lines of version 0.6 on a target that another cluster uses', () => {
   const backups = [1, 2].map(
     (atMs): VolumeBackup => ({

@@ -7,21 +7,23 @@ import {
   warningsAbout,
   type BackupChoice,
   type VolumeBackup,
+  type Writer,
 } from '#libs/model';
-import { describeBackup, goodBeforeCollapse, type BackupRecord } from '#libs/orchestrator';
+import { describeBackup, goodBeforeCollapse, latestOf, type BackupRecord } from '#libs/orchestrator';
 
 interface ClusterChoice extends Omit<BackupChoice, 'line'> {
   /** Another cluster with services has written to the target. */
   isTargetShared?: boolean;
   /** What the cluster knew of the volume's backups when its state was backed up. */
-  record?: Pick<BackupRecord, 'listing' | 'doubt' | 'baseline'> | undefined;
+  record?: Pick<BackupRecord, 'lastBackup' | 'listing' | 'doubt' | 'baseline'> | undefined;
 }
 
 /**
  * Chooses the latest backup in the backup lines of `writer`, the cluster that is being restored, or an earlier one that
  * was taken together with another volume's latest backup. `listed` has the backups of this volume and of the other
  * volumes that its services mount. Returns undefined if the target has no backup of the volume, and throws if none is
- * suitable. `files` is the latest backup of the volume's files, which matters if the chosen one is a dump.
+ * suitable. `files` is the latest backup of the volume's files, which matters if the chosen one is a dump. `gap`
+ * describes a backup that the restore should have used and that the target lacks.
  */
 export function chooseForCluster(
   volume: string,
@@ -32,6 +34,7 @@ export function chooseForCluster(
       backup: VolumeBackup;
       warnings: string[];
       loss?: string;
+      gap: string | undefined;
       larger?: VolumeBackup;
       files: VolumeBackup | undefined;
     }
@@ -39,27 +42,25 @@ export function chooseForCluster(
   const all = listed.get(volume) ?? [];
   if (all.length === 0) return undefined;
   const { backup: latest } = chooseVolumeBackup(volume, all, { writer, limitMs });
-  const id = [writer.id, ...writer.ancestors].find((each) =>
-    ownBackups(all, { ...writer, id: each }).includes(latest),
-  );
-  if (id === undefined)
+  const family = [writer.id, ...writer.ancestors];
+  const ofSameWriter = (backup: VolumeBackup): VolumeBackup[] | undefined =>
+    family
+      .map((id) => ownBackups(all, { ...writer, id }).filter(({ atMs }) => atMs <= limitMs))
+      .find((backups) => backups.includes(backup));
+  const ofLatest = ofSameWriter(latest);
+  if (ofLatest === undefined)
     throw new Error(
       `only another cluster has backed it up. To use that backup, run: enxame volume restore ${volume} --line ${lineOf(latest)}`,
     );
-  const ofWriter = (name: string): VolumeBackup[] =>
-    ownBackups(listed.get(name) ?? [], { ...writer, id }).filter(({ atMs }) => atMs <= limitMs);
-  const own = ofWriter(volume);
-  if (isTargetShared) requireOwnLine(volume, own, latest, recordedAtMs);
-  const others = [...listed.keys()].filter(
-    (name) => name !== volume && (latest.set?.volumes.includes(name) ?? true),
+  if (isTargetShared) requireOwnLine(volume, ofLatest, latest, recordedAtMs);
+  const histories = new Map(
+    Array.from(listed, ([name, backups]) => [
+      name,
+      ofFamily(backups, writer).filter(({ atMs }) => atMs <= limitMs),
+    ]),
   );
-  // The backups of a service's volumes finish one at a time, so the machine may have died between two of them. Prefer
-  // backups that were taken together, because a database's data and log must match.
-  const matching = others.flatMap((name) => {
-    const theirs = ofWriter(name).at(-1);
-    return own.filter((each) => theirs !== undefined && wereTakenTogether(each, theirs, latest));
-  });
-  const backup = own.find((each) => matching.includes(each)) ?? latest;
+  const backup = matchingBackup(volume, latest, histories);
+  const own = ofSameWriter(backup)!;
   const inherited = all
     .slice(0, all.indexOf(own[0]!))
     .findLast((each) => writer.ancestors.includes(each.writer?.id ?? ''));
@@ -67,8 +68,71 @@ export function chooseForCluster(
     backup,
     warnings: warningsAbout(volume, backup, all, writer),
     files: own.findLast(({ kind }) => kind === 'files'),
+    gap:
+      describeVanished(volume, all, { writer, limitMs, record }) ??
+      describeMismatch(volume, backup, histories),
     ...lossOf(volume, backup, { own, all, inherited }, record),
   };
+}
+
+/** For each volume, the backups that the restore may use. The last one is the default. */
+type Histories = ReadonlyMap<string, readonly VolumeBackup[]>;
+
+/** Returns the backups of the cluster's ancestors, from the most distant one on, and then its own. */
+function ofFamily(backups: readonly VolumeBackup[], writer: Writer): VolumeBackup[] {
+  const newestFirst = [writer.id, ...writer.ancestors].flatMap((id) =>
+    ownBackups(backups, { ...writer, id }).toReversed(),
+  );
+  // A backup of version 0.6.0 names no writer, so it can count for several.
+  return [...new Set(newestFirst)].toReversed();
+}
+
+/**
+ * The backups of a service's volumes finish one at a time, so the machine may have died between two of them. Prefers
+ * backups that were taken together, because a database's data and log must match.
+ */
+function matchingBackup(volume: string, latest: VolumeBackup, histories: Histories): VolumeBackup {
+  const others = [...histories].flatMap(([name, backups]) =>
+    name !== volume && (latest.set?.volumes.includes(name) ?? true) ? backups.slice(-1) : [],
+  );
+  return (
+    histories.get(volume)!.find((own) => others.some((theirs) => wereTakenTogether(own, theirs, latest))) ??
+    latest
+  );
+}
+
+/** Reports a volume that was backed up together with this one, but is restored to another instant. */
+function describeMismatch(volume: string, backup: VolumeBackup, histories: Histories): string | undefined {
+  for (const name of backup.set?.volumes ?? []) {
+    const latest = histories.get(name)?.at(-1);
+    if (name === volume || latest === undefined) continue;
+    const theirs = matchingBackup(name, latest, histories);
+    // A later backup without this volume means that the two are no longer backed up together.
+    const hasParted = theirs.atMs > backup.atMs && !theirs.set?.volumes.includes(volume);
+    if (theirs.set?.id !== backup.set?.id && !hasParted)
+      return `Volumes ${volume} and ${name} may not match: the target lacks one of the backups that were taken together, so ${volume} gets ${describeBackup(backup)} and ${name} gets ${describeBackup(theirs)}.`;
+  }
+  return undefined;
+}
+
+/** Reports a backup that the state has on record, if the target has neither that one nor a later one. */
+function describeVanished(
+  volume: string,
+  all: readonly VolumeBackup[],
+  { writer, limitMs = Infinity, record }: ClusterChoice,
+): string | undefined {
+  const backups = ofFamily(all, writer);
+  const vanished = [record?.doubt?.good, latestOf(record)].find(
+    (known) =>
+      known !== undefined &&
+      known.atMs <= limitMs &&
+      !all.some(({ atMs }) => atMs === known.atMs) &&
+      !backups.some(({ atMs, sequence = 0 }) => atMs > known.atMs || sequence > (known.sequence ?? Infinity)),
+  );
+  return (
+    vanished &&
+    `The target has lost ${describeBackup(vanished)} of volume ${volume}, and has only older ones.`
+  );
 }
 
 /**

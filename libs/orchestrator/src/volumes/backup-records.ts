@@ -24,6 +24,8 @@ export interface Doubt {
   /** `collapsed`: a backup is much smaller than `good`. `replaced`: the volume was created after `good`. `vanished`: the target lost `good`. */
   kind: 'collapsed' | 'replaced' | 'vanished';
   good: KnownBackup;
+  /** A backup of the `replaced` volume has been restored, so the volume no longer looks new but still lacks the data. */
+  isRestored?: true;
 }
 
 /** The leader deletes the record when the cluster's target changes, and long after the volume has gone. */

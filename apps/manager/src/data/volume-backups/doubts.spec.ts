@@ -103,6 +103,22 @@ describe('detecting suspicious backups of a volume', () => {
       restored(backup(20, 0)),
     ],
     ['a new volume of the same size', 'replaced 10', made(good), found(15), made(backup(20, 100)), found(15)],
+    ...(
+      [
+        ['and a backup of it', 'replaced 10', made(backup(30, 100))],
+        ['and its acceptance', undefined, made(backup(30, 100), true)],
+        ['and then of the good backup', undefined, restored(good)],
+      ] as const
+    ).map(([title, doubt, last]): (typeof stories)[number] => [
+      `a restore of a new volume of the same size, ${title}`,
+      doubt,
+      made(good),
+      found(15),
+      made(backup(20, 100)),
+      restored(backup(20, 100)),
+      found(25, 'restore'),
+      last,
+    ]),
     ['a moved volume', undefined, made(good), found(15, 'move')],
     [
       'an import of too little',

@@ -111,7 +111,9 @@ export function afterInspection(
   if (good === undefined || record?.doubt?.kind === 'vanished') return {};
   const isNew = createdAtMs > good.atMs && createdAtMs !== good.volumeCreatedAtMs && moveId === undefined;
   if (isNew) return { doubt: { kind: 'replaced', good } };
-  return record?.doubt?.kind === 'replaced' ? { doubt: undefined, baseline: good } : {};
+  return record?.doubt?.kind === 'replaced' && !record.doubt.isRestored
+    ? { doubt: undefined, baseline: good }
+    : {};
 }
 
 /** Called after a successful backup, which the node has confirmed in the target's list. */
@@ -148,7 +150,10 @@ export function afterRestore(record: Knowledge | undefined, restored: KnownBacku
   const { doubt } = record ?? {};
   if (doubt === undefined || doubt.kind === 'vanished') return { baseline: restored };
   if (!isWrittenAfter(restored, doubt.good)) return { baseline: restored, doubt: undefined };
-  // The restored backup is newer than the last good one, so the doubt remains. A restored volume no longer counts as
-  // newly created, so only the size of later backups can clear the doubt.
+  // The restored backup is newer than the last good one, so the doubt remains. If it is of the volume that was created
+  // again, its size proves nothing. Otherwise the size of later backups can clear the doubt.
+  const { volumeCreatedAtMs = Infinity } = restored;
+  if (doubt.kind === 'replaced' && volumeCreatedAtMs !== doubt.good.volumeCreatedAtMs)
+    return { doubt: { ...doubt, isRestored: true } };
   return { doubt: { ...doubt, kind: 'collapsed' } };
 }

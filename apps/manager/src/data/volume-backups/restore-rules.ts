@@ -11,6 +11,7 @@ import {
   type VolumeBackup,
 } from '#libs/model';
 import {
+  backupRecords,
   fixedVolumesOf,
   describeBackup,
   isLostVolume,
@@ -184,6 +185,8 @@ export function lossWarnings(
  */
 export function planInheritedDoubt(view: ClusterView, id: string, good: VolumeBackup | undefined): Change[] {
   if (good === undefined || !isLostVolume(view, id)) return [];
+  // The doubt about a volume that was created again is stricter, because growth does not clear it.
+  if (backupRecords.rows(view).get(id)?.doubt?.kind === 'replaced') return [];
   const doubt = { kind: 'collapsed', good: knownBackup(good) } as const;
   return [changeRecord(view, { id, target: requireTarget(view).address, doubt })];
 }
