@@ -1,8 +1,9 @@
+import type { VolumeHome } from '#libs/api-client';
 import type { TrafficEncryption } from '#libs/model';
 import { expect } from 'chai';
 import { planGrowth, managersWanted, type GrowthRequest } from './growth-plan.js';
 import { factsIn, type ClusterNode, type MachineFacts } from './machine-facts.js';
-import { planDeadRemoval, planRemoval } from './removal-plan.js';
+import { dataLeftOn, planDeadRemoval, planRemoval } from './removal-plan.js';
 import { planLines, type Step } from './step.js';
 import { planUpgrade } from './upgrade-plan.js';
 
@@ -467,4 +468,40 @@ version=0.2.0\npackage=0.2.0 5feceb66\nkept=0.1.9 0.2.0 \ninfo=${JSON.stringify(
       node: { state: 'inactive', id: '', isManager: false, address: '', managers: [], containers: 1 },
     });
   });
+});
+
+describe('the data that a removed machine would take away', () => {
+  const pinned: VolumeHome = {
+    volume: 'data',
+    node: 'm2',
+    isPinned: true,
+    hasData: true,
+    services: ['db'],
+    copies: [],
+  };
+
+  it('stops the removal if a service would wait for it', () => {
+    expect(dataLeftOn('m2', [pinned])).to.deep.equal({
+      problems: [
+        'volume data of db is on m2, and no other node has its data. Move it first: enxame volume move data --to NODE',
+      ],
+      warnings: [],
+    });
+  });
+
+  const cases: [what: string, fields: Partial<VolumeHome>, warnings: number][] = [
+    ['is not pinned', { isPinned: false }, 1],
+    ['is split over two nodes', { node: 'm1', copies: [{ node: 'm1' }, { node: 'm2' }] }, 1],
+    ['is on another node', { node: 'm1' }, 0],
+    ['has no data yet', { hasData: false }, 0],
+    ['belongs to no service', { services: [] }, 0],
+    ['has a standby that takes over', { standby: { node: 'm3' } as NonNullable<VolumeHome['standby']> }, 0],
+  ];
+  for (const [what, fields, count] of cases) {
+    it(`allows the removal ${count > 0 ? 'with' : 'without'} a warning if the volume ${what}`, () => {
+      const { problems, warnings } = dataLeftOn('m2', [{ ...pinned, ...fields }]);
+      expect(problems).to.deep.equal([]);
+      expect(warnings).to.have.lengthOf(count);
+    });
+  }
 });

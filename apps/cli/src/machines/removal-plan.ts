@@ -1,4 +1,5 @@
 /** `enxame machine rm`: plans the removal of a machine without harming its cluster. Pure. */
+import type { VolumeHome } from '#libs/api-client';
 import type { ClusterNode, MachineFacts } from './machine-facts.js';
 import type { Step } from './step.js';
 
@@ -36,6 +37,33 @@ export function planRemoval(options: {
       { do: 'forget', nodeId: own.id, name },
       ...away,
     ],
+  };
+}
+
+/**
+ * Describes the services' data that a drain would leave on the node. The services of a pinned volume would stay down,
+ * so that is a problem. Other services start again without their data.
+ */
+export function dataLeftOn(
+  name: string,
+  homes: readonly VolumeHome[],
+): { problems: string[]; warnings: string[] } {
+  const left = homes.filter(
+    ({ node, copies, hasData, services, standby }) =>
+      hasData && services.length > 0 && !standby && [node, ...copies.map((copy) => copy.node)].includes(name),
+  );
+  const blocks = ({ isPinned, node }: VolumeHome): boolean => isPinned && node === name;
+  const usedBy = ({ volume, services }: VolumeHome): string => `volume ${volume} of ${services.join(', ')}`;
+  return {
+    problems: left
+      .filter(blocks)
+      .map(
+        (home) =>
+          `${usedBy(home)} is on ${name}, and no other node has its data. Move it first: enxame volume move ${home.volume} --to NODE`,
+      ),
+    warnings: left
+      .filter((home) => !blocks(home))
+      .map((home) => `${usedBy(home)} has data on ${name}, which does not move with the tasks`),
   };
 }
 

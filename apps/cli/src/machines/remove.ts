@@ -2,6 +2,7 @@
  * `enxame machine rm HOST`: moves the machine's tasks to other nodes, removes it from the cluster and uninstalls
  * Enxame.
  */
+import type { VolumeHomeList } from '#libs/api-client';
 import { currentContextName } from '../endpoint/docker-contexts.js';
 import { otherManagersOf } from '../endpoint/managers-of-context.js';
 import { LoginError } from '../ssh.js';
@@ -9,8 +10,8 @@ import { UserError } from '../user-error.js';
 import { dropFromContext } from './docker-context.js';
 import { clusterEndpoint, defaultContext, hasLocalNode, inspect, loginOf } from './find-cluster.js';
 import type { MachineFacts } from './machine-facts.js';
-import { hostNameOf, machineAt, sshArgumentsOf, userPrefixOf } from './machine.js';
-import { planDeadRemoval, planRemoval, type RemovalPlan } from './removal-plan.js';
+import { callNode, hostNameOf, machineAt, sshArgumentsOf, userPrefixOf } from './machine.js';
+import { dataLeftOn, planDeadRemoval, planRemoval, type RemovalPlan } from './removal-plan.js';
 import { confirm, refusal, runStep } from './run-steps.js';
 
 export interface RemovalOptions {
@@ -37,7 +38,25 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
   });
   if (plan.problem === undefined && plan.steps.length === 0)
     return console.log(`Enxame is not installed on ${host}.`);
+  if (manager !== undefined && plan.steps.some((step) => step.do === 'drain'))
+    await checkVolumes(machine, manager);
   await carryOutRemoval(plan, { host, manager, names: [machine.name, machine.node?.address ?? ''] }, options);
+}
+
+/** Throws if the removal would leave a service waiting for a volume, which could then no longer be moved. */
+async function checkVolumes(machine: MachineFacts, manager: MachineFacts): Promise<void> {
+  const name = manager.nodes?.find(({ id }) => id === machine.node?.id)?.name ?? machine.name;
+  let list: VolumeHomeList;
+  try {
+    list = await callNode(machineAt(manager.host), 'GET', '/enxame/v1/volume-homes');
+  } catch (error) {
+    // Managers before 0.5.0 do not have the route.
+    const reason = error instanceof Error ? error.message : String(error);
+    return console.error(`Warning: cannot check whether services have volumes on ${name}: ${reason}`);
+  }
+  const { problems, warnings } = dataLeftOn(name, list.homes);
+  if (problems.length > 0) throw refusal(problems);
+  for (const warning of warnings) console.error(`Warning: ${warning}`);
 }
 
 async function removeDeadMachine(host: string, options: RemovalOptions): Promise<void> {
