@@ -102,6 +102,9 @@ purge_data() {
   elif grep -qs '"data-root"' /etc/docker/daemon.json; then
     echo "enxame: if the data-root of /etc/docker/daemon.json has a directory named enxame, that is kept, with the node's volumes and keys. Delete it yourself." >&2
   fi
+  if [ -L /var/lib/enxame ]; then
+    echo "enxame: /var/lib/enxame is a link, so $(readlink -f /var/lib/enxame) is kept, with the node's volumes and keys. Delete it yourself." >&2
+  fi
   rm -rf /etc/enxame
   # The directory may be a mount point.
   if [ -d /var/lib/enxame ]; then find /var/lib/enxame -mindepth 1 -delete; fi

@@ -78,7 +78,11 @@ rmdir /etc/enxame 2> /dev/null || true`;
 
 const removal = `set -e
 export DEBIAN_FRONTEND=noninteractive
-apt-get "$1" -qq -y -o DPkg::Lock::Timeout=120 enxame < /dev/null > /dev/null`;
+apt-get "$1" -qq -y -o DPkg::Lock::Timeout=120 enxame < /dev/null > /dev/null
+if systemctl is-active --quiet enxame; then
+  echo 'Enxame still runs, so apt did not install it. Uninstall it with the install.sh of its tarball.' >&2
+  exit 1
+fi`;
 
 interface Task {
   Status: { State: string };
