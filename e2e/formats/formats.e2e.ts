@@ -33,6 +33,15 @@ function withImagesById(seen: Record<string, unknown>): object {
   return { ...seen, images };
 }
 
+/** A standby gets a newer copy soon after the cluster has started, so the time of the stored one is not compared. */
+function readSeen(stateDir: string): Record<string, unknown> {
+  const text = readFileSync(join(stateDir, 'seen.json'), 'utf8');
+  return JSON.parse(text, (name, value: unknown) => {
+    if (name === 'standby') delete (value as { at?: string }).at;
+    return value;
+  }) as Record<string, unknown>;
+}
+
 describe('stored state in', function () {
   this.timeout(300_000);
   const cluster = new TestCluster(storedCluster, 0, storedManagers);
@@ -55,10 +64,7 @@ describe('stored state in', function () {
       mkdirSync(cluster.stateDir, { recursive: true });
       claimIndex();
       await unpack(join(folder, `format-${format}.tar.br`), cluster.stateDir);
-      const stored = JSON.parse(readFileSync(join(cluster.stateDir, 'seen.json'), 'utf8')) as Record<
-        string,
-        unknown
-      >;
+      const stored = readSeen(cluster.stateDir);
       await cluster.start();
       await cluster.allReachable([1, 2, 3], 3);
       await eventually('the container on the overlay network', 60_000, async () => {
