@@ -185,7 +185,8 @@ describe('rollouts', function () {
     const create = (name: string, ...more: string[]) =>
       cluster.tryDocker(['service', 'create', ...options, '--name', name, ...more, busyboxImage, ...program]);
     const watch = (...args: string[]) => enxame('rollout', 'status', '--watch', ...args);
-    await create('loop', '-e', 'LIFE=0');
+    // On a busy machine, even a program that exits at once can run for a second.
+    await create('loop', '-e', 'LIFE=0', '--update-monitor', '10s');
     await create('app', '-e', 'LIFE=9999', '-p', '18432:80');
     expect((await watch('loop')).code, 'a new service in a crash loop').to.equal(1);
     const { code, stdout } = await watch('--json', 'app');
