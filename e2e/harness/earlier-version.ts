@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 export const ownTree = fileURLToPath(new URL('../../..', import.meta.url));
 
-export const previousRelease = { version: '0.7.0', commit: '65f4f97e' };
+export const previousRelease = { version: '0.8.0', commit: '13d946cb' };
 
 /** The files of an installation. The programs find them relative to their own path. */
 const installed = [
