@@ -10,6 +10,7 @@ async function pruneAll(needed: string[] | undefined): Promise<string[]> {
   const all: LocalVolume[] = [
     { ...base, name: 'plain' },
     { ...base, name: 'needed' },
+    { ...base, name: '3f2a', anonymous: true },
     ...['replaced', 'snapshot', 'diverged', 'standby'].map((kind) => ({
       ...base,
       name: `db-${kind}-20260102030405678`,
@@ -26,7 +27,10 @@ async function pruneAll(needed: string[] | undefined): Promise<string[]> {
       remove: async (name: string) => void outcome.push(name),
     },
     runtime: { list: () => [] },
-    cluster: { neededVolumes: async () => needed, isAlone: () => false },
+    cluster: {
+      neededVolumes: async (names: string[]) => needed?.filter((name) => names.includes(name)),
+      isAlone: () => false,
+    },
     notify: () => undefined,
   } as unknown as VolumeRouteDependencies;
   const request = { query: new URLSearchParams({ filters: '{"all":["true"]}' }), version: [1, 52] };
@@ -42,7 +46,7 @@ async function pruneAll(needed: string[] | undefined): Promise<string[]> {
 
 describe('docker volume prune --all', () => {
   it("keeps a plugin's volumes, the copies that were set aside, and those that the leader names", async () => {
-    expect(await pruneAll(['needed'])).to.deep.equal(['plain']);
+    expect(await pruneAll(['needed', '3f2a'])).to.deep.equal(['plain']);
   });
 
   it('removes nothing while no leader answers', async () => {

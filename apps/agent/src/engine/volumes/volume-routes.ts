@@ -195,9 +195,10 @@ async function prune(
     .filter(({ driver, options = {} }) => driver === undefined && Object.keys(options).length === 0)
     .filter((volume) => (all || volume.anonymous) && isUnused(volume) && !isKeptCopy(volume))
     .filter((volume) => isPrunable({ labels: volumeLabels(volume), createdAtMs: volume.createdAtMs }));
-  const named = candidates.filter(({ anonymous }) => !anonymous).map(({ name }) => name);
-  const needed = deps.cluster === undefined ? [] : await deps.cluster.neededVolumes(named);
-  if (needed === undefined)
+  // A service can also mount an anonymous volume by its name. That is rare, so these are pruned even without a leader.
+  const names = candidates.map(({ name }) => name);
+  const needed = deps.cluster === undefined ? [] : await deps.cluster.neededVolumes(names);
+  if (needed === undefined && candidates.some(({ anonymous }) => !anonymous))
     throw new EnxameError(
       'unavailable',
       'cannot prune named volumes: no leader answers which of them services need, or the leader is older than 0.7.0. Try again later, or use "docker volume rm"',
@@ -205,7 +206,7 @@ async function prune(
   const deleted: string[] = [];
   let reclaimed = 0;
   for (const volume of candidates) {
-    if (needed.includes(volume.name) || !isUnused(volumes.get(volume.name))) continue;
+    if (needed?.includes(volume.name) || !isUnused(volumes.get(volume.name))) continue;
     const bytes = await volumes.sizeOf(volume.name);
     // It may have come into use while it was measured.
     if (!isUnused(volumes.get(volume.name))) continue;

@@ -5,6 +5,7 @@ import { neededTemplates } from './needed-templates.js';
 
 /** A volume that is named after one task is never mounted by a later task. */
 const perTask = /\{\{[^}]*\.Task\.(ID|Name)\b/;
+const anonymous = /^[0-9a-f]{64}$/;
 
 /** The volumes that a service mounts, or would mount after any rollback or undo. */
 export function neededVolumes(view: ClusterView, names: readonly string[]): string[] {
@@ -15,7 +16,10 @@ export function neededVolumes(view: ClusterView, names: readonly string[]): stri
         sources.add(Source.replaceAll(/\{\{\s*\.Service\.Name\s*\}\}/g, () => service));
   }
   const templates = [...sources].filter((source) => source.includes('{{'));
-  return names.filter((name) => sources.has(name) || templates.some((each) => mayExpandTo(each, name)));
+  return names.filter(
+    (name) =>
+      sources.has(name) || (!anonymous.test(name) && templates.some((each) => mayExpandTo(each, name))),
+  );
 }
 
 /** The copies that belong to the snapshots of deployments. */
