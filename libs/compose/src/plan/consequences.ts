@@ -23,8 +23,10 @@ export function consequencesOf({ live, spec, action, differences }: ServicePlan)
   return consequencesOfChange({
     before: live.Spec,
     after: spec,
-    // If the template is unchanged, the plan reuses the live object, and no difference replaces a task.
-    differences: spec.TaskTemplate === live.Spec.TaskTemplate ? [] : differences,
+    // If the template is unchanged, the plan reuses the live object, and only a port can replace a task.
+    differences: differences.filter(
+      ({ field }) => spec.TaskTemplate !== live.Spec.TaskTemplate || field.startsWith('port '),
+    ),
     tasks: live.isScheduled ? 0 : tasks,
     isRecreated: action === 'recreate',
   });
@@ -46,6 +48,7 @@ export function consequencesOfChange(change: ServiceChange): string[] {
       hasNewConstraint(change) &&
       'stops on the nodes that do not meet its new constraints',
     to !== 0 && downtimeOf(change, to ?? tasks),
+    ...(to === 0 ? [] : [...hostPortLines(change), ...lostNames(change)]),
     ...labelConsequences(before, after),
   ].filter((each) => typeof each === 'string');
 }
@@ -70,6 +73,58 @@ function replacesAllTasks({ field, before, after }: Difference): boolean {
   return !/^(placement\.|label |replicas$|(update|rollback)_config\.)/.test(field);
 }
 
+function hostPortsOf({ EndpointSpec }: ServiceSpec, isHost = true): string[] {
+  return (EndpointSpec?.Ports ?? []).flatMap(({ PublishMode, PublishedPort, Protocol }) =>
+    PublishedPort && (PublishMode === 'host') === isHost ? `${PublishedPort}/${Protocol || 'tcp'}` : [],
+  );
+}
+
+/** Clients reach a port in host mode at its task's node, so they lose it if the task runs elsewhere. */
+function hostPortLines(change: ServiceChange): (string | false)[] {
+  const { before, after, differences, tasks, isRecreated } = change;
+  const among = (earlier: string[]) => hostPortsOf(after).filter((port) => earlier.includes(port));
+  const [narrowed, kept] = [among(hostPortsOf(before, false)), among(hostPortsOf(before))];
+  const staysOnItsNodes =
+    after.Mode?.Global !== undefined ||
+    after.TaskTemplate.Placement?.Constraints?.some((each) => /^\s*node\.(id|hostname)\s*==/.test(each)) ||
+    after.TaskTemplate.ContainerSpec?.Mounts?.some(
+      ({ Type, Source, ReadOnly }) => Type === 'volume' && Source && !ReadOnly,
+    );
+  const mayMove =
+    before.Mode?.Global && after.Mode?.Global
+      ? false
+      : hasNewConstraint(change) || (!staysOnItsNodes && (isRecreated || differences.some(replacesAllTasks)));
+  return [
+    narrowed.length > 0 && `publishes ${narrowed.join(', ')} only on the nodes that run its tasks`,
+    tasks > 0 && mayMove && kept.length > 0 && `its host port ${kept.join(', ')} may move to another node`,
+  ];
+}
+
+/** The DNS names under which other services no longer find this one. */
+function lostNames({ before, after, differences }: ServiceChange): string[] {
+  const everywhere = (spec: ServiceSpec) => settingsOf(spec).compose.aliases ?? [];
+  // A network's difference lists its aliases and its options.
+  const aliasesIn = (text = '') =>
+    text.split(', ').filter((each) => each !== 'attached' && !each.includes('='));
+  const line = (old: readonly string[], next: readonly string[], where = ''): string[] => {
+    const kept = [...next, ...everywhere(after)].map((name) => name.toLowerCase());
+    const lost = old.filter((name) => !kept.includes(name.toLowerCase()));
+    return lost.length === 0 ? [] : [`no longer has the name ${lost.join(', ')}${where}`];
+  };
+  return [
+    ...differences.flatMap(({ field, change, before: old, after: next }) => {
+      if (!field.startsWith('network ') || change === 'added') return [];
+      return change === 'removed'
+        ? `can no longer be reached on ${field}`
+        : line(aliasesIn(old), aliasesIn(next), ` on ${field}`);
+    }),
+    ...line(
+      everywhere(before),
+      (after.TaskTemplate.Networks ?? []).flatMap(({ Aliases = [] }) => Aliases),
+    ),
+  ];
+}
+
 /** `count` is the number of tasks after the change. */
 function downtimeOf(change: ServiceChange, count: number): string | undefined {
   const { before, after, differences, tasks, isRecreated } = change;
@@ -82,10 +137,7 @@ function downtimeOf(change: ServiceChange, count: number): string | undefined {
   const isSingleWriter =
     settingsOf(after).volumes.isExclusive && mountedDataOf(after).some(({ isWritable }) => isWritable);
   if (order === 'start-first' && !isSingleWriter) {
-    const hasHostPort = after.EndpointSpec?.Ports?.some(
-      ({ PublishMode, PublishedPort }) => PublishMode === 'host' && PublishedPort,
-    );
-    return replacesTasks && hasHostPort
+    return replacesTasks && hostPortsOf(after).length > 0
       ? `is down while ${which}, unless another node has its host port free`
       : undefined;
   }

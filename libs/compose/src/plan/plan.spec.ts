@@ -75,11 +75,30 @@ describe('the consequences of a plan', () => {
     labelled(
       `traefik.http.routers.${name}.rule: "Host(\`a.test\`)", traefik.http.routers.${name}.middlewares: "${middlewares}"`,
     );
+  const hostPort = 'ports: [{target: 80, published: 8080, mode: host}]';
+  const moves = 'its host port 8080/tcp may move to another node';
+  const on = (node: string) => `${hostPort}\ndeploy: {placement: {constraints: [node.hostname==${node}]}}`;
   const cases: [before: string, after: string, expected: string[]][] = [
     ['deploy: {replicas: 3}', 'deploy: {replicas: 1}', ['goes from 3 replicas to 1']],
     ['deploy: {replicas: 1}', 'deploy: {replicas: 3}', []],
     ['user: a', 'user: b\ndeploy: {replicas: 0}', ['stops, because it has 0 replicas']],
     ['user: a', 'user: b', [only]],
+    ['ports: [8080:80]', hostPort, [only, 'publishes 8080/tcp only on the nodes that run its tasks']],
+    [`user: a\n${hostPort}`, `user: b\n${hostPort}`, [only, moves]],
+    [`user: a\n${on('a')}`, `user: b\n${on('a')}`, [only]],
+    [`user: a\nvolumes: [data:/d]\n${hostPort}`, `user: b\nvolumes: [data:/d]\n${hostPort}`, [only]],
+    [
+      on('a'),
+      on('b'),
+      ['is down while its only task moves, if its node does not meet the new constraints', moves],
+    ],
+    [
+      'networks: {default: {aliases: [postgres, pg]}}',
+      'networks: {default: {aliases: [PG]}}',
+      [only, 'no longer has the name postgres on network shop_default'],
+    ],
+    ['container_name: postgres', 'user: a', [only, 'no longer has the name postgres']],
+    ['user: a', 'network_mode: host', [only, 'can no longer be reached on network shop_default']],
     [`user: a\n${route}`, `user: b\n${route}`, []],
     ['user: a', 'user: a\ndeploy: {labels: {a: b}, placement: {max_replicas_per_node: 2}}', []],
     [
