@@ -12,6 +12,7 @@ import {
   type SwarmCounts,
   joinHostPort,
   sharedBy,
+  stackDeployReportKind,
   trafficReportKind,
 } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
@@ -171,6 +172,7 @@ export class NodeAgent {
       containerHealth: new ContainerHealth(runtime, () => options.nowMs()),
       portConflicts: () => network.portConflicts(),
       probeStart: () => options.runtime.probeStart(),
+      reportStackDeploy: (report) => this.#cluster.session?.publishReport(stackDeployReportKind, report),
       counts: () => this.#engine.counts(),
       warnings: () => {
         const { role } = this.#swarm.status();

@@ -238,7 +238,7 @@ export class Manager {
         ...outsideHostItemKinds,
         divergedVolumes,
         offeredLeases,
-        stackNames,
+        stackNames(this.#reports),
       ],
       awaitedPorts: (nodeId, query) => ports.answer(nodeId, query),
       renewLeases: (nodeId, renewal) => this.#grantor.answer(nodeId, renewal),

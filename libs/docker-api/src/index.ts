@@ -23,6 +23,7 @@ export * from './prune-filters.js';
 export * from './proxy.js';
 export * from './registry-auth.js';
 export * from './size.js';
+export * from './stack-deploy-watch.js';
 export * from './validation.js';
 export { createRouteTable, type RouteTable } from './route-table.js';
 export * from './events.js';

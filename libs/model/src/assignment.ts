@@ -73,7 +73,25 @@ export interface StackNamesItem extends FeatureItem {
   kind: 'stack-names/names';
   /** In lower case, and sorted. */
   names: string[];
+  /** The current revisions of the stack's services. A leader of 0.8.0 leaves them out. */
+  revisions?: RevisionId[];
+  /** Set while `docker stack deploy` runs, which may yet add names. */
+  isDeploying?: true;
 }
+
+/** Tells the leader that a `docker stack deploy` runs or has ended. */
+export interface StackDeployReport {
+  /** Tells commands for the same stack apart. */
+  id: string;
+  stack: string;
+  isRunning: boolean;
+}
+
+export const stackDeployReportKind: ReportKind = 'stack-names/deploy';
+/** A running command is reported this often, because reports can be lost and the leader can change. */
+export const stackDeployRenewMs = 1_000;
+/** The manager posts its own clients' reports here, and the agent passes them to the leader. */
+export const stackDeployPath = '/_enxame/stack-deploy';
 
 /** A task template that at least one task of this node refers to. */
 export interface RevisionItem {

@@ -14,6 +14,7 @@ import type {
   PortConflict,
   SettingsItem,
   ServiceId,
+  StackNamesItem,
   TaskNetwork,
 } from '#libs/model';
 
@@ -298,9 +299,11 @@ export interface NodeNetwork {
   /** Interfaces of a task's container, for `ContainerConfig.network.interfaces`. */
   interfacesFor(options: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[];
   /** Tells the DNS server which service a container belongs to. The program lists a task only once it is healthy. */
-  rememberService(containerId: string, serviceId: ServiceId, stack: string | undefined, isNew: boolean): void;
+  rememberService(containerId: string, task: NamedTask): void;
+  /** True while the `docker stack deploy` that made the container's revision may still add names to its stack. */
+  isAheadOfStack(containerId: string): boolean;
   /** Sets the names that each stack declares. For the stack's tasks, they never resolve to anything outside it. */
-  declareNames(byStack: ReadonlyMap<string, { names: readonly string[] }>): void;
+  declareNames(byStack: ReadonlyMap<string, StackNames>): void;
   /** Like `apply`, for node-local networks. Before the first cluster program, it only stores the program. */
   applyLocal(program: LocalProgram): Promise<void>;
   /**
@@ -392,4 +395,15 @@ export interface NodeNetwork {
   peerLinks(): PeerLink[];
   /** Returns true if published ports also accept IPv6 clients. */
   answersIpv6(): boolean;
+}
+
+export type StackNames = { names: readonly string[] } & Pick<StackNamesItem, 'revisions' | 'isDeploying'>;
+
+/** What the DNS server must know of a container's task. */
+export interface NamedTask {
+  serviceId: ServiceId;
+  revisionId: string;
+  stack: string | undefined;
+  /** False if the container already runs. */
+  isNew: boolean;
 }

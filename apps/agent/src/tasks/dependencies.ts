@@ -36,6 +36,7 @@ export interface TaskDependencies {
     | 'clusterNetworks'
     | 'interfacesFor'
     | 'rememberService'
+    | 'isAheadOfStack'
     | 'withdraw'
     | 'countConnections'
     | 'requireFreePorts'

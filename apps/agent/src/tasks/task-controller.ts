@@ -46,6 +46,7 @@ const steps: ReadonlySet<TaskState> = new Set(['accepted', 'preparing', 'startin
 /** A connection that carried data within this time is in use. */
 const connectionIdleMs = 1000;
 const openPortMsMax = 30_000;
+const stackPollMs = 20;
 const portsPollMsMax = 250;
 /** After this time, the task's status says which ports it waits for. */
 const portsNoticeMs = 2_000;
@@ -150,8 +151,14 @@ export class TaskController {
   #tellNameServer(): void {
     const labels = this.#revision?.serviceLabels;
     const isNew = this.#status.state === 'assigned';
+    const { serviceId, revisionId } = this.#task;
     if (labels)
-      this.#deps.network.rememberService(this.#containerId, this.#task.serviceId, labels[stackLabel], isNew);
+      this.#deps.network.rememberService(this.#containerId, {
+        serviceId,
+        revisionId,
+        stack: labels[stackLabel],
+        isNew,
+      });
   }
 
   /** Called when the task is no longer assigned to this node. Stops and removes its container. */
@@ -268,6 +275,9 @@ export class TaskController {
         signal: this.#abort.signal,
         waitsFor: (fault) => this.#reportFault(fault),
       });
+      // Until the stack's own `db` exists, that name could lead to another stack.
+      while (this.#deps.network.isAheadOfStack(this.#containerId))
+        await sleep(stackPollMs, undefined, { signal: this.#abort.signal });
     } catch (error) {
       if (this.#closed) return 'wait';
       if (this.#abort.signal.aborted) return 'again';

@@ -125,6 +125,7 @@ describe('tasks of a node', () => {
       network: {
         interfacesFor: () => [],
         rememberService: (containerId) => void knownToNameServer.add(containerId),
+        isAheadOfStack: () => false,
         clusterNetworks: () => [],
         withdraw: async (taskId) => void withdrawn.push(taskId),
         countConnections: async () => {

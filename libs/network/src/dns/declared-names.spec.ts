@@ -1,3 +1,4 @@
+import type { RevisionId } from '#libs/model';
 import { expect } from 'chai';
 import dnsPacket from 'dns-packet';
 import type { NetworkProgram } from '../contract.js';
@@ -62,6 +63,34 @@ describe("a name that the caller's stack declares", () => {
       nowMs += 3_000;
       expect(await early).to.deep.equal(answer);
     });
+
+  it("stays its own for a service's later tasks, until the service is updated", async () => {
+    const declared = new DeclaredNames();
+    const follow = (names: string[], ...revisions: string[]) =>
+      declared.follow(new Map([['shop', { names, revisions: revisions as RevisionId[] }]]));
+    follow(['db', 'web'], 'db1', 'web1');
+    follow(['web'], 'web1');
+    declared.join('restarted', 'shop', false, 'web1');
+    follow(['web'], 'web2');
+    declared.join('updated', 'shop', false, 'web2');
+    expect(await lookUp(declared, 'restarted', 'db')).to.deep.equal([]);
+    expect(await lookUp(declared, 'updated', 'db')).to.deep.equal(['10.0.0.2']);
+  });
+
+  it('is awaited by the tasks that a running "docker stack deploy" has made, and by no others', () => {
+    const declared = new DeclaredNames();
+    const aheadAfter = (revisions: string[], more: { isDeploying?: true }) => {
+      declared.follow(new Map([['shop', { names: [], revisions: revisions as RevisionId[], ...more }]]));
+      for (const id of revisions) declared.join(id, 'shop', true, id);
+      return revisions.filter((id) => declared.isAhead(id));
+    };
+    expect([
+      aheadAfter(['old'], {}),
+      aheadAfter(['old', 'web'], { isDeploying: true }),
+      aheadAfter(['old', 'web', 'db'], { isDeploying: true }),
+      aheadAfter(['old', 'web', 'db'], {}),
+    ]).to.deep.equal([[], ['web'], ['web', 'db'], []]);
+  });
 
   it('leads to another stack only for tasks that start after it is dropped', async () => {
     const declared = new DeclaredNames();

@@ -2,8 +2,8 @@
  * The DNS service for a node's containers. Queries arrive at the node's own address, or through the containers' shims.
  */
 import { dnsServerPort } from '#libs/balancer';
-import { describeError, type ServiceId } from '#libs/model';
-import type { NodeNetworkOptions } from '../contract.js';
+import { describeError } from '#libs/model';
+import type { NamedTask, NodeNetworkOptions, StackNames } from '../contract.js';
 import { DeclaredNames } from './declared-names.js';
 import { DnsServer } from './dns-server.js';
 import { HostResolvers } from './host-resolvers.js';
@@ -21,7 +21,7 @@ export class NameService {
   readonly #server: DnsServer;
   readonly #shimQuestions: ShimQueries | undefined;
   readonly #networksByAddress = new Map<string, readonly string[]>();
-  readonly #serviceByContainer = new Map<string, { id: ServiceId; stack: string | undefined }>();
+  readonly #serviceByContainer = new Map<string, NamedTask>();
   readonly #declared = new DeclaredNames();
   readonly #gateway: string;
   readonly #warn: NodeNetworkOptions['warn'];
@@ -37,7 +37,7 @@ export class NameService {
     this.#responder = new Responder({
       upstreams: this.upstreams,
       networksOf: (asker) => this.#networksByAddress.get(asker),
-      serviceOf: (containerId) => this.#serviceByContainer.get(containerId)?.id,
+      serviceOf: (containerId) => this.#serviceByContainer.get(containerId)?.serviceId,
       stackOf: (containerId) => this.#serviceByContainer.get(containerId)?.stack,
       declared: this.#declared,
       wake,
@@ -75,12 +75,16 @@ export class NameService {
     keep(this.#networksByAddress, address, networkIds);
   }
 
-  rememberService(containerId: string, id: ServiceId, stack: string | undefined, isNew: boolean): void {
-    keep(this.#serviceByContainer, containerId, { id, stack });
-    if (stack !== undefined) this.#declared.join(containerId, stack, isNew);
+  rememberService(containerId: string, task: NamedTask): void {
+    keep(this.#serviceByContainer, containerId, task);
+    if (task.stack !== undefined) this.#declared.join(containerId, task.stack, task.isNew, task.revisionId);
   }
 
-  declare(byStack: ReadonlyMap<string, { names: readonly string[] }>): void {
+  isAheadOfStack(containerId: string): boolean {
+    return this.#declared.isAhead(containerId);
+  }
+
+  declare(byStack: ReadonlyMap<string, StackNames>): void {
     this.#declared.follow(byStack);
   }
 }

@@ -9,7 +9,6 @@ import type {
   NetworkItem,
   OutsideHost,
   PortConflict,
-  ServiceId,
   TaskNetwork,
 } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -29,6 +28,8 @@ import type {
   NodePort,
   PeerLink,
   ServicePort,
+  NamedTask,
+  StackNames,
 } from '../contract.js';
 import { Waker } from '../waking/waker.js';
 import { servicePortsOf } from './balancer-program.js';
@@ -324,17 +325,16 @@ class KernelNodeNetwork implements NodeNetwork {
     if (program.peers.length > 1) await sleep(noticeMsMax);
   }
 
-  declareNames(byStack: ReadonlyMap<string, { names: readonly string[] }>): void {
+  declareNames(byStack: ReadonlyMap<string, StackNames>): void {
     this.#names.declare(byStack);
   }
 
-  rememberService(
-    containerId: string,
-    serviceId: ServiceId,
-    stack: string | undefined,
-    isNew: boolean,
-  ): void {
-    this.#names.rememberService(containerId, serviceId, stack, isNew);
+  rememberService(containerId: string, task: NamedTask): void {
+    this.#names.rememberService(containerId, task);
+  }
+
+  isAheadOfStack(containerId: string): boolean {
+    return this.#names.isAheadOfStack(containerId);
   }
 
   interfacesFor(request: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[] {

@@ -7,6 +7,7 @@ import {
   createApiServer,
   keepAliveDelayMs,
   peekJsonOf,
+  StackDeployWatch,
   type ApiServer,
   type Exchange,
   type Route,
@@ -14,10 +15,12 @@ import {
 import {
   EnxameError,
   managerOfNode,
+  stackDeployPath,
   type ApiListener,
   type FaultDomains,
   type NodeConfig,
   type PortConflict,
+  type StackDeployReport,
 } from '#libs/model';
 import type { Telemetry } from '#libs/telemetry';
 import type { Socket } from 'node:net';
@@ -59,6 +62,7 @@ export interface FrontDoorOptions {
   containerHealth: Pick<ContainerHealth, 'report'>;
   portConflicts(): Promise<PortConflict[]>;
   probeStart(): Promise<void>;
+  reportStackDeploy?(report: StackDeployReport): void;
   status(): NodeStatus;
   managers(): KnownRoster;
   counts(): NodeCounts;
@@ -113,12 +117,13 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
     Server: `${productName}/${productVersion} (linux)`,
   });
 
+  const stackDeploys = new StackDeployWatch((report) => options.reportStackDeploy?.(report));
   const localApi: ApiServer = createApiServer({
     routes: engine,
     headers,
     log: options.log,
     faults: options.faults,
-    before: (exchange) => passToCluster(exchange),
+    before: (exchange) => stackDeploys.observe(exchange).then(() => passToCluster(exchange)),
   });
   let identity: EngineIdentity | undefined;
   const peerAt = (connection: Duplex): Peer =>
@@ -271,6 +276,15 @@ function createEngine(options: FrontDoorOptions, forward: ClusterForward): Route
     ...eventRoutes({ config, telemetry: options.telemetry, hasManager, nowMs: () => options.nowMs() }),
     ...options.networkRoutes(forward),
     ...swarmRoutes(options.swarm, forward),
+    {
+      method: 'POST',
+      path: stackDeployPath,
+      async handler({ query }, response) {
+        const [id, stack] = [query.get('id') ?? '', query.get('stack') ?? ''];
+        options.reportStackDeploy?.({ id, stack, isRunning: query.get('running') === 'true' });
+        response.empty(204);
+      },
+    },
     ...unsupportedRoutes,
   ];
 }

@@ -4,14 +4,19 @@
  */
 import {
   settingsOf,
+  stackDeployReportKind,
   stackLabel,
   type ClusterView,
   type Service,
   type ServiceSpec,
+  type StackDeployReport,
   type StackNamesItem,
 } from '#libs/model';
-import type { ItemKind } from '../../cluster/sessions/index.js';
+import type { ItemKind, NodeReports } from '../../cluster/sessions/index.js';
 import { deployments, historyOf, isOpen, type Deployment } from './deployment-table.js';
+
+/** A command counts as ended if its node has not reported it for this long. */
+const unreportedMsMax = 10_000;
 
 const stackOf = (service: Readonly<Service> | undefined): string | undefined =>
   service?.spec.Labels?.[stackLabel];
@@ -25,8 +30,7 @@ function namesOf(spec: ServiceSpec): string[] {
   ];
 }
 
-function declaredNames(view: ClusterView, stack: string): string[] {
-  const services = [...view.services.all()].filter((service) => stackOf(service) === stack);
+function declaredNames(view: ClusterView, stack: string, services: readonly Readonly<Service>[]): string[] {
   const latest = historyOf(view, stack).at(-1);
   // A finished deployment no longer counts if the stack has been removed since.
   const counts =
@@ -37,7 +41,42 @@ function declaredNames(view: ClusterView, stack: string): string[] {
   return [...new Set(names.map((name) => name.toLowerCase()))].sort();
 }
 
-export const stackNames: ItemKind = {
+/** The `docker stack deploy` commands that run now. */
+class RunningDeploys {
+  readonly #byId = new Map<string, { stack: string; expiry: NodeJS.Timeout }>();
+
+  has(stack: string): boolean {
+    return [...this.#byId.values()].some((each) => each.stack === stack);
+  }
+
+  watch(reports: Pick<NodeReports, 'subscribe'>, changed: (stack: string) => void): () => void {
+    const end = (id: string): void => {
+      const known = this.#byId.get(id);
+      if (known === undefined) return;
+      clearTimeout(known.expiry);
+      this.#byId.delete(id);
+      changed(known.stack);
+    };
+    const unsubscribe = reports.subscribe(stackDeployReportKind, (_nodeId, body) => {
+      const { id, stack, isRunning } = (body ?? {}) as Partial<StackDeployReport>;
+      if (typeof id !== 'string' || typeof stack !== 'string') return;
+      if (isRunning !== true) return end(id);
+      if (this.#byId.get(id)?.expiry.refresh()) return;
+      this.#byId.set(id, { stack, expiry: setTimeout(end, unreportedMsMax, id).unref() });
+      changed(stack);
+    });
+    return () => {
+      unsubscribe();
+      for (const { expiry } of this.#byId.values()) clearTimeout(expiry);
+      this.#byId.clear();
+    };
+  }
+}
+
+export const stackNames = (
+  reports: Pick<NodeReports, 'subscribe'>,
+  deploys = new RunningDeploys(),
+): ItemKind => ({
   kind: 'stack-names/names',
   ids: (view) =>
     new Set([
@@ -45,9 +84,13 @@ export const stackNames: ItemKind = {
       ...[...deployments.rows(view).all()].filter(isOpen).map(({ stack }) => stack),
     ]),
   build(view, id): StackNamesItem | undefined {
-    const names = declaredNames(view, id);
-    return names.length === 0 ? undefined : { kind: 'stack-names/names', id, names };
+    const services = [...view.services.all()].filter((service) => stackOf(service) === id);
+    const names = declaredNames(view, id, services);
+    if (names.length + services.length === 0) return undefined;
+    const revisions = services.map(({ revisionId }) => revisionId).sort();
+    return { kind: 'stack-names/names', id, names, revisions, ...(deploys.has(id) && { isDeploying: true }) };
   },
+  watch: (rebuild) => deploys.watch(reports, rebuild),
   onChange(change, _view, rebuild) {
     if (change.table === 'services' && change.before?.spec !== change.after?.spec)
       for (const stack of [stackOf(change.before), stackOf(change.after)]) if (stack) rebuild(stack);
@@ -56,4 +99,4 @@ export const stackNames: ItemKind = {
     if (before?.state !== after?.state) rebuild((after ?? before)!.stack);
   },
   audience: ({ description }) => description.features?.includes('stack-names') === true,
-};
+});

@@ -9,11 +9,13 @@ import {
   describeError,
   managerLoops,
   nodeHealth,
+  stackDeployPath,
   EnxameError,
   type ClusterHealth,
   type ClusterStore,
   type NodeConfig,
   type NodeId,
+  type StackDeployReport,
   type Task,
 } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
@@ -95,6 +97,7 @@ export const nodeRoutes: readonly NodeRoute[] = [
 
 const table = createRouteTable(nodeRoutes);
 const execsRememberedMax = 10_000;
+const reportWaitMs = 2_000;
 
 interface Call {
   exchange: Exchange;
@@ -161,6 +164,15 @@ export class NodeRoutes {
   /** The agent treats the request as root's. */
   passToAgent(exchange: Exchange): Promise<void> {
     return proxyTo({ socketPath: this.config.apiSocket }, exchange, { path: urlOf(exchange) });
+  }
+
+  /** Only the agent has a session with the leader. A report that is lost is repeated or expires. */
+  async reportStackDeploy({ id, stack, isRunning }: StackDeployReport): Promise<void> {
+    const path = `${stackDeployPath}?${new URLSearchParams({ id, stack, running: String(isRunning) })}`;
+    await send({ socketPath: this.config.apiSocket, method: 'POST', path, timeoutMs: reportWaitMs }).then(
+      (answer) => answer.resume(),
+      () => undefined,
+    );
   }
 
   #passToNode({ exchange }: Call, { nodeId, path }: Pick<Container, 'nodeId' | 'path'>): Promise<void> {

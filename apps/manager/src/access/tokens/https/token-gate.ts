@@ -1,13 +1,13 @@
 /**
  * Every request on the HTTPS port passes through here. A request that no route explicitly permits needs the admin role.
  */
-import type { Exchange } from '#libs/docker-api';
-import { EnxameError, type ClusterStore } from '#libs/model';
+import { StackDeployWatch, type Exchange } from '#libs/docker-api';
+import { EnxameError, stackLabel, type ClusterStore } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { storeToken } from '../../../api/edge/providers.js';
 import { ApiRouter } from '../../../api/routing/api-router.js';
 import { privatePrefix, publicPrefix } from '../../../api/routing/declarations.js';
-import { forbidden, type Access } from '../../../api/routing/index.js';
+import { forbidden, hasRole, inScope, type Access } from '../../../api/routing/index.js';
 import { AuditLog, recordedHeader } from '../audit/audit-log.js';
 import { accessOfToken } from '../policy/token-policy.js';
 import type { Token } from '../token-table.js';
@@ -17,6 +17,7 @@ import { NodeRoutes } from './node-routes.js';
 @Injectable()
 export class TokenGate {
   #interceptor: ((exchange: Exchange) => Promise<boolean>) | undefined;
+  readonly #stackDeploys = new StackDeployWatch((report) => this.node.reportStackDeploy(report));
 
   constructor(
     @Inject(Authenticator) private readonly authenticator: Authenticator,
@@ -50,6 +51,11 @@ export class TokenGate {
 
   async answerApi(exchange: Exchange): Promise<void> {
     const { access } = await this.authenticate(exchange);
+    await this.#stackDeploys.observe(
+      exchange,
+      (stack) =>
+        hasRole(access, 'deployer') && inScope(access, { Name: '', Labels: { [stackLabel]: stack } }),
+    );
     // If the client has already disconnected, its change would be made without an audit entry.
     if (exchange.signal.aborted) return;
     await (access.role === 'admin'
