@@ -50,11 +50,11 @@ interface ClusterTasks {
 export class ClusterAccess
   implements Pick<LeaderSession, 'findNetwork' | 'locateImage' | 'imageAccess' | 'claimsChanged'>
 {
-  /** Set for as long as the node is in a cluster. */
+  /** Set while the node is in a cluster, except while it starts or is locked. */
   session: LeaderSession | undefined;
   /** Set and cleared together with `session`. */
   builtImages?: { isNeeded(image: Image): boolean; copiesWanted(reference: string): number } | undefined;
-  /** True only if the node is in no cluster. A member also lacks a session while it starts or is locked. */
+  /** True only if the node is in no cluster, which a missing `session` does not show. */
   isAlone = (): boolean => false;
   /** The credentials that this node presents when it calls another node. */
   identity?: Record<'keyPem' | 'certificatePem' | 'rootCertificatePem', string>;
@@ -81,14 +81,14 @@ export class ClusterAccess
 
   /** Ids of the images that a service names in any of its revisions. Undefined when no leader answers. */
   async neededImages(images: readonly Image[]): Promise<Set<string> | undefined> {
-    if (this.session === undefined || images.length === 0) return new Set();
+    if (this.isAlone() || images.length === 0) return new Set();
     // Mark every image as `isInRegistry`, so that the leader checks only whether a service names it.
     const asked = images.map(({ id, tags, repoDigests, manifestDigest }) => ({
       id,
       references: [...tags, ...repoDigests, manifestDigest],
       isInRegistry: true,
     }));
-    const answer = await this.session.askCleanup(asked, []);
+    const answer = await this.session?.askCleanup(asked, []);
     if (answer === undefined) return undefined;
     const needed = new Set<string>(images.map(({ id }) => id));
     for (const id of answer.removableIds) needed.delete(id);
@@ -97,8 +97,8 @@ export class ClusterAccess
 
   /** The volumes that a service mounts in any of its revisions. Undefined when no leader answers, or it is too old to say. */
   async neededVolumes(names: string[]): Promise<string[] | undefined> {
-    if (this.session === undefined || names.length === 0) return [];
-    const answer = await this.session.askCleanup([], names);
+    if (this.isAlone() || names.length === 0) return [];
+    const answer = await this.session?.askCleanup([], names);
     return answer?.hasCheckedVolumes ? answer.neededVolumes : undefined;
   }
 

@@ -55,7 +55,7 @@ export function changeRoutes(deps: ContainerRouteDependencies): Route[] {
         const isPrunable = prunableBy(filters, deps.nowMs());
         const isUnused = (id: ContainerId): boolean => {
           const state = runtime.get(id);
-          return state !== undefined && !isUp(state) && deps.cluster?.runs?.isUnfinished(id) !== true;
+          return state !== undefined && !isUp(state) && !isNeededByTask(deps, state.config);
         };
         for (const { config } of runtime.list()) {
           if (!isUnused(config.id) || !isPrunable(config)) continue;
@@ -80,6 +80,12 @@ export function changeRoutes(deps: ContainerRouteDependencies): Route[] {
       },
     },
   ];
+}
+
+/** A node that is starting or locked does not know yet how its tasks ended, so it keeps all their containers. */
+function isNeededByTask({ cluster }: ContainerRouteDependencies, { id, labels }: ContainerConfig): boolean {
+  if (cluster === undefined || cluster.isAlone()) return false;
+  return cluster.runs?.isUnfinished(id) ?? 'com.docker.swarm.task.id' in labels;
 }
 
 /** The resource limits that an update can change, as in Docker. Other fields are ignored, except `RestartPolicy`. */
