@@ -19,9 +19,11 @@ import { historyOf, type DataStep, type DataVolume, type Deployment, type Step }
 import { isRunningJob, isUp } from './judge-service.js';
 import {
   beforeFailures,
+  jobsOf,
   refusal,
   requireVolumes,
   snapshotFor,
+  takenBack,
   usableNode,
   writtenBy,
 } from './snapshot-rules.js';
@@ -49,13 +51,15 @@ export function planDataUndo(
   const snapshot = requireSnapshot(view, target);
   const { takenBy = 0, changed, copies } = snapshot;
   const written = writtenBy(history.filter(({ number }) => number >= takenBy));
+  // An undo without data leaves a newer job in place, so the snapshot may have the work of a job that the target lacks.
+  const atSnapshot = history
+    .filter((row) => row === target || row.number === takenBy)
+    .flatMap(({ content }) => content.services);
   const jobs = servicesOf(view, stack).filter(
     ({ spec }) =>
       runsOnce(view, spec) &&
       (written.includes(spec.Name) ||
-        !target.content.services.some(
-          (old) => old.spec.Name === spec.Name && isSameSpec(view, old.spec, spec),
-        )),
+        !atSnapshot.some((old) => old.spec.Name === spec.Name && isSameSpec(view, old.spec, spec))),
   );
   const notes = jobs.map(
     ({ spec }) => `Job ${spec.Name} is removed, so that the next deployment runs it again.`,
@@ -108,6 +112,7 @@ export function planDataUndo(
       `The data returns to ${time} UTC, just before deployment ${takenBy}. That sets aside ${span} of writes.`,
       ...(changed.length > 0 ? [doubt] : []),
       ...(migrated === undefined ? [] : [`${migrated}.`]),
+      ...lastingMigrations(view, target),
       ...(left.size > 0
         ? [`The snapshot leaves out ${[...left].join(', ')}, where the data stays as it is.`]
         : []),
@@ -116,16 +121,14 @@ export function planDataUndo(
   };
 }
 
-/**
- * Describes what failed deployments up to the given one may have done to the data, unless a successful deployment or a
- * data restore has followed them.
- */
-export function earlierMigration(
-  view: ClusterView,
-  { stack, number }: Readonly<Deployment>,
-): string | undefined {
-  const sentences = beforeFailures(historyOf(view, stack), keptSnapshots(view, stack))
-    .filter((failure) => failure.number <= number && failure.snapshot.dataOf !== undefined)
+const historyUpTo = (view: ClusterView, { stack, number }: Readonly<Deployment>) =>
+  historyOf(view, stack).filter((row) => row.number <= number);
+
+/** Describes what newer versions had already done to a deployment's data, if a snapshot is from before that. */
+export function earlierMigration(view: ClusterView, target: Readonly<Deployment>): string | undefined {
+  const { stack, number } = target;
+  const sentences = beforeFailures(historyUpTo(view, target), keptSnapshots(view, stack))
+    .filter(({ snapshot }) => snapshot.dataOf !== undefined)
     .map(({ snapshot, number: failed, jobs, written }) => {
       const what =
         jobs.length > 0 ? `what job ${jobs.join(', ')} did` : `whatever ${written.join(', ')} did to it`;
@@ -133,6 +136,20 @@ export function earlierMigration(
       return `The data of deployment ${number} still has ${what} in deployment ${failed}. For the data from before that, run "${command}"`;
     });
   return sentences.length === 0 ? undefined : sentences.join('. ');
+}
+
+/** Names the jobs of newer versions that had already changed a deployment's data, and that no snapshot precedes. */
+export function lastingMigrations(view: ClusterView, target: Readonly<Deployment>): string[] {
+  const history = historyUpTo(view, target);
+  const first = takenBack(history).find((row) => jobsOf(row).length > 0);
+  const isPreceded = beforeFailures(history, keptSnapshots(view, target.stack)).some(
+    ({ number }) => number <= (first?.number ?? 0),
+  );
+  return first === undefined || isPreceded
+    ? []
+    : [
+        `The data of deployment ${target.number} still has what job ${jobsOf(first).join(', ')} did in deployment ${first.number}, and no snapshot is from before that.`,
+      ];
 }
 
 /** True if a service has had another version since this undo succeeded. That version may have migrated the data again. */

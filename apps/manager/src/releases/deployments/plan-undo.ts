@@ -22,7 +22,14 @@ import { checkedNetworkSpec } from '../../objects/networks/network-rules.js';
 import { newVersionChanges } from '../../objects/secrets-and-configs/payload-versions.js';
 import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
 import { planRemoval, type WriteContext } from '../../objects/services/service-changes.js';
-import { earlierMigration, finishCommand, planDataUndo, requireWholeData, restoreStep } from './data-undo.js';
+import {
+  earlierMigration,
+  finishCommand,
+  lastingMigrations,
+  planDataUndo,
+  requireWholeData,
+  restoreStep,
+} from './data-undo.js';
 import {
   historyOf,
   type DeployedService,
@@ -211,6 +218,7 @@ function migrationNotes(
     notes.push(`To bring the data back too, run: ${finishCommand({ stack, restores: number })}`);
   const migrated = earlierMigration(view, target);
   if (migrated !== undefined) notes.push(`${migrated}.`);
+  notes.push(...lastingMigrations(view, target));
   const last = since.findLast(({ kind, state, data }) =>
     kind === 'undo' ? data?.state === 'done' : state === 'succeeded',
   );

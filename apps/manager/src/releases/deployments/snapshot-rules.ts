@@ -34,9 +34,6 @@ import { lastOtherSuccess } from './history.js';
 import { needsAnotherTry } from './judge-service.js';
 import { runsOnce, servicesOf } from './stack-content.js';
 
-/** Usually two are kept. The others are from before failed deployments. */
-const snapshotsMax = 4;
-
 type History = readonly Readonly<Deployment>[];
 type Snapshot = Readonly<Draft<StackSnapshot>>;
 
@@ -204,24 +201,38 @@ export function snapshotFor<T extends Snapshot>(
 }
 
 /**
- * Returns up to two snapshots from before the failed deployments since the last good one, oldest first. An undo without
- * data does not count as good, because it leaves their changes to the data. One snapshot precedes the first changed
- * service, which may migrate when it starts. The other precedes the first job, the likelier migration.
+ * Returns the deployments whose changes are in the data, but whose version does not run at the end of `history`: they
+ * failed, or an undo without data took them back.
+ */
+export function takenBack(history: History): History {
+  const found: Readonly<Deployment>[] = [];
+  // The newest deployment whose version may be the one that runs. It follows the undos back to their targets.
+  let running = Infinity;
+  for (const row of history.toReversed()) {
+    const { kind, number, state, restores = 0, data } = row;
+    const runs = state === 'succeeded' && number <= running;
+    if (kind === 'undo' ? data?.state === 'done' && restores <= running : kind === 'deploy' && runs) break;
+    if (kind === 'deploy') found.unshift(row);
+    // If the target has left the history, nothing shows which of the earlier versions it had.
+    if (kind === 'undo' && runs) running = history.some((each) => each.number === restores) ? restores : 0;
+  }
+  return found;
+}
+
+export const jobsOf = ({ steps }: Readonly<Deployment>): string[] =>
+  steps.flatMap(({ isJob, hasWritten, name }) => (isJob && hasWritten ? name : []));
+
+/**
+ * Returns up to two snapshots from before the deployments that failed or were taken back, oldest first. One precedes
+ * the first changed service, which may migrate when it starts. The other precedes the first job, the likelier migration.
  */
 export function beforeFailures<T extends Snapshot>(
   history: History,
   snapshots: readonly T[],
 ): { snapshot: T; number: number; jobs: string[]; written: string[] }[] {
-  const lastGood =
-    history.findLast(({ kind, state, data }) =>
-      kind === 'undo' ? data?.state === 'done' : kind === 'deploy' && state === 'succeeded',
-    )?.number ?? 0;
-  const candidates = snapshots.filter(({ takenBy = 0 }) => takenBy > lastGood);
-  const failed = history.filter(
-    ({ kind, number }) => kind === 'deploy' && number >= (candidates[0]?.takenBy ?? Infinity),
-  );
-  const jobsOf = ({ steps }: Readonly<Deployment>): string[] =>
-    steps.flatMap(({ isJob, hasWritten, name }) => (isJob && hasWritten ? name : []));
+  const rows = takenBack(history);
+  const candidates = snapshots.filter(({ takenBy }) => rows.some(({ number }) => number === takenBy));
+  const failed = rows.filter(({ number }) => number >= (candidates[0]?.takenBy ?? Infinity));
   const found = [
     failed.find((row) => writtenBy([row]).length > 0),
     failed.find((row) => jobsOf(row).length > 0),
@@ -242,12 +253,14 @@ export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>
   const [history, older] = [historyOf(view, added.stack), keptSnapshots(view, added.stack)];
   const target = lastOtherSuccess(view, history, deployment)?.number;
   const needed = target === undefined ? undefined : snapshotFor<Snapshot>(history, [...older, added], target);
-  const unspoiled = beforeFailures(history, older).map(({ snapshot }) => snapshot);
+  const unspoiled = [history, history.filter(({ number }) => number <= (target ?? 0))]
+    .flatMap((rows) => beforeFailures(rows, older))
+    .map(({ snapshot }) => snapshot);
   const hasSucceeded = history.some(({ state }) => state === 'succeeded');
   const wanted = older.filter(
     (row) => row === needed || unspoiled.includes(row) || (row.precedesFailure && !hasSucceeded),
   );
-  const kept = wanted.length > 0 ? wanted.slice(0, snapshotsMax - 1) : older.slice(-1);
+  const kept = wanted.length > 0 ? wanted : older.slice(-1);
   return older
     .filter((row) => !kept.includes(row))
     .map((row) => stackSnapshots.patch(row, { state: 'discarded' }));
