@@ -10,6 +10,8 @@ import {
   type StartCondition,
   type Task,
 } from '#libs/model';
+import { isHalted } from '../job.js';
+import { isProven } from '../rollouts/record.js';
 import { ServiceBoard, type Slot } from '../service-board.js';
 import { isAssigned, isLive } from '../task-predicates.js';
 import { dependenciesOf, findDependency } from './label.js';
@@ -72,10 +74,22 @@ export class DependencyGate {
     const { service, input } = this.#board;
     for (const { name, condition } of dependenciesOf(service.spec)) {
       const other = findDependency(input.view, service.spec, name);
+      if (condition === 'completed' && other !== undefined && this.#hasRunWithout(other)) continue;
       const why = other === undefined ? 'it does not exist' : this.#whyUnmet(other, condition);
       if (why !== undefined) return `${waitPrefix}${other?.spec.Name ?? name} to ${verbs[condition]}: ${why}`;
     }
     return undefined;
+  }
+
+  /**
+   * True if the service's version is proven, and no task of the job is under way. That version has had the run that it
+   * needed, so a later one that failed or was stopped must not keep it down after a crash.
+   */
+  #hasRunWithout(job: Readonly<Service>): boolean {
+    const { service, input } = this.#board;
+    if (this.#board.isJob || !isProven(service) || !isJob(job.spec)) return false;
+    const run = input.view.tasksOfService(job.id).filter(({ revisionId }) => revisionId === job.revisionId);
+    return (run.length > 0 || isHalted(job)) && !run.some((task) => isLive(task) && isAssigned(task));
   }
 
   #whyUnmet(service: Readonly<Service>, condition: StartCondition): string | undefined {
