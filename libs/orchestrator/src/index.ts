@@ -8,7 +8,7 @@ export { updateRules } from './policy.js';
 export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
 export { isWriter } from './task-data.js';
-export { TemplateComparison } from './template.js';
+export { TemplateComparison, withDigest } from './template.js';
 export { beginTerm } from './term.js';
 export { dependenciesOf, dependencyRule, findDependency } from './dependencies/label.js';
 export * from './scaling/index.js';

@@ -87,7 +87,7 @@ function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefine
   wakeForUpdate(board);
   if (planTrial(board)) return board;
   const planners = board.isJob ? (isHalted(service) ? haltedJobPlanners : jobPlanners) : servicePlanners;
-  for (const plan of planners) plan(board);
+  for (const plan of planners) if (!board.awaitsRevision) plan(board);
   return board;
 }
 

@@ -34,8 +34,19 @@ export function planReaping(board: ServiceBoard): void {
       else if (!isStillNeeded(board, slot, task)) expendable.push(task);
     }
     const excess = Math.max(0, slot.tasks.length - limit);
-    for (const task of expendable.slice(0, excess)) board.deleteTask(task);
+    const witness = excess > 0 && limit > 2 ? witnessOfEarlierImage(board, slot) : undefined;
+    for (const task of expendable.filter((each) => each !== witness).slice(0, excess)) board.deleteTask(task);
   }
+}
+
+/** Only a task shows which image the previous version's tag meant. A rollback needs it, however often the update crashes. */
+function witnessOfEarlierImage(board: ServiceBoard, { tasks }: Slot): Readonly<Task> | undefined {
+  const { revisionId, previousRevisionId } = board.service;
+  if (board.isJob || revisionId === previousRevisionId) return undefined;
+  return tasks.findLast(
+    ({ revisionId: own, status }) =>
+      own === previousRevisionId && status.state === 'shutdown' && status.container?.image !== undefined,
+  );
 }
 
 /**

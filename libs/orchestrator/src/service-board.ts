@@ -174,10 +174,17 @@ export class ServiceBoard {
     return this.input.view.revisions.get(id)?.taskTemplate;
   }
 
+  /** True if this pass has rolled back to a new revision. No task can be compared with it until it is stored. */
+  get awaitsRevision(): boolean {
+    const { view } = this.input;
+    const { id, revisionId } = this.#service;
+    return revisionId !== view.services.get(id)?.revisionId && view.revisions.get(revisionId) === undefined;
+  }
+
   /** True if the task matches the service's current spec. */
   isCurrent(task: Readonly<Task>): boolean {
     const { revisionId } = this.#service;
-    if (this.#templates.same(task.revisionId, revisionId)) return true;
+    if (this.#templates.runs(task, revisionId)) return true;
     if (!this.#templates.sameButForConstraints(task.revisionId, revisionId)) return false;
     const node = task.nodeId === undefined ? undefined : this.input.view.nodes.get(task.nodeId);
     return node !== undefined && this.allowsNode(node);

@@ -1,5 +1,5 @@
 /** Compares task templates, to decide whether a running task needs to be replaced. */
-import { shownTaskSpec, type ClusterView, type RevisionId, type TaskSpec } from '#libs/model';
+import { shownTaskSpec, type ClusterView, type RevisionId, type Task, type TaskSpec } from '#libs/model';
 
 export class TemplateComparison {
   readonly #view: ClusterView;
@@ -20,6 +20,20 @@ export class TemplateComparison {
     return a === b || this.#text(a, true) === this.#text(b, true);
   }
 
+  /** True if the task runs the revision's template. A digest that names the image which the task runs is no difference. */
+  runs(task: Readonly<Task>, id: RevisionId): boolean {
+    if (this.same(task.revisionId, id)) return true;
+    const digest = task.status.container?.image?.digest;
+    const [own, other] = [task.revisionId, id].map((each) => this.#view.revisions.get(each)?.taskTemplate);
+    if (digest === undefined || own === undefined || !other?.ContainerSpec?.Image?.endsWith(digest))
+      return false;
+    return canonical(shownTaskSpec(withDigest(own, digest))) === this.#text(id, false);
+  }
+
+  runsButForConstraints(task: Readonly<Task>, id: RevisionId): boolean {
+    return this.sameButForConstraints(task.revisionId, id) || this.runs(task, id);
+  }
+
   #text(id: RevisionId, withoutConstraints: boolean): string {
     const texts = withoutConstraints ? this.#textsWithoutConstraints : this.#texts;
     const known = texts.get(id);
@@ -31,6 +45,13 @@ export class TemplateComparison {
     texts.set(id, text);
     return text;
   }
+}
+
+/** Adds the digest to the template's image, unless that has one. */
+export function withDigest(template: TaskSpec, digest: string): TaskSpec {
+  const { ContainerSpec: container } = template;
+  if (container?.Image === undefined || container.Image.includes('@')) return template;
+  return { ...template, ContainerSpec: { ...container, Image: `${container.Image}@${digest}` } };
 }
 
 function strip(template: TaskSpec): TaskSpec {

@@ -6,7 +6,7 @@ import { stackLabel, type NetworkSpec, type PayloadSpec, type ServiceSpec } from
 import type { Position, Warning } from '../contract.js';
 
 export { stackLabel };
-export const imageLabel = 'com.docker.stack.image';
+export { imageLabel } from '#libs/model';
 
 export type PayloadKind = 'secret' | 'config';
 export type ResourceKind = PayloadKind | 'network';

@@ -8,7 +8,6 @@ import { writes } from './data.js';
 import { lostGuards } from './label-consequences.js';
 
 export { mountedDataOf };
-export { imageLabel } from '../convert/stack.js';
 export { consequencesOfChange } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
 export { differences, type Difference } from './differences.js';

@@ -10,6 +10,8 @@ export * as labelValues from './values.js';
 
 /** Docker's label for the stack that a service, network, secret or config belongs to. */
 export const stackLabel = 'com.docker.stack.namespace';
+/** The image as the Compose file names it. */
+export const imageLabel = 'com.docker.stack.image';
 
 /**
  * Marks a service that a stack's token created without `stackLabel`. That stack's tokens can access the service, but

@@ -15,8 +15,9 @@ import {
   type Service,
   type ServiceId,
   type ServiceSpec,
+  type TaskSpec,
 } from '#libs/model';
-import { canonical, TemplateComparison } from '../template.js';
+import { canonical, TemplateComparison, withDigest } from '../template.js';
 import { isProven, latestOf } from './record.js';
 import { withoutRolloutLabels } from './restored-spec.js';
 import { rolloutsFeature } from './settings.js';
@@ -171,9 +172,17 @@ export function specOfRevision(view: ClusterView, service: Readonly<Service>, id
 
 function entryRestoredBy(past: readonly HistoryEntry[], spec: ServiceSpec): HistoryEntry | undefined {
   const [exact, loose] = [essenceOf(spec), essenceOf(withoutRolloutLabels(spec))];
+  const digest = spec.TaskTemplate.ContainerSpec?.Image?.split('@')[1];
+  const templateOf = (template: TaskSpec): string => canonical(shownTaskSpec(template));
   return (
     past.findLast((row) => essenceOf(row.spec) === exact) ??
-    past.findLast((row) => essenceOf(withoutRolloutLabels(row.spec)) === loose)
+    past.findLast((row) => essenceOf(withoutRolloutLabels(row.spec)) === loose) ??
+    // A rollback adds a digest if the tag has moved.
+    (digest === undefined
+      ? undefined
+      : past.findLast(
+          (row) => templateOf(withDigest(row.spec.TaskTemplate, digest)) === templateOf(spec.TaskTemplate),
+        ))
   );
 }
 

@@ -28,3 +28,12 @@ export { rolloutCheck, specCreation, specUpdate, type SpecChange } from './spec-
 export { isOnTrial, isRolloutActive } from './status.js';
 export { judge } from './verdict.js';
 export { rolloutWaitOf } from './wait.js';
+export {
+  hasTagMoved,
+  isTaskOf,
+  keptDigestWarnings,
+  tasksOf,
+  unpinnedImageOf,
+  withEarlierImage,
+  withImage,
+} from './earlier-image.js';

@@ -91,7 +91,7 @@ function planReplacing(board: ServiceBoard): void {
   if (failure !== undefined) {
     failUpdate(board, failure);
     // The rollback starts in this pass, before the restart planner brings the failed version back.
-    if (latestOf(board.service).state === 'running') planReplacing(board);
+    if (latestOf(board.service).state === 'running' && !board.awaitsRevision) planReplacing(board);
     return;
   }
   replaceSlots(board, rules);

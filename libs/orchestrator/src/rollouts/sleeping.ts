@@ -21,7 +21,7 @@ export function isAsleepWithUpdate(view: ClusterView, service: Readonly<Service>
     .some(
       (task) =>
         task.revisionId === revisionId ||
-        (isWanted(task) && templates.sameButForConstraints(task.revisionId, revisionId)),
+        (isWanted(task) && templates.runsButForConstraints(task, revisionId)),
     );
 }
 

@@ -115,7 +115,7 @@ function hasOnlyOldTasks(board: ServiceBoard): boolean {
   const tasks = board.tasks().filter(({ desiredState, isHalted }) => desiredState !== 'remove' && !isHalted);
   const templates = new TemplateComparison(board.input.view);
   const isOld = (task: Readonly<Task>): boolean =>
-    !templates.sameButForConstraints(task.revisionId, board.service.revisionId);
+    !templates.runsButForConstraints(task, board.service.revisionId);
   return wantedReplicas(board.service) !== 0 && tasks.length > 0 && tasks.every(isOld);
 }
 

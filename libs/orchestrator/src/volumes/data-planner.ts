@@ -10,6 +10,7 @@ import {
   type ClusterView,
   type Draft,
   type NodeId,
+  type ServiceSpec,
   type Task,
 } from '#libs/model';
 import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
@@ -18,7 +19,7 @@ import { anonymousVolumesNodeOf } from './anonymous-volumes.js';
 import { hostPathClaimsOf } from './host-paths.js';
 import { lockHolding, volumeOperations } from './locks.js';
 import { isLostVolume, lostVolumes } from './lost-volumes.js';
-import { hasPinLabel, isPerNode } from './pins.js';
+import { hasPinLabel, isPerNode, pinsVolumes } from './pins.js';
 import { holdOn } from './stack-snapshots.js';
 import {
   hasHomes,
@@ -68,9 +69,12 @@ export class DataPlanner {
   /** By volume: the homes chosen in this run. */
   readonly #homes = new Map<string, NodeReference>();
   readonly #paths: Draft<HostPath>[] = [];
+  readonly #comingSpecs: () => readonly ServiceSpec[];
 
-  constructor(view: ClusterView) {
+  /** `comingSpecs` returns the specs that deployments have yet to write. A new home must suit them too. */
+  constructor(view: ClusterView, comingSpecs: () => readonly ServiceSpec[] = () => []) {
     this.#view = view;
+    this.#comingSpecs = comingSpecs;
   }
 
   /** Undefined for a task that may run anywhere. */
@@ -184,15 +188,20 @@ export class DataPlanner {
     const own = view.revisions.get(task.revisionId)?.taskTemplate.Placement?.Constraints;
     const volumes = new Set(homeless);
     const constraints = new Set<string>();
+    const coming = this.#comingSpecs();
     let tie: Tie | undefined;
     for (const name of volumes) {
       const home = homeOf(view, name);
-      if (home === undefined) continue;
-      const node = this.#nodeOf(home);
+      const comers = coming.filter(({ TaskTemplate }) => fixedVolumesOf(TaskTemplate).has(name));
+      if (home === undefined && !comers.some(pinsVolumes)) continue;
+      const node = home && this.#nodeOf(home);
       const known = node && resolveNode(view, node);
       if (node && known && known.status.state !== 'down' && satisfiesConstraints(known, own))
         tie ??= { kind: 'volume', name, node };
-      for (const { spec } of servicesMounting(view, name)) {
+      const staying = servicesMounting(view, name).flatMap(({ spec }) =>
+        coming.some(({ Name }) => Name === spec.Name) ? [] : spec,
+      );
+      for (const spec of [...staying, ...comers]) {
         if (isPerNode(spec)) continue;
         for (const other of [
           ...fixedVolumesOf(spec.TaskTemplate).keys(),

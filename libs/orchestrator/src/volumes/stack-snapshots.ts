@@ -97,5 +97,5 @@ export function holdOn(view: ClusterView, task: Readonly<Task>): Readonly<HeldSe
   const hold = heldServices.rows(view).get(task.serviceId);
   if (!hold?.allowsCurrent) return hold;
   const { revisionId = task.revisionId } = view.services.get(task.serviceId) ?? {};
-  return new TemplateComparison(view).sameButForConstraints(task.revisionId, revisionId) ? undefined : hold;
+  return new TemplateComparison(view).runsButForConstraints(task, revisionId) ? undefined : hold;
 }

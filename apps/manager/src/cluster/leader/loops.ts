@@ -28,6 +28,7 @@ import {
 } from '#libs/orchestrator';
 import { fitsInPlaceOf, schedule, type NodeLoads } from '#libs/scheduler';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
+import { comingSpecs } from '../../releases/deployments/deployment-table.js';
 
 export interface LoopInput {
   view: ClusterView;
@@ -109,7 +110,7 @@ const mayTakePlaceOf: typeof fitsInPlaceOf = (view, tasks) => {
  * node of its pinned volumes.
  */
 export function planPlacements({ view, nowMs, scope: { loads } }: LoopInput): LoopPlan {
-  const data = new DataPlanner(view);
+  const data = new DataPlanner(view, () => comingSpecs(view));
   const { placements, unplaced } = schedule(view, {
     nowMs,
     loads,

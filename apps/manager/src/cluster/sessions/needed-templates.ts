@@ -1,6 +1,6 @@
 /** The task templates that run now, or that a rollback or an undo may bring back. A prune keeps what they refer to. Pure. */
 import { stackLabel, type ClusterView, type ServiceSpec, type TaskSpec } from '#libs/model';
-import { lastGoodEntry, specHistory } from '#libs/orchestrator';
+import { lastGoodEntry, specHistory, withEarlierImage } from '#libs/orchestrator';
 import {
   historyOf,
   isOpen,
@@ -29,9 +29,10 @@ export function neededTemplates(view: ClusterView, reach: Reach): { service: str
 function* specsOfServices(view: ClusterView, reach: Reach): Iterable<ServiceSpec> {
   for (const service of view.services.all()) {
     if (service.previousSpec === undefined) continue;
-    yield service.previousSpec;
+    yield withEarlierImage(view, service.previousSpec);
     const history = specHistory(view, service);
-    for (const entry of reach === 'all' ? history : [lastGoodEntry(history)]) if (entry) yield entry.spec;
+    for (const entry of reach === 'all' ? history : [lastGoodEntry(history)])
+      if (entry) yield* new Set([entry.spec, withEarlierImage(view, entry.spec)]);
   }
 }
 

@@ -22,12 +22,14 @@ import {
 } from '#libs/model';
 import {
   archiveAll,
+  keptDigestWarnings,
   rolloutCheck,
   restoredSpec,
   rolloutSettings,
   specCreation,
   specUpdate,
   splitUpdate,
+  withEarlierImage,
   type Failure,
   type SpecChange,
 } from '#libs/orchestrator';
@@ -116,12 +118,15 @@ export function planUpdate(
 
 /** Returns the spec that `docker service rollback` restores. */
 export function rollbackTarget(
-  _view: ClusterView,
+  view: ClusterView,
   { id, spec, previousSpec }: Readonly<Service>,
 ): Restoration {
   if (previousSpec === undefined)
     throw new EnxameError('failed-precondition', `service ${id} does not have a previous spec`);
-  return { spec: restoredSpec('rollback', spec, previousSpec), action: 'rolled back' };
+  return {
+    spec: withEarlierImage(view, restoredSpec('rollback', spec, previousSpec)),
+    action: 'rolled back',
+  };
 }
 
 export function planRestore(
@@ -144,7 +149,9 @@ export function planAutomaticRollback(
   return writeSpec(
     { ...context, access: rootAccess(), author: 'enxame' },
     service,
-    hasStrategy ? restoredSpec('trial', service.spec, service.previousSpec!) : spec,
+    hasStrategy
+      ? withEarlierImage(context.view, restoredSpec('trial', service.spec, service.previousSpec!))
+      : spec,
     { rollback: { ...failure, isAutomatic: true } },
   );
 }
@@ -175,6 +182,7 @@ function writeSpec(
   if (rollback === undefined) {
     const isScaling = isScaleCommand(service, sent);
     admission.warnings.push(...countWarnings(view, service, admission.spec, isScaling));
+    admission.warnings.push(...keptDigestWarnings(view, service, admission.spec));
     count = splitUpdate(service, admission.spec, { version, nowMs, isScaling });
   }
   if (count.isCountOnly && intent.auth === undefined) {

@@ -51,8 +51,8 @@ function labelsOf(view: ClusterView, task: Readonly<Task>): Record<string, strin
 function isUpToDate(view: ClusterView, task: Readonly<Task>, templates: TemplateComparison): boolean {
   const service = view.services.get(task.serviceId);
   if (service === undefined) return false;
-  if (templates.same(task.revisionId, service.revisionId)) return true;
-  if (!templates.sameButForConstraints(task.revisionId, service.revisionId)) return false;
+  if (templates.runs(task, service.revisionId)) return true;
+  if (!templates.runsButForConstraints(task, service.revisionId)) return false;
   const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
   return node !== undefined && satisfiesConstraints(node, service.spec.TaskTemplate.Placement?.Constraints);
 }

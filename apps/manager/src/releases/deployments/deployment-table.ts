@@ -3,6 +3,7 @@ import type { Difference } from '#libs/compose/changes';
 import {
   FeatureTable,
   isJob,
+  memoized,
   stackLabel,
   type ClusterView,
   type Draft,
@@ -13,7 +14,7 @@ import {
   type ServiceSpec,
   type TaskImage,
 } from '#libs/model';
-import type { NodeReference } from '#libs/orchestrator';
+import { withDigest, type NodeReference } from '#libs/orchestrator';
 import type { Access } from '../../api/routing/index.js';
 
 /** `waiting` means that only a promotion is missing. The last four states are final. */
@@ -137,10 +138,7 @@ export interface DeployedService {
 
 /** The spec with the digest of the image that its tag meant, if that was recorded. */
 export function pinnedSpecOf({ spec, image }: Pick<DeployedService, 'spec' | 'image'>): ServiceSpec {
-  const { ContainerSpec: container } = spec.TaskTemplate;
-  if (image === undefined || container?.Image === undefined || container.Image.includes('@')) return spec;
-  const ContainerSpec = { ...container, Image: `${container.Image}@${image.digest}` };
-  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
+  return image === undefined ? spec : { ...spec, TaskTemplate: withDigest(spec.TaskTemplate, image.digest) };
 }
 
 /** The whole stack after a deployment, including the parts that the deployment does not change. */
@@ -220,6 +218,16 @@ export function latestDeployments(view: ClusterView): Readonly<Deployment>[] {
     if (row.number > (latest.get(row.stack)?.number ?? 0)) latest.set(row.stack, row);
   return [...latest.values()];
 }
+
+/** The specs that open deployments have yet to write. */
+export const comingSpecs = (view: ClusterView): readonly ServiceSpec[] => comingIn(deployments.rows(view));
+
+const comingIn = memoized((rows: ReturnType<typeof deployments.rows>) =>
+  [...rows.all()].filter(isOpen).flatMap(({ steps, content }) => {
+    const queued = new Set(steps.flatMap(({ name, state }) => (state === 'queued' ? name : [])));
+    return content.services.flatMap(({ spec }) => (queued.has(spec.Name) ? spec : []));
+  }),
+);
 
 /** True if an undo of the job's stack has succeeded since the job was written. An undo leaves a failed job as it is. */
 export function isUndoneJob(view: ClusterView, { spec, revisionId }: Readonly<Service>): boolean {

@@ -148,8 +148,7 @@ function countOf(view: ClusterView, service: Readonly<Service>) {
   const templates = new TemplateComparison(view);
   const live = liveTasks(view, service);
   const running = live.filter(
-    ({ status, revisionId }) =>
-      status.state === 'running' && templates.sameButForConstraints(revisionId, service.revisionId),
+    (task) => task.status.state === 'running' && templates.runsButForConstraints(task, service.revisionId),
   ).length;
   const wanted = wantedReplicas(service) ?? new Set(live.map(({ nodeId }) => nodeId)).size;
   const hasExited = running < wanted && live.length === running && hasCompletedTask(view, service);
@@ -168,7 +167,7 @@ function countOf(view: ClusterView, service: Readonly<Service>) {
 function leftBehind(view: ClusterView, service: Readonly<Service>): string {
   const templates = new TemplateComparison(view);
   const nodes = (service.spec.Mode?.Global ? liveTasks(view, service) : [])
-    .filter(({ revisionId }) => !templates.sameButForConstraints(revisionId, service.revisionId))
+    .filter((task) => !templates.runsButForConstraints(task, service.revisionId))
     .flatMap(({ nodeId = '' }) => view.nodes.get(nodeId)?.description.hostname ?? []);
   return nodes.length === 0
     ? ''

@@ -34,6 +34,9 @@ import { lastOtherSuccess } from './history.js';
 import { needsAnotherTry } from './judge-service.js';
 import { runsOnce, servicesOf } from './stack-content.js';
 
+/** Usually two are kept. The others are from before deployments that failed or were undone. */
+const snapshotsMax = 7;
+
 type History = readonly Readonly<Deployment>[];
 type Snapshot = Readonly<Draft<StackSnapshot>>;
 
@@ -260,7 +263,7 @@ export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>
   const wanted = older.filter(
     (row) => row === needed || unspoiled.includes(row) || (row.precedesFailure && !hasSucceeded),
   );
-  const kept = wanted.length > 0 ? wanted : older.slice(-1);
+  const kept = wanted.length > 0 ? wanted.slice(0, snapshotsMax - 1) : older.slice(-1);
   return older
     .filter((row) => !kept.includes(row))
     .map((row) => stackSnapshots.patch(row, { state: 'discarded' }));

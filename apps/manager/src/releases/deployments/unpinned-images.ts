@@ -2,42 +2,13 @@
  * A task without a digest runs whatever its tag means when the task starts. A deployment that succeeds therefore
  * records which images its tasks ran, and an undo names those by digest. Pure.
  */
-import { imageLabel, mountedDataOf } from '#libs/compose/changes';
-import {
-  isWanted,
-  shownTaskSpec,
-  stackLabel,
-  wantedReplicas,
-  type ClusterView,
-  type ServiceSpec,
-  type Task,
-} from '#libs/model';
-import { isDeepStrictEqual } from 'node:util';
-import {
-  pinnedSpecOf,
-  type DeployedService,
-  type Deployment,
-  type StackContent,
-  type Step,
-} from './deployment-table.js';
+import { mountedDataOf } from '#libs/compose/changes';
+import { isWanted, wantedReplicas, type ClusterView, type Task } from '#libs/model';
+import { hasTagMoved, isTaskOf, tasksOf, unpinnedImageOf, withImage } from '#libs/orchestrator';
+import type { DeployedService, Deployment, StackContent, Step } from './deployment-table.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
 
-function unpinnedImageOf({ TaskTemplate }: ServiceSpec): string | undefined {
-  const image = TaskTemplate.ContainerSpec?.Image;
-  return image === undefined || /(^|@)sha(256|384|512):|^[0-9a-f]{64}$/.test(image) ? undefined : image;
-}
-
-function tasksOf(view: ClusterView, { Name }: ServiceSpec): readonly Readonly<Task>[] {
-  const live = view.serviceByName(Name);
-  return live === undefined ? [] : view.tasksOfService(live.id);
-}
-
 const isRunning = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
-
-function isTaskOf(view: ClusterView, { TaskTemplate }: ServiceSpec, { revisionId }: Readonly<Task>): boolean {
-  const template = view.revisions.get(revisionId)?.taskTemplate;
-  return template !== undefined && isDeepStrictEqual(shownTaskSpec(template), shownTaskSpec(TaskTemplate));
-}
 
 /** Adds the images that the tasks run. A service that sleeps or waits for its schedule counts with its last task. */
 export function withRunningImages(view: ClusterView, content: StackContent): StackContent {
@@ -62,8 +33,8 @@ export function withRunningImages(view: ClusterView, content: StackContent): Sta
 }
 
 /**
- * Names the recorded image by its digest, unless the undo starts no task of the service: a digest would then replace
- * tasks that already run the right image. `restored` lists the volumes whose services stop for a restore.
+ * Names the recorded image by its digest, unless the undo starts no task of the service and its tag has not moved:
+ * such a service stays unchanged. `restored` lists the volumes whose services stop for a restore.
  */
 export function withRecordedImage(
   view: ClusterView,
@@ -84,32 +55,9 @@ export function withRecordedImage(
     (restored.length === 0 ||
       (isSameSpec(view, live!.spec, spec) &&
         !mountedDataOf(spec).some((data) => restored.includes(data.name))));
-  if (needsNoTask) return service;
-  const pinned = pinnedSpecOf(service);
-  // A deployment that resolves no tags keeps the running digest while this label matches its file. It must not keep this
-  // one, or it could never release the tag's next image.
-  const Labels = {
-    ...spec.Labels,
-    ...(spec.Labels?.[stackLabel] && { [imageLabel]: `${name}@${image.digest}` }),
-  };
-  return { ...service, spec: { ...pinned, Labels } };
-}
-
-/** For a single service that goes back to `spec`: names its earlier image, if the tasks show that its tag has moved. */
-export function withEarlierImage(view: ClusterView, spec: ServiceSpec): ServiceSpec {
-  const name = unpinnedImageOf(spec);
-  const tasks = tasksOf(view, spec)
-    .filter(({ revisionId }) => view.revisions.get(revisionId)?.taskTemplate.ContainerSpec?.Image === name)
-    .filter(({ status }) => status.container?.image)
-    .sort((a, b) => a.createdAtMs - b.createdAtMs);
-  const image = tasks.find((task) => isTaskOf(view, spec, task))?.status.container?.image;
-  // Nodes of different architectures run different images for one tag, so compare only where that cannot be the reason.
-  const architectures = new Set(
-    tasks.map(({ nodeId = '' }) => view.nodes.get(nodeId)?.description.platform.architecture),
-  );
-  const hasMoved =
-    architectures.size === 1 && tasks.some(({ status }) => status.container!.image!.id !== image?.id);
-  return hasMoved ? withRecordedImage(view, { spec, image, after: [] }, []).spec : spec;
+  return needsNoTask && !hasTagMoved(view, spec, image)
+    ? service
+    : { ...service, spec: withImage(spec, image) };
 }
 
 /**

@@ -16,10 +16,10 @@ import {
   specHistory,
   restoredSpec,
   stableVersion,
+  withEarlierImage,
   type HistoryEntry,
 } from '#libs/orchestrator';
 import type { Restoration } from '../../objects/services/service-changes.js';
-import { withEarlierImage } from '../deployments/unpinned-images.js';
 
 /**
  * Throws if `id` is given and is not the latest rollout. A user who has tested one version must not release or stop

@@ -42,7 +42,7 @@ export function presentRollout(view: ClusterView, service: Readonly<Service>): R
   const running = view
     .tasksOfService(service.id)
     .filter((task) => isWanted(task) && task.status.state === 'running');
-  const updated = running.filter((task) => templates.sameButForConstraints(task.revisionId, revisionId));
+  const updated = running.filter((task) => templates.runsButForConstraints(task, revisionId));
   return {
     service: spec.Name,
     number: current.number,

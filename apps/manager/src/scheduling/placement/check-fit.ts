@@ -143,7 +143,7 @@ function taskChanges({ view, nowMs, newId }: Input, service: Readonly<Service>):
   const changes: Change[] = [];
   for (const task of view.tasksOfService(service.id)) {
     const stays =
-      isWanted(task) && !isTerminal(task.status.state) && templates.same(task.revisionId, service.revisionId);
+      isWanted(task) && !isTerminal(task.status.state) && templates.runs(task, service.revisionId);
     if (!stays || !open.delete(keyOf(task))) changes.push({ op: 'delete', table: 'tasks', id: task.id });
   }
   for (const seat of open.values()) {

@@ -116,7 +116,7 @@ function departuresOf({ view, nowMs, newId }: Input, node: Readonly<Node>): Depa
     const service = view.services.get(task.serviceId);
     if (service === undefined) continue;
     // The constraints do not apply to an old version's tasks, which wait for their turn in the rollout.
-    const isBound = isGlobal(service) || templates.sameButForConstraints(task.revisionId, service.revisionId);
+    const isBound = isGlobal(service) || templates.runsButForConstraints(task, service.revisionId);
     if (!isDrained && (!isBound || meetsConstraints(node, service))) continue;
     const departure: Departure = { task };
     departures.push(departure);

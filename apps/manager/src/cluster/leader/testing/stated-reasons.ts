@@ -37,6 +37,6 @@ function isAsDeclared(view: ClusterView, service: Readonly<Service>, nowMs: numb
   const templates = new TemplateComparison(view);
   return (
     live.length === (wantedReplicas(service) ?? view.nodes.size) &&
-    live.every((task) => templates.same(task.revisionId, revisionId))
+    live.every((task) => templates.runs(task, revisionId))
   );
 }

@@ -108,7 +108,7 @@ const runningTasks = (view: ClusterView, { id }: Readonly<Service>): Readonly<Ta
 /** True if the service returns to a version whose tasks an unfinished update has not all replaced. */
 function runsAlready(after: ClusterView, next: Readonly<Service>): boolean {
   const templates = new TemplateComparison(after);
-  return runningTasks(after, next).some(({ revisionId }) => templates.same(revisionId, next.revisionId));
+  return runningTasks(after, next).some((task) => templates.runs(task, next.revisionId));
 }
 
 /** `view` already has the service's new version. */

@@ -23,7 +23,12 @@ import { World } from '../../../cluster/leader/testing/world.js';
 import { explainService } from '../../../problems/why/explain-service.js';
 import { describePromotion } from '../../rollouts/promotion-plan.js';
 import { promotion, undoTarget } from '../../rollouts/rollout-commands.js';
-import { planRemoval, planRestore, planUpdate } from '../../../objects/services/service-changes.js';
+import {
+  planRemoval,
+  planRestore,
+  planUpdate,
+  rollbackTarget,
+} from '../../../objects/services/service-changes.js';
 import { presentRoutes } from '../../../traffic/gateway/route-list.js';
 import { serviceStatus } from '../../../objects/services/service.presenter.js';
 import { serviceHealth } from '../../../problems/health/service-health.js';
@@ -214,9 +219,11 @@ export class Stage {
         return world.patchNode(first as NodeId, { spec: { Role: 'worker', Availability: 'pause' } });
       case 'drop':
         return this.#commit([{ op: 'delete', table: 'nodes', id: first as NodeId }]);
-      case 'node':
-        world.addNode(first);
-        return;
+      case 'node': {
+        const id = world.addNode(first);
+        const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
+        return world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
+      }
       case 'scale': {
         const spec = { ...service().spec, Mode: { Replicated: { Replicas: Number(words[1]) } } };
         const { changes, refusals } = planUpdate(context, service(), spec, { version: service().version });
@@ -258,6 +265,15 @@ export class Stage {
         return this.#commit(planRemoval(context, service()));
       case 'undo-service':
         return this.#commit(planRestore(context, service(), undoTarget(view, service())).changes);
+      case 'rollback':
+        return this.#commit(planRestore(context, service(), rollbackTarget(view, service())).changes);
+      case 'restart': {
+        const { spec, version } = service();
+        const TaskTemplate = { ...spec.TaskTemplate, ForceUpdate: (spec.TaskTemplate.ForceUpdate ?? 0) + 1 };
+        const { changes, warnings } = planUpdate(context, service(), { ...spec, TaskTemplate }, { version });
+        this.#lines.push(...warnings);
+        return this.#commit(changes);
+      }
       case 'since':
         return void this.#lines.push(
           changesSince(view, historyOf(view, stack).at(-1)!).join('\n') || 'nothing',
@@ -268,7 +284,11 @@ export class Stage {
         return this.#commit([promotion(service(), 'root')]);
       case 'crash':
         for (const task of view.tasksOfService(service().id))
-          if (task.status.state === 'running') world.failTask(task);
+          if (
+            task.status.state === 'running' &&
+            (words[1] !== 'newest' || task.revisionId === service().revisionId)
+          )
+            world.failTask(task);
         return this.#commit([]);
       case 'no-program': {
         const error = 'exec: "nosuch": executable file not found in $PATH';
