@@ -282,7 +282,7 @@ secrets: {key: {file: key.txt}}
     expect(await inside('pass_b', 'echo up')).to.equal('up');
   });
 
-  it('swaps host names, goes back to the image that a moved tag meant, and is not up without a gateway', async () => {
+  it('swaps host names, goes back to the image that a moved tag meant, and is not up without a gateway or a port', async () => {
     const service = (name: string, host: string): string =>
       `  ${name}: {image: moving, command: [sh, -c, 'echo ${name}$$V > /tmp/index.html; exec httpd -f -h /tmp'], environment: [HOST=${host}], stop_signal: SIGKILL, deploy: {labels: [enxame.http=${host}.test, enxame.http.port=80], update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}}\n`;
     const project = projectOf({});
@@ -330,8 +330,18 @@ secrets: {key: {file: key.txt}}
     expect(stderr).to.include('https://x.test: the gateway is disabled');
     expect(await inside('swap_b', 'echo $V')).to.equal('2');
     expect(await enxame('stack', 'status', 'swap')).to.include({ code: 1 });
-    await cluster.docker(['stack', 'rm', 'swap']);
     await enxame('gateway', 'enable');
+    await project.deploy('--yes', '--resolve-image', 'never');
+
+    // Its health check passes, but the gateway could not reach it.
+    const local = `{command: httpd -f -h /tmp -p 127.0.0.1:80, healthcheck: {test: [CMD, 'true'], interval: 200ms}}`;
+    project.write({ 'compose.override.yaml': `services: {a: ${local}}` });
+    const closed = await project.tryDeploy('--yes', '--resolve-image', 'never');
+    expect(closed.code, closed.stdout).to.equal(1);
+    expect(closed.stdout).to.include('listens on port 80 only on localhost');
+    expect((await enxame('stack', 'status', 'swap')).stdout).to.match(/State: +failed/);
+    expect((await gateway.send('https://y.test')).body).to.equal('a2\n');
+    await cluster.docker(['stack', 'rm', 'swap']);
   });
 
   it('keeps shared directories together, and stops a renamed service before its successor writes', async () => {

@@ -9,12 +9,10 @@ import {
   eventsDirectory,
   historyOf,
   leaderOfNode,
-  nodeHealth,
   sharedBy,
   type EnxameError,
   type FaultDomains,
   type NodeConfig,
-  type NodeHealth,
   type NodeId,
   type Task,
   joinHostPort,
@@ -46,6 +44,8 @@ import { EventHistory } from './problems/events/event-history.js';
 import { EventPublisher } from './problems/events/event-publisher.js';
 import { stackNames } from './releases/deployments/stack-names.js';
 import { PortAdviser } from './traffic/awaited-ports.js';
+import { askListeners } from './traffic/gateway/route-listeners.js';
+import { PortWatch } from './traffic/port-watch.js';
 import { gatewayItemKinds } from './traffic/gateway/gateway-items.js';
 import {
   enterGroup,
@@ -74,7 +74,6 @@ import { TrafficFeed } from './inspection/stats/traffic-feed.js';
 const clock: Clock = { nowMs: () => Date.now() };
 const random: Random = { bytes: (length) => randomBytes(length), fraction: () => Math.random() };
 const newId = idSource(random);
-const listenersWaitMs = 4_000;
 
 export interface ManagerOptions {
   config: NodeConfig;
@@ -211,7 +210,13 @@ export class Manager {
       log,
     });
     this.#traffic = new TrafficFeed({ store, reports: this.#reports, clock: steadyClock });
-    const leaderLoops = new LeaderLoops({ store: leaderStore, clock, newId, log });
+    const portWatch: PortWatch = new PortWatch({
+      listenersOf: (task) => this.#listenersOf(task),
+      replan: (serviceId, delayMs) => leaderLoops.replan(serviceId, delayMs),
+      nowMs: clock.nowMs,
+    });
+    const entrancesOf = portWatch.entrancesOf.bind(portWatch);
+    const leaderLoops = new LeaderLoops({ store: leaderStore, clock, newId, log, entrancesOf });
     this.#stats = new StatsCollector({
       store,
       telemetry: this.#telemetry,
@@ -223,6 +228,7 @@ export class Manager {
     const ports = new PortAdviser({
       view: () => store.view(),
       listenersOf: (task) => this.#listenersOf(task),
+      oldVersionOf: (service) => portWatch.oldVersionOf(service),
     });
     this.#sessions = new SessionServer({
       store: leaderStore,
@@ -402,13 +408,9 @@ export class Manager {
     };
   }
 
-  async #listenersOf({ nodeId, status }: Readonly<Task>): Promise<NodeHealth['listeners']> {
-    if (nodeId === undefined || status.container === undefined) return undefined;
+  async #listenersOf(task: Readonly<Task>): ReturnType<typeof askListeners> {
     const { EngineClient } = await import('./api/engine/engine-client.js');
-    const path = `${nodeHealth}?listeners=${status.container.id}`;
-    const signal = AbortSignal.timeout(listenersWaitMs);
-    const { body } = await new EngineClient(this.#engines()).call(nodeId, 'GET', path, undefined, signal);
-    return (body as NodeHealth | undefined)?.listeners;
+    return askListeners(new EngineClient(this.#engines()), task);
   }
 
   #useCredentials(tls: ServerTls): void {

@@ -52,6 +52,18 @@ export interface ListeningPort {
   isLoopback: boolean;
 }
 
+/** A program that lets the kernel choose a port gets one from here upwards, and another one at each start. */
+export const chosenPortMin = 32_768;
+
+export function reachablePorts(listeners: readonly ListeningPort[]): number[] {
+  return [...new Set(listeners.flatMap(({ port, isLoopback }) => (isLoopback ? [] : port)))];
+}
+
+/** The ports that a program offers on purpose, other than the `expected` ones. */
+export function strayPorts(listeners: readonly ListeningPort[], expected: readonly number[]): number[] {
+  return reachablePorts(listeners).filter((port) => port < chosenPortMin && !expected.includes(port));
+}
+
 /** A port that a service publishes, and that something else on this node uses too. */
 export interface PortConflict {
   service: string;

@@ -46,7 +46,7 @@ export function planHandovers(board: ServiceBoard): void {
  * True if this is the only running task of a service with an HTTP route, and a gateway's node is briefly disconnected.
  * That gateway cannot be told to hold requests, so it would keep sending them to the stopped task.
  */
-function isGatewayAway(board: ServiceBoard, task: Readonly<Task>): boolean {
+export function isGatewayAway(board: ServiceBoard, task: Readonly<Task>): boolean {
   const labels = Object.keys(board.service.spec.Labels ?? {});
   if (!labels.some((name) => /^(enxame|traefik)\.http\b/i.test(name))) return false;
   if (board.tasks().some((other) => other.id !== task.id && isLive(other) && board.isRunning(other)))

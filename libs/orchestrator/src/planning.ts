@@ -1,5 +1,6 @@
 /** Input and output of every planner. */
 import type { Change, ClusterView, EnxameError, IdSource, Service, ServiceId, Task } from '#libs/model';
+import type { Entrance } from './rollouts/entrance.js';
 import type { Failure } from './rollouts/record.js';
 import type { StoppingWriters } from './stopping-writers.js';
 
@@ -33,6 +34,11 @@ export interface PlanningInput {
    * why that spec is no longer admitted.
    */
   planRollback(service: Readonly<Service>, failure: Failure): { changes: Change[]; refusals: EnxameError[] };
+  /**
+   * Supplied by the manager. Returns the ways in which clients reach the service, with what the nodes say about them.
+   * Undefined until it is known what the earlier version served. The service is planned again after each answer.
+   */
+  entrancesOf?(view: ClusterView, service: Readonly<Service>): readonly Entrance[] | undefined;
 }
 
 export interface Plan {

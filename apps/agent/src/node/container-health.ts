@@ -1,30 +1,32 @@
 /** Facts about running containers that only the node can see, for its health report. */
-import type { ContainerId, NodeHealth } from '#libs/model';
-import { listeningPorts } from '#libs/network';
+import { reachablePorts, type ContainerId, type NodeHealth } from '#libs/model';
 import type { ContainerRuntime } from '#libs/runtime';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { listenersOf } from './container-listeners.js';
 
 const containersPerTurn = 10;
 
 export class ContainerHealth {
-  readonly #runtime: Pick<ContainerRuntime, 'get' | 'list' | 'counters'>;
+  readonly #runtime: Pick<ContainerRuntime, 'get' | 'list' | 'counters' | 'pids'>;
   readonly #nowMs: () => number;
   /** Out-of-memory kills by task. The kernel keeps only a count, so `atMs` is when the count was seen to change. */
   #kills = new Map<string, { count: number; atMs: number }>();
 
-  constructor(runtime: Pick<ContainerRuntime, 'get' | 'list' | 'counters'>, nowMs: () => number) {
+  constructor(runtime: Pick<ContainerRuntime, 'get' | 'list' | 'counters' | 'pids'>, nowMs: () => number) {
     this.#runtime = runtime;
     this.#nowMs = nowMs;
   }
 
-  /** `listenersOf` is the ID of a container whose ports are wanted. */
-  async report(
-    listenersOf: string | null,
-  ): Promise<Pick<NodeHealth, 'listeners' | 'memoryKills' | 'pausedTasks'>> {
-    const container = listenersOf ? this.#runtime.get(listenersOf as ContainerId) : undefined;
-    // An external runtime such as gVisor may keep its sockets outside the kernel.
-    const pid = container?.config.runtime === undefined ? container?.pid : undefined;
-    const listeners = pid ? await listeningPorts(pid).catch(() => undefined) : undefined;
+  /** Undefined if the container's runtime may keep its sockets outside the kernel, as gVisor does. */
+  async listeners(containerId: string): Promise<NodeHealth['listeners']> {
+    const container = this.#runtime.get(containerId as ContainerId);
+    // The process may have exited.
+    const listeners = container ? await listenersOf(this.#runtime, container).catch(() => []) : [];
+    const mayBeHidden = container?.config.runtime !== undefined && reachablePorts(listeners).length === 0;
+    return mayBeHidden ? undefined : listeners;
+  }
+
+  async report(): Promise<Pick<NodeHealth, 'memoryKills' | 'pausedTasks'>> {
     await this.#countKills();
     const memoryKills = Array.from(this.#kills, ([taskId, { count, atMs }]) => ({
       taskId,
@@ -35,7 +37,6 @@ export class ContainerHealth {
       ({ paused, config }) => (paused && config.labels['com.docker.swarm.task.id']) || [],
     );
     return {
-      ...(listeners && { listeners }),
       ...(memoryKills.length > 0 && { memoryKills }),
       ...(pausedTasks.length > 0 && { pausedTasks }),
     };

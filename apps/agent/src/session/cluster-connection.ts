@@ -22,7 +22,8 @@ import {
   type VolumeOwnerItem,
   type StackNamesItem,
 } from '#libs/model';
-import { hasOpenPort, listeningPorts, readServerSockets, type NodeNetwork } from '#libs/network';
+import { listenersOf } from '../node/container-listeners.js';
+import { hasOpenPort, readServerSockets, type NodeNetwork } from '#libs/network';
 import type { ContainerRuntime, NodePlugins, VolumeStore } from '#libs/runtime';
 import type { NodeEvents } from '../engine/events/node-events.js';
 import type { ClusterNetworks } from '../engine/networks/cluster-networks.js';
@@ -146,7 +147,7 @@ export class ClusterConnection {
       plugins: options.servicePlugins,
       serverSockets: readServerSockets,
       hasOpenPort,
-      listeningPorts,
+      listenersOf: (container) => listenersOf(runtime, container),
       awaitedPorts: (taskId, exposedPort) => this.#session.awaitedPorts(taskId, exposedPort),
       endedLeaseOf: ({ config: container }) => runtime.fences.endedFor(container),
       cluster: options.cluster,

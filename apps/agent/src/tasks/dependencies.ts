@@ -44,7 +44,7 @@ export interface TaskDependencies {
   /** Returns the connections that a container is serving, given its PID. */
   serverSockets(pid: number): Promise<readonly ServerSocket[]>;
   hasOpenPort(pid: number): Promise<boolean>;
-  listeningPorts(pid: number): Promise<readonly ListeningPort[]>;
+  listenersOf(container: ContainerState): Promise<readonly ListeningPort[]>;
   /** Undefined if no leader answers. */
   awaitedPorts(taskId: TaskId, exposedPort: number | undefined): Promise<AwaitedPorts | undefined>;
   /** Looks up a secret or config that the leader has sent for this node's tasks. */

@@ -85,4 +85,16 @@ describe("the wait for a new task's ports", () => {
         looks.map(([seconds, open]) => [seconds, open, wait.judge(open, seconds * 1_000).is]),
       ).to.deep.equal(looks);
     });
+
+  it('doubts a health check only if the program listens in the wrong place', () => {
+    const ports = { entryPorts: [80], otherPorts: [9090], requiredPorts: [80], failsAfterMs: 1 };
+    const isMisplaced = (open: number[], local: number[] = []): boolean =>
+      new PortWait(ports).isMisplaced(
+        [...open, ...local].map((port) => ({ port, isLoopback: local.includes(port) })),
+      );
+    expect([isMisplaced([], [80]), isMisplaced([8080])]).to.deep.equal([true, true]);
+    expect([isMisplaced([]), isMisplaced([9090, 40_000], [81]), isMisplaced([80, 8080])]).to.not.include(
+      true,
+    );
+  });
 });

@@ -1,5 +1,12 @@
-/** Decides when a task without a health check may join the tasks that already serve. Pure. */
-import { formatDuration, waitingForPorts, type AwaitedPorts } from '#libs/model';
+/** Decides when a task may join the tasks that already serve. Pure. */
+import {
+  formatDuration,
+  reachablePorts,
+  strayPorts,
+  waitingForPorts,
+  type AwaitedPorts,
+  type ListeningPort,
+} from '#libs/model';
 
 export const portWaitMsMax = {
   /** After this time a task runs anyway, unless it belongs to an update and would serve nobody. */
@@ -28,14 +35,32 @@ export class PortWait {
     return this.#ports.entryPorts.length + this.#ports.otherPorts.length === 0;
   }
 
+  /**
+   * True if a task of an update listens only on localhost, or on another port instead of an awaited one. A health check
+   * passes in both cases, because it runs inside the container.
+   */
+  isMisplaced(listeners: readonly ListeningPort[]): boolean {
+    const { entryPorts, otherPorts, failsAfterMs } = this.#ports;
+    const missing = this.#missing(reachablePorts(listeners));
+    if (failsAfterMs === 0 || missing.length === 0) return false;
+    const isLocal = listeners.some(({ port }) => missing.includes(port));
+    return isLocal || strayPorts(listeners, [...entryPorts, ...otherPorts]).length > 0;
+  }
+
+  /** The closed ports without which the task would serve a route, or all published ports, to nobody. */
+  #missing(open: readonly number[]): number[] {
+    const { entryPorts, requiredPorts } = this.#ports;
+    const isAnyOpen = entryPorts.some((port) => open.includes(port));
+    return isAnyOpen ? requiredPorts.filter((port) => !open.includes(port)) : entryPorts;
+  }
+
   judge(open: readonly number[], waitedMs: number): PortVerdict {
     const closed = (ports: readonly number[]): number[] => ports.filter((port) => !open.includes(port));
-    const { entryPorts, otherPorts, requiredPorts, failsAfterMs } = this.#ports;
+    const { entryPorts, otherPorts, failsAfterMs } = this.#ports;
     const [entries, others] = [closed(entryPorts), closed(otherPorts)];
-    const missing = entries.length === entryPorts.length ? entries : closed(requiredPorts);
-    const required = failsAfterMs > 0 ? missing : [];
+    const required = failsAfterMs > 0 ? this.#missing(open) : [];
     if (required.length > 0 && waitedMs >= failsAfterMs) {
-      const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, as the service's other tasks do. If it needs longer or is not meant to listen, give it a health check. If it waits for the old task to exit, use the update order stop-first`;
+      const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, as the service's other tasks do. If it needs longer or is not meant to listen, give it a health check`;
       return { is: 'failed', error };
     }
     if (entries.length === 0 && open.length > 0) this.#listensSinceMs ??= waitedMs;

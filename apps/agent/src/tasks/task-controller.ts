@@ -13,6 +13,7 @@ import {
   isCommandRun,
   isTerminal,
   mayFollow,
+  reachablePorts,
   stackLabel,
   taskStateOrder,
   type ContainerId,
@@ -35,7 +36,7 @@ import { drain } from './drain.js';
 import { drainLimitsOf, isLastTask } from './drain-progress.js';
 import { failingAs, failureOfExit, failureOfStart } from './failures.js';
 import { describeFault } from './volume-guard.js';
-import { PortWait } from './port-wait.js';
+import { PortWait, type PortVerdict } from './port-wait.js';
 import { prepareContainer, prepareFiles } from './preparation.js';
 
 /** The result of a step: run the next one, or wait for a kick. */
@@ -324,8 +325,9 @@ export class TaskController {
     if (container.phase === 'exited') return this.#ended(container);
     switch (container.health.status) {
       case 'none':
-        return this.#mayJoinOthers(container) ? this.#awaitPorts(container) : this.#awaitOpenPort(container);
+        return this.#awaitsPorts(container) ? this.#awaitPorts(container) : this.#awaitOpenPort(container);
       case 'healthy':
+        if (this.#task.isUpdate && this.#awaitsPorts(container)) return this.#awaitPorts(container);
         return this.#report('running', 'started');
       case 'starting':
         return 'wait';
@@ -334,11 +336,12 @@ export class TaskController {
     }
   }
 
-  /** True if other tasks may be serving, so that nothing is gained by taking connections early. */
-  #mayJoinOthers({ config }: ContainerState): boolean {
-    const { id, awaitsPorts, networks, serviceId } = this.#task;
+  /** True if other tasks may be serving or about to, so that nothing is gained by taking connections early. */
+  #awaitsPorts({ config }: ContainerState): boolean {
+    const { id, awaitsPorts, isUpdate, networks, serviceId } = this.#task;
     // An external runtime may hide the sockets of this task, but not those of its predecessor.
-    if (!awaitsPorts || config.runtime !== undefined) return false;
+    if (!awaitsPorts || config.runtime !== undefined || this.#portWait?.isEmpty) return false;
+    if (isUpdate) return true;
     const balance = this.#deps.balanceOf(serviceId);
     // Tasks on the host network are never endpoints, and the endpoints of others may arrive after the task.
     if (networks.length === 0 || balance === undefined) return true;
@@ -361,11 +364,11 @@ export class TaskController {
       return 'again';
     }
     // The process may have exited, which the next step sees.
-    const listeners = this.#portWait.isEmpty
-      ? []
-      : await this.#deps.listeningPorts(container.pid).catch(() => []);
-    const open = listeners.flatMap(({ port, isLoopback }) => (isLoopback ? [] : port));
-    const verdict = this.#portWait.judge(open, waitedMs);
+    const listeners = await this.#deps.listenersOf(container).catch(() => []);
+    const isTrusted = container.health.status === 'healthy' && !this.#portWait.isMisplaced(listeners);
+    const verdict: PortVerdict = isTrusted
+      ? { is: 'ready' }
+      : this.#portWait.judge(reachablePorts(listeners), waitedMs);
     if (verdict.is === 'ready') return this.#report('running', 'started');
     if (verdict.is === 'failed') {
       const { exitCode } = await this.#stopContainer();

@@ -139,7 +139,7 @@ describe('tasks of a node', () => {
       },
       serverSockets: async () => [],
       hasOpenPort: async () => false,
-      listeningPorts: async () => (++program.looks > 0 ? program.listeners : []),
+      listenersOf: async () => (++program.looks > 0 ? program.listeners : []),
       awaitedPorts: async () => ({ entryPorts: [80], otherPorts: [], requiredPorts: [], failsAfterMs: 0 }),
       cluster: { locateImage: async () => undefined },
       networkSettled: () => settled,

@@ -2,7 +2,6 @@ import { ApiClient } from '#libs/api-client';
 import { expect } from 'chai';
 import { Readable } from 'node:stream';
 import { printSuccess } from './result.js';
-import { readStackRoutes } from './stack-routes.js';
 
 const route = {
   name: 'shop_web@enxame',
@@ -37,8 +36,8 @@ describe('the result of a deployment that succeeded', () => {
   const problems = [{ message: 'port 443 is in use', nodes: ['n1'] }];
   const up = 'shop is up: https://a.test';
 
-  it('is up once a gateway listens, and warns about those that do not', async () => {
-    expect(await printed(apiWith([{ noGateway: 'starting' }, {}]))).to.deep.equal([up]);
+  it('names the addresses, and warns about gateways that do not listen', async () => {
+    expect(await printed(apiWith([{}]))).to.deep.equal([up]);
     expect(await printed(apiWith([{}], { problems }))).to.deep.equal([
       'the gateway has a problem on n1: port 443 is in use',
       up,
@@ -49,34 +48,8 @@ describe('the result of a deployment that succeeded', () => {
     ]);
   });
 
-  it('is not up if no gateway listens', async () => {
-    expect(await printed(apiWith([{ noGateway: 'disabled' }]))).to.deep.equal([
-      'error: https://a.test: the gateway is disabled. Run "enxame gateway enable"',
-    ]);
-    for (const noGateway of ['starting', 'down']) {
-      const { failures } = await readStackRoutes(apiWith([{ noGateway }]), 'shop', { isImpatient: true });
-      expect(failures).to.deep.equal([
-        'https://a.test: no node\'s gateway listens on its port. See "enxame status"',
-      ]);
-    }
-  });
-
-  it('waits for the program to listen, and is not up without that', async () => {
-    const closed = { closedPort: 80 };
-    expect(await printed(apiWith([closed, {}]))).to.deep.equal([
-      'Waiting for shop_web to listen on port 80',
-      up,
-    ]);
-    const { failures } = await readStackRoutes(apiWith([closed]), 'shop', { isImpatient: true });
-    expect(failures.join()).to.match(/^https:..a.test: shop_web does not listen on port 80/);
-  });
-
-  it('is not up if a route cannot work', async () => {
-    for (const state of ['refused', 'closed', 'no-tasks'])
-      expect(await printed(apiWith([{ state, errors: ['why'] }]))).to.deep.equal([
-        'route of shop_web: why',
-        'error: https://a.test: why',
-      ]);
+  it('names no address whose gateway has gone since', async () => {
+    expect(await printed(apiWith([{ noGateway: 'disabled' }]))).to.deep.equal(['shop is up']);
   });
 
   it('is up with a route that Traefik still serves', async () => {

@@ -4,25 +4,20 @@ import { describeError } from '#libs/model';
 import { inComposeTerms } from '../deploy/compose-advice.js';
 import type { Terminal } from '../deploy/terminal.js';
 import { retryDuringOutage } from '../retry-outage.js';
-import { UserError } from '../user-error.js';
 import { whyLines } from '../why/why.js';
 import type { Deployment, Step } from './deployments.js';
 import { isAboutDigests, undoResult } from './stack-lines.js';
-import { readStackRoutes, routeFailureText } from './stack-routes.js';
+import { readStackRoutes } from './stack-routes.js';
 
 type NameOf = (name: string) => string;
 
-/** Throws if the cluster knows that one of the stack's addresses does not work. */
 export async function printSuccess(
   api: ApiClient,
   { stack: name, state, steps, restores, kind, notes, since = [] }: Deployment,
   nameOf: NameOf,
   terminal: Terminal,
 ): Promise<void> {
-  const { urls, warnings, failures } = await readStackRoutes(api, name, {
-    isImpatient: state === 'waiting',
-    waitsFor: (line) => terminal.print(line),
-  });
+  const { urls, warnings } = await readStackRoutes(api, name);
   for (const warning of warnings) terminal.warn(warning);
   for (const line of since) terminal.warn(line);
   // For an undo, print only the notes that qualify its result. The plan has already shown the others.
@@ -40,9 +35,12 @@ export async function printSuccess(
         : undoResult({ restores, notes });
   if (state === 'waiting' && steps.some(({ action, state }) => action === 'remove' && state === 'queued'))
     terminal.print('Pruning follows the last promotion.');
-  // Until the promotion, a route may still belong to the service that gives it up.
-  if (failures.length > 0 && state !== 'waiting') throw new UserError(routeFailureText(name, failures));
-  terminal.print(`${name} ${result}${urls.length > 0 && failures.length === 0 ? `: ${urls.join(' ')}` : ''}`);
+  terminal.print(`${name} ${result}${urls.length > 0 ? `: ${urls.join(' ')}` : ''}`);
+}
+
+/** True if no step explains the failure, as when the gateway does not serve a route. */
+export function hasOwnReason({ reason, steps }: Deployment): boolean {
+  return reason !== undefined && steps.every(({ state }) => state === 'done');
 }
 
 /** Prints the causes of the failure with their log lines, then the outcome for each service. */
@@ -56,6 +54,8 @@ export async function printFailure(
   const steps = deployment.steps.filter(({ kind }) => kind !== 'volume');
   const failedData = deployment.steps.find(({ kind, state }) => kind === 'volume' && state === 'failed');
   if (failedData !== undefined) terminal.print('', failedData.text);
+  if (deployment.undoneBy !== undefined && hasOwnReason(deployment))
+    terminal.print('', inComposeTerms(deployment.reason!));
   for (const { name, state, text } of steps) {
     if (state === 'refused') terminal.print('', inComposeTerms(text));
     if (!['failing', 'failed', 'rolled-back', 'running'].includes(state)) continue;

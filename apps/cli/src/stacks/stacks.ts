@@ -16,7 +16,6 @@ import {
   type Step,
 } from './deployments.js';
 import { historyLines, stackListLines, statusLines, undoPlanLines } from './stack-lines.js';
-import { readStackRoutes, routeFailureText } from './stack-routes.js';
 import { reportDetached, watchToEnd } from './watch.js';
 
 interface Output {
@@ -53,11 +52,6 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
   // An automatic undo means that the deployment that the user requested has failed.
   if (!['running', 'waiting', 'succeeded'].includes(deployment.state) || deployment.causedBy !== undefined)
     process.exitCode = 1;
-  if (deployment.state !== 'succeeded') return;
-  const { failures } = await readStackRoutes(api, stack, { isImpatient: !watch });
-  if (failures.length === 0) return;
-  console.error(`enxame: ${routeFailureText(stack, failures)}`);
-  process.exitCode = 1;
 }
 
 export async function showHistory(stack: string, { json }: Output): Promise<void> {

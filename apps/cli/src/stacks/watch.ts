@@ -7,7 +7,7 @@ import { columns } from '../output.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { deadlineOf, nextVersion, type Deployment, type Step } from './deployments.js';
-import { printFailure, printSuccess } from './result.js';
+import { hasOwnReason, printFailure, printSuccess } from './result.js';
 import { progressText, shortName, undoResult } from './stack-lines.js';
 
 export interface WatchOptions {
@@ -74,7 +74,9 @@ export async function watchToEnd(
     );
   }
   if (ended.state === 'failed')
-    throw new UserError(`the ${ended.kind === 'undo' ? 'undo' : 'deployment'} of ${stack} failed`);
+    throw new UserError(
+      `the ${ended.kind === 'undo' ? 'undo' : 'deployment'} of ${stack} failed${hasOwnReason(ended) ? `: ${inComposeTerms(ended.reason!)}` : ''}`,
+    );
   if (ended.state === 'cancelled' || ended.state === 'replaced')
     throw new UserError(
       `deployment ${ended.number} of ${stack} was ${ended.state === 'replaced' ? 'replaced: ' : ''}${ended.reason}`,

@@ -25,13 +25,23 @@ describe('the ports that a starting task waits for', () => {
     });
     const view = viewOf({
       ...objects,
-      services: [{ ...web, spec: specWith(5432), previousSpec: specWith(5000) }],
+      services: [
+        {
+          ...web,
+          revisionId: fields.revisionId ?? web.revisionId,
+          spec: specWith(5432),
+          previousSpec: specWith(5000),
+        },
+      ],
     });
     const listenersOf = async () => open?.map((each) => ({ port: each, isLoopback: each === 2019 }));
-    return new PortAdviser({ view: () => view, listenersOf }).answer('a' as NodeId, {
-      taskId: 'new',
-      exposedPort: 0,
-    });
+    return new PortAdviser({ view: () => view, listenersOf, oldVersionOf: () => undefined }).answer(
+      'a' as NodeId,
+      {
+        taskId: 'new',
+        exposedPort: 0,
+      },
+    );
   }
   const table: [
     what: string,
@@ -74,7 +84,7 @@ describe('the ports that a starting task waits for', () => {
         entryPorts,
         otherPorts,
         requiredPorts: entryPorts.filter((port) => port !== 5432),
-        failsAfterMs: mayFail ? 300_000 : 0,
+        failsAfterMs: mayFail ? 900_000 : 0,
       }),
     );
 });

@@ -13,7 +13,7 @@ export function listenerKey({ port, protocol }: Listener): string {
  * Returns the target as it applies to one task. This is the same object unless the task has a different port or
  * protocol.
  */
-export function targetFor(target: Target, { listeners }: GatewayEndpoint): Target {
+export function targetFor(target: Target, { listeners }: Pick<GatewayEndpoint, 'listeners'>): Target {
   const own = listeners?.[listenerKey(target)];
   return own === undefined ? target : { ...target, port: own.port, protocol: own.protocol };
 }

@@ -72,7 +72,11 @@ export function resolveService(service: ServiceFacts, others: Others): ServiceRo
         .map(others.holderOf)
         .find(({ id }) => id !== service.id);
       if (holder)
-        note(rule, { state: 'refused', error: `${rule.text} is already used by service ${holder.name}` });
+        note(rule, {
+          state: 'refused',
+          error: `${rule.text} is already used by service ${holder.name}`,
+          target: value?.target,
+        });
       return holder === undefined;
     });
     if (rules.length === 0) continue;

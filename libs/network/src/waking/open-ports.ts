@@ -1,10 +1,10 @@
 /** Checks whether a container's program has opened a port that other containers can reach. */
 import type { ListeningPort } from '#libs/model';
-import { readFile } from 'node:fs/promises';
+import { readdir, readFile, readlink } from 'node:fs/promises';
 
 /** 127.0.0.0/8, also mapped to IPv6, and ::1. The kernel prints each 32-bit word with its last byte first. */
 const loopback = /^((0{16}FFFF0000)?.{6}7F|0{24}01000000)$/;
-const socketLine = /^ *\d+: (\w+):(\w+) \S+ (\w+)/gm;
+const socketLine = /^ *\d+: (\w+):(\w+) \S+ (\w+)(?:(?: +\S+){5} +(\d+))?/gm;
 const states = { listening: '0A', unconnected: '07' };
 /** A UDP socket from this port upwards probably belongs to a client, such as a resolver. */
 const clientPortMin = 32_768;
@@ -17,14 +17,24 @@ export async function hasOpenPort(pid: number): Promise<boolean> {
   return false;
 }
 
-export async function listeningPorts(pid: number): Promise<ListeningPort[]> {
+/** Lists the listeners in the network namespace of `pid`. With `owners`, only those that one of these processes holds. */
+export async function listeningPorts(pid: number, owners?: readonly number[]): Promise<ListeningPort[]> {
   const tables = await Promise.all([
     readFile(`/proc/${pid}/net/tcp`, 'latin1'),
     readFile(`/proc/${pid}/net/tcp6`, 'latin1').catch(() => ''),
   ]);
-  return [...tables.join('\n').matchAll(socketLine)].flatMap(([, address = '', port = '', state]) =>
-    state === states.listening ? { port: Number.parseInt(port, 16), isLoopback: loopback.test(address) } : [],
+  const held = owners && new Set((await Promise.all(owners.map(openFilesOf))).flat());
+  return [...tables.join('\n').matchAll(socketLine)].flatMap(([, address = '', port = '', state, inode]) =>
+    state === states.listening && (held?.has(`socket:[${inode}]`) ?? true)
+      ? { port: Number.parseInt(port, 16), isLoopback: loopback.test(address) }
+      : [],
   );
+}
+
+/** A process may exit, or close a file, at any moment. */
+async function openFilesOf(pid: number): Promise<string[]> {
+  const names = await readdir(`/proc/${pid}/fd`).catch(() => []);
+  return Promise.all(names.map((name) => readlink(`/proc/${pid}/fd/${name}`).catch(() => '')));
 }
 
 /** `table` is the text of /proc/net/tcp or of one of its siblings. */

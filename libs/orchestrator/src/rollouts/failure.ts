@@ -16,16 +16,16 @@ export function failureOf({ id, status }: Readonly<Task>): Failure {
 }
 
 /**
- * Rolls back if the version is on trial or the failure action says so, provided that the cluster admits the old spec.
- * Otherwise pauses the rollout.
+ * Rolls back if the version is on trial, or if `mustGoBack` or the failure action says so, provided that the cluster
+ * admits the old spec. Otherwise pauses the rollout.
  */
-export function failUpdate(board: ServiceBoard, failure: Failure): void {
+export function failUpdate(board: ServiceBoard, failure: Failure, mustGoBack = false): void {
   const { service, input } = board;
   // A rollback is never rolled back, and a first version has nothing to go back to.
   const goesBack =
     latestOf(service).kind !== 'rollback' &&
     service.previousSpec !== undefined &&
-    (isOnTrial(service) || rolloutRules(service).failureAction === 'rollback');
+    (mustGoBack || isOnTrial(service) || rolloutRules(service).failureAction === 'rollback');
   const rollback = goesBack ? input.planRollback(service, failure) : undefined;
   if (rollback?.refusals.length === 0) board.writeSpec(rollback.changes);
   else {

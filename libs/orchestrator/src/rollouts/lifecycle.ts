@@ -13,6 +13,7 @@ import { ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { end, failUpdate, failureOf } from './failure.js';
 import { endingWithoutNode, nodesMeantFor } from './no-node.js';
+import { judgePorts } from './ports.js';
 import { adoptTasks, gatherEvidence, hasFailedEarly, isOfRollout, type Evidence } from './proof.js';
 import { amended, appended, isProven, latestOf, rolloutRules, type Failure } from './record.js';
 import { dirtySlots, replaceSlots } from './replace.js';
@@ -87,19 +88,25 @@ function planReplacing(board: ServiceBoard): void {
   const crashed = evidence.failed.filter((task) => hasFailedEarly(board, task, proofMsOf(rules)));
   const total = evidence.proven + evidence.waiting + evidence.failed.length;
   const stops = rules.failureAction !== 'continue' && crashed.length / total > rules.maxFailureRatio;
-  const failure = stops ? failureOf(crashed.at(-1)!) : checkDeadline(board);
+  const hasRun = isComplete(evidence) && !evidence.hasFailed && dirtySlots(board).length === 0;
+  const ports = stops ? undefined : judgePorts(board, hasRun ? 'end' : 'during');
+  const closed = ports?.is === 'failed' ? ports : undefined;
+  if (closed?.action === 'record')
+    return end(board, { state: 'failed', stage: 'replaced', ...closed.failure });
+  const failure = stops ? failureOf(crashed.at(-1)!) : (closed?.failure ?? checkDeadline(board));
   if (failure !== undefined) {
-    failUpdate(board, failure);
+    failUpdate(board, failure, closed?.action === 'rollback');
     // The rollback starts in this pass, before the restart planner brings the failed version back.
     if (latestOf(board.service).state === 'running' && !board.awaitsRevision) planReplacing(board);
     return;
   }
+  if (ports?.is === 'waiting') return;
   replaceSlots(board, rules);
   if (evidence.waiting > 0 || dirtySlots(board).length > 0) return;
   if (evidence.hasFailed)
     end(board, { state: 'failed', stage: 'replaced', ...failureOf(evidence.failed.at(-1)!) });
-  else if (isComplete(evidence)) end(board, { state: 'succeeded', stage: 'replaced' });
-  else if (hasNoNode(board))
+  else if (hasRun) end(board, { state: 'succeeded', stage: 'replaced' });
+  else if (!isComplete(evidence) && hasNoNode(board))
     end(board, {
       ...endingWithoutNode(board.service),
       stage: latestOf(board.service).kind === 'rollback' ? 'replaced' : 'watching',
@@ -126,8 +133,11 @@ function planWatching(board: ServiceBoard): void {
   if (failure !== undefined) end(board, { state: 'failed', ...failure });
   else if (isHalted(service) && evidence.waiting === 0 && !hasCompletedRun(board, evidence))
     end(board, { state: 'failed', reason: 'the job could not go on, and its deployment stopped it' });
-  else if (isComplete(evidence)) end(board, { state: 'succeeded' });
-  else if (evidence.waiting === 0 && hasNoNode(board)) end(board, endingWithoutNode(service));
+  else if (isComplete(evidence)) {
+    const ports = judgePorts(board, 'end');
+    if (ports.is === 'failed') end(board, { state: 'failed', ...ports.failure });
+    else if (ports.is === 'open') end(board, { state: 'succeeded' });
+  } else if (evidence.waiting === 0 && hasNoNode(board)) end(board, endingWithoutNode(service));
 }
 
 /**
@@ -151,7 +161,7 @@ function hasNoNode({ isGlobal, input, service }: ServiceBoard): boolean {
  */
 function noteLateProof(board: ServiceBoard): void {
   const evidence = gatherEvidence(board);
-  if (isComplete(evidence) && evidence.failed.length === 0)
+  if (isComplete(evidence) && evidence.failed.length === 0 && judgePorts(board, 'end').is === 'open')
     board.patchService({ stableRevisionId: board.service.revisionId });
 }
 

@@ -18,6 +18,7 @@ import { hasWaited, ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { endSplit, failUpdate, failureOf } from './failure.js';
 import { keepsHistory } from './history.js';
+import { judgePorts } from './ports.js';
 import { progressMessage } from './progress-message.js';
 import { amended, latestOf, type Failure } from './record.js';
 import { comparisonOf, requestCounts } from './request-counts.js';
@@ -45,6 +46,8 @@ export function planTrial(board: ServiceBoard): boolean {
   if (!isOnTrial(board.service)) return false;
   const failed = newTasks(board).find((task) => isWanted(task) && endedByItself(task));
   if (failed !== undefined) return abandon(board, failureOf(failed));
+  const ports = judgePorts(board, 'during');
+  if (ports.is === 'failed') return abandon(board, ports.failure);
   const refusal = exclusiveRefusal(board.service.spec, board.tasks());
   if (refusal !== undefined) return abandon(board, { reason: `an exclusive volume: ${refusal}` });
   const awaited = planSides(board, rollout.strategy === 'canary' ? rollout.steps[rollout.step]! : 100);

@@ -59,7 +59,7 @@ export interface FrontDoorOptions {
   local: LocalContainers;
   swarm: SwarmVerbs;
   links: LinkTrials;
-  containerHealth: Pick<ContainerHealth, 'report'>;
+  containerHealth: Pick<ContainerHealth, 'report' | 'listeners'>;
   portConflicts(): Promise<PortConflict[]>;
   probeStart(): Promise<void>;
   reportStackDeploy?(report: StackDeployReport): void;

@@ -36,7 +36,7 @@ export function healthRoutes(options: {
   probeStart(): Promise<void>;
   portConflicts(): Promise<PortConflict[]>;
   warnings(): string[];
-  containers: Pick<ContainerHealth, 'report'>;
+  containers: Pick<ContainerHealth, 'report' | 'listeners'>;
   nowMs(): number;
 }): Route[] {
   const { config, forward, links, probeStart, nowMs } = options;
@@ -46,6 +46,9 @@ export function healthRoutes(options: {
       method: 'GET',
       path: nodeHealth,
       async handler(request, response) {
+        const containerId = request.query.get('listeners');
+        const listeners = containerId ? await options.containers.listeners(containerId) : undefined;
+        if (queryFlag(request.query, 'brief')) return response.json(200, { listeners });
         const report = await links.look(queryFlag(request.query, 'check'));
         const startFault = queryFlag(request.query, 'start')
           ? await probeStart().then(() => undefined, describeError)
@@ -57,7 +60,8 @@ export function healthRoutes(options: {
         const warnings = options.warnings();
         const health: NodeHealth = {
           ...stored,
-          ...(await options.containers.report(request.query.get('listeners'))),
+          ...(await options.containers.report()),
+          ...(listeners && { listeners }),
           ...(warnings.length > 0 && { warnings }),
           ...(report === undefined ? {} : { links: report }),
           heard: await links.heard(),

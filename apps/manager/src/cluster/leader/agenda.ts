@@ -86,6 +86,11 @@ export class Agenda {
     this.#loads.noteUsage(view, nodeId, report);
   }
 
+  /** Has the service planned at `atMs`, unless it is planned before that. */
+  wake(id: ServiceId, atMs: number): void {
+    this.#wakes.set(id, Math.min(atMs, this.#wakes.get(id) ?? Infinity));
+  }
+
   /**
    * Returns the services that are due now. They stay on the agenda until `planned` is called. If they have more than
    * `tasksMax` tasks in total, some are left for the next pass. Waiting services are always included, because the

@@ -11,13 +11,14 @@ import {
   type ClusterView,
   type IdSource,
   type NodeId,
+  type ServiceId,
   type StatsReport,
 } from '#libs/model';
 import { beginTerm, type Term } from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
 import { deriveInParts, type Derivation } from '../../timing/derive-in-parts.js';
 import { Agenda } from './agenda.js';
-import type { Scope } from './loops.js';
+import type { LoopInput, Scope } from './loops.js';
 import { leaderLoops, type Planner } from './loops.js';
 import { neighbouringIds } from './neighbouring-ids.js';
 import { planPass, type PassPlan } from './pass.js';
@@ -41,6 +42,7 @@ export interface LeaderLoopsOptions {
   newId: IdSource;
   log: Log;
   loops?: readonly Planner[];
+  entrancesOf?: LoopInput['entrancesOf'];
 }
 
 /** A loop failed to plan. The error has already been logged, and the other loops' changes have been written. */
@@ -105,6 +107,16 @@ export class LeaderLoops {
     this.#agenda?.noteUsage(this.#options.store.view(), nodeId, report);
   }
 
+  /** Plans the service again after `delayMs`, because something outside the store has changed or will have. */
+  replan(serviceId: ServiceId, delayMs: number): void {
+    const atMs = this.#options.clock.nowMs() + delayMs;
+    // A pass may call this, and afterwards it drops the timers of the services that it has planned.
+    queueMicrotask(() => {
+      this.#agenda?.wake(serviceId, atMs);
+      this.#setWakeTimer(this.#agenda?.wakeAtMs);
+    });
+  }
+
   /** Runs one pass. Returns the shortest wait before the next. */
   async #pass(): Promise<number> {
     const { store, clock } = this.#options;
@@ -143,7 +155,8 @@ export class LeaderLoops {
   #plan(view: ClusterView, nowMs: number, scope: Scope): PassPlan {
     const newId = neighbouringIds(this.#options.newId);
     try {
-      return planPass(this.#loops, { view, nowMs, term: this.#term, newId, scope }, (loop, error) => {
+      const input = { view, nowMs, term: this.#term, newId, scope, entrancesOf: this.#options.entrancesOf };
+      return planPass(this.#loops, input, (loop, error) => {
         this.#logOnce(`the ${loop.name} failed to plan its changes`, error);
       });
     } catch (error) {

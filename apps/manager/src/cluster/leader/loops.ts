@@ -23,6 +23,7 @@ import {
   planReplicaNodes,
   planVolumeHomes,
   planVolumeLocations,
+  type PlanningInput,
   type StoppingWriters,
   type Term,
 } from '#libs/orchestrator';
@@ -39,6 +40,7 @@ export interface LoopInput {
   term?: Term;
   newId: IdSource;
   scope: Scope;
+  entrancesOf?: PlanningInput['entrancesOf'];
 }
 
 export interface LoopPlan {

@@ -1,5 +1,11 @@
 /** True for a task's intermediate state changes, which require no decision. They are half of all events. */
-import { compareTaskStates, hasVolumeNews, type AppliedChange, type StoreEvent } from '#libs/model';
+import {
+  compareTaskStates,
+  hasVolumeNews,
+  waitingForPorts,
+  type AppliedChange,
+  type StoreEvent,
+} from '#libs/model';
 
 export function needsNoDecision(change: AppliedChange): boolean {
   if (change.table !== 'tasks') return false;
@@ -8,7 +14,8 @@ export function needsNoDecision(change: AppliedChange): boolean {
   if (before.desiredState !== after.desiredState || before.nodeId !== after.nodeId) return false;
   if (before.runningAtMs !== after.runningAtMs || before.status.upMs !== after.status.upMs) return false;
   if (hasVolumeNews(before.status, after.status)) return false;
-  const { state } = after.status;
+  const { state, message } = after.status;
+  if (message !== before.status.message && message.startsWith(waitingForPorts)) return false;
   if (compareTaskStates(before.status.state, state) === 0) return true;
   return state === 'accepted' || state === 'preparing' || state === 'starting';
 }

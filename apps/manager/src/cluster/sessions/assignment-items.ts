@@ -337,6 +337,7 @@ export function itemsOfTask(
   if (guardedVolumes.length > 0) item.guardedVolumes = guardedVolumes;
   if (!carriesAnonymousVolumes(view, task)) item.isOneOff = true;
   else if (task.cause !== 'create') item.awaitsPorts = true;
+  if (item.awaitsPorts && task.cause === 'update') item.isUpdate = true;
   const hostPorts = (view.services.get(task.serviceId)?.endpoint?.ports ?? [])
     .filter(({ PublishMode, PublishedPort }) => PublishMode === 'host' && PublishedPort !== 0)
     .map(({ Protocol: protocol, PublishedPort: port }) => ({ protocol, port }));

@@ -69,7 +69,9 @@ export function* gatewayGauges(view: ClusterView): Generator<Gauge> {
       ];
   const routes = routesIn(view);
   for (const { id, spec } of view.services.all()) {
-    const target = routes.get(id)?.statuses.find((status) => status.target?.serviceId === id)?.target;
+    const target = routes
+      .get(id)
+      ?.statuses.find(({ state, target }) => state !== 'refused' && target?.serviceId === id)?.target;
     if (target === undefined) continue;
     const urls = gatewayEndpoints(view, id)
       .slice(0, serversPerServiceMax)

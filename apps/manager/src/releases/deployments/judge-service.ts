@@ -138,10 +138,11 @@ function progressOf(view: ClusterView, service: Readonly<Service>, rollout: Roll
   if (blockage !== undefined) return { state: 'running', text: blockage, isBlocked: true };
   const { running, wanted, isComplete, text } = countOf(view, service);
   if (runsOnce(view, spec)) return { state: 'running', text: running > 0 ? 'running' : 'starting' };
+  const portWait = portWaitOf(view, service, rollout);
   // An updated service's dependents wait until its rollout succeeds, because it may still be rolled back.
   if (rollout.kind === 'update' || (rollout.kind === 'retry' && stableVersion(view, service) !== undefined))
-    return { state: 'running', text: `updating: ${running}/${wanted} tasks${portWaitOf(view, service)}` };
-  return { state: isComplete && running > 0 ? 'ready' : 'running', text };
+    return { state: 'running', text: `updating: ${running}/${wanted} tasks${portWait}` };
+  return { state: isComplete && running > 0 ? 'ready' : 'running', text: text + portWait };
 }
 
 function countOf(view: ClusterView, service: Readonly<Service>) {
@@ -174,9 +175,10 @@ function leftBehind(view: ClusterView, service: Readonly<Service>): string {
     : `; the old version stays on ${nodes.join(', ')}, where no new task can start`;
 }
 
-function portWaitOf(view: ClusterView, service: Readonly<Service>): string {
-  const task = liveTasks(view, service).find(({ status }) => status.message.startsWith(waitingForPorts));
-  return task === undefined ? '' : `, ${task.status.message}`;
+function portWaitOf(view: ClusterView, service: Readonly<Service>, rollout: Rollout): string {
+  const messages = [...liveTasks(view, service).map(({ status }) => status.message), rollout.message];
+  const wait = messages.find((message) => message?.startsWith(waitingForPorts));
+  return wait === undefined ? '' : `, ${wait}`;
 }
 
 function blockageOf(view: ClusterView, service: Readonly<Service>): string | undefined {

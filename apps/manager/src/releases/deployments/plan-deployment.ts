@@ -14,6 +14,7 @@ import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
+import { routeFailure } from './route-outcome.js';
 import { plainly } from './service-steps.js';
 import { handsOverSite } from './site-handover.js';
 import {
@@ -43,6 +44,8 @@ const blockedMsMax = 60_000;
 const progressMs = 200;
 /** How long an automatic undo leaves a failed service in place, so that clients can still read why it failed. */
 const logsKeptMs = 5_000;
+/** The key in `Watches` for the wait for a gateway. */
+const routesKey = 'routes';
 const jobWait = 'its running task to end';
 
 type Fields = Partial<
@@ -86,11 +89,14 @@ export function planDeployment(
             stopIfGivenUp(transaction, advanced, step) ??
             step,
         );
-  const fields: Fields = {
-    steps,
-    state: 'running',
-    ...(transaction.changes.length === 0 && outcomeOf(deployment, steps, input.view)),
-  };
+  let outcome = transaction.changes.length === 0 ? outcomeOf(deployment, steps, input.view) : {};
+  const unreached = outcome.state === 'succeeded' ? routeFailure(input.view, steps) : undefined;
+  if (unreached !== undefined) {
+    watches.set(routesKey, earlier.get(routesKey) ?? input.nowMs);
+    const isOverdue = input.nowMs - watches.get(routesKey)! >= unreached.waitMs;
+    outcome = isOverdue ? { state: 'failed', reason: unreached.reason } : {};
+  }
+  const fields: Fields = { steps, state: 'running', ...outcome };
 
   const isSame = (shown: (step: Step) => unknown): boolean =>
     isDeepStrictEqual(deployment.steps.map(shown), steps.map(shown));

@@ -32,7 +32,7 @@ export function gatewayEndpoints(
     const address = isOnHost ? node.status.address : task.networks[0]?.address;
     if (!address) return [];
     const [exposedPort, another] = task.status.container?.exposedPorts ?? [];
-    if (!byRevision.has(task.revisionId)) byRevision.set(task.revisionId, listenersOf(view, task));
+    if (!byRevision.has(task.revisionId)) byRevision.set(task.revisionId, changedListenersOf(view, task));
     const listeners = byRevision.get(task.revisionId);
     return {
       taskId: task.id,
@@ -46,7 +46,7 @@ export function gatewayEndpoints(
   });
 }
 
-function listenersOf(
+export function changedListenersOf(
   view: ClusterView,
   { serviceId, revisionId }: Readonly<Task>,
 ): GatewayEndpoint['listeners'] {

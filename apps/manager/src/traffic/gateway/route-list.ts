@@ -26,7 +26,7 @@ export function presentRoutes(view: ClusterView, services: readonly Readonly<Ser
 function presentRoute(view: ClusterView, { service, routes }: ServiceRoutes, status: RouteStatus): RouteDto {
   const { name, rule, hosts, schemes, target } = status;
   const isSecure = schemes.includes('https');
-  const reach = target && reachOf(view, status, target);
+  const reach = target && status.state !== 'refused' ? reachOf(view, status, target) : undefined;
   // A Traefik router can name more hosts in `tls.domains`.
   const certified =
     (isOwnRoute(status) ? undefined : routes.find((route) => route.name === name)?.certificateNames) ?? hosts;
@@ -57,13 +57,19 @@ function presentRoute(view: ClusterView, { service, routes }: ServiceRoutes, sta
   };
 }
 
+const gatewayPortOf = ({ schemes }: RouteStatus): number => (schemes.includes('https') ? 443 : 80);
+
+/** During a move from Traefik, its service still publishes the port and serves its own routes. */
+export function isLeftToTraefik(view: ClusterView, status: RouteStatus): boolean {
+  if (isOwnRoute(status)) return false;
+  return !gatewaySettings(view).isEnabled || view.servicesOfPort(`${gatewayPortOf(status)}/tcp`).length > 0;
+}
+
 function whyNoGateway(view: ClusterView, status: RouteStatus): RouteDto['noGateway'] {
-  const port = status.schemes.includes('https') ? 443 : 80;
-  const { isEnabled } = gatewaySettings(view);
-  // During a move from Traefik, its service still publishes the port and serves its own routes.
-  if (!isOwnRoute(status) && (!isEnabled || view.servicesOfPort(`${port}/tcp`).length > 0)) return 'traefik';
+  const port = gatewayPortOf(status);
+  if (isLeftToTraefik(view, status)) return 'traefik';
   if (status.state !== 'open') return undefined;
-  if (!isEnabled) return 'disabled';
+  if (!gatewaySettings(view).isEnabled) return 'disabled';
   const reports = gatewayReports(view.nodes);
   if (reports.some((report) => report?.ports.includes(port))) return undefined;
   return reports.some((report) => report?.errors === undefined) ? 'starting' : 'down';

@@ -1,14 +1,47 @@
-/** Asks the node of one of a route's tasks where that task listens. */
-import { targetFor } from '#libs/gateway';
-import { nodeHealth, type ClusterView, type ListeningPort, type NodeHealth, type Service } from '#libs/model';
+/** Asks the nodes where tasks listen. */
+import {
+  EnxameError,
+  nodeHealth,
+  reachablePorts,
+  type ClusterView,
+  type ListeningPort,
+  type NodeHealth,
+  type Service,
+  type Task,
+} from '#libs/model';
 import type { EngineClient } from '../../api/engine/engine-client.js';
+import { routedPortOf, routedTargets } from '../entry-ports.js';
 import { routesIn } from './cluster-routes.js';
 import { gatewayEndpoints } from './gateway-endpoints.js';
 import type { RouteDto } from './gateway.dto.js';
 
 const answerWaitMs = 3_000;
+const askedTasksMax = 8;
 
-/** `port` is the one that the gateway connects to. Undefined if there is no task to ask, or no answer. */
+/** Undefined if the task's runtime hides its sockets. Rejects if the task's node does not answer. */
+export async function askListeners(
+  client: Pick<EngineClient, 'call'>,
+  { id, nodeId, status: { container } }: Readonly<Task>,
+): Promise<readonly ListeningPort[] | undefined> {
+  if (nodeId === undefined || container === undefined) return [];
+  const path = `${nodeHealth}?listeners=${encodeURIComponent(container.id)}&brief=1`;
+  const { status, body } = await client.call(
+    nodeId,
+    'GET',
+    path,
+    undefined,
+    AbortSignal.timeout(answerWaitMs),
+  );
+  if (status >= 400)
+    throw new EnxameError('unavailable', `node ${nodeId} cannot list the ports of task ${id}`);
+  return (body as NodeHealth | undefined)?.listeners;
+}
+
+/**
+ * Returns the listeners of one of a route's tasks, and the port that the gateway connects to. It prefers a task that
+ * has that port only on localhost, and then one that serves it, because the others may follow an elected replica.
+ * Undefined if there is no task to ask, or if the answers leave it open.
+ */
 export async function findListeners(
   client: Pick<EngineClient, 'call'>,
   view: ClusterView,
@@ -19,25 +52,22 @@ export async function findListeners(
   const target = (
     statuses.find(({ name }) => name === route) ?? (statuses.length === 1 ? statuses[0] : undefined)
   )?.target;
-  const endpoint = gatewayEndpoints(view, service.id).find(
-    ({ revisionId }) => revisionId === service.revisionId,
+  if (target === undefined || !routedTargets(view, service).includes(target)) return undefined;
+  const answers = await Promise.all(
+    gatewayEndpoints(view, service.id)
+      .filter(({ revisionId }) => revisionId === service.revisionId)
+      .slice(0, askedTasksMax)
+      .map(async ({ taskId }) => {
+        const task = view.tasks.get(taskId)!;
+        const port = routedPortOf(view, target, task);
+        const listeners =
+          port === undefined ? undefined : await askListeners(client, task).catch(() => undefined);
+        return listeners && { port: port!, listeners };
+      }),
   );
-  if (target === undefined || endpoint === undefined) return undefined;
-  const port = targetFor(target, endpoint).port ?? endpoint.exposedPort;
-  const container = view.tasks.get(endpoint.taskId)?.status.container;
-  // A task on the host's network would list the ports of the whole machine.
-  if (port === undefined || container === undefined || endpoint.isOnHost) return undefined;
-  const answer = await client
-    .call(
-      endpoint.nodeId,
-      'GET',
-      `${nodeHealth}?listeners=${encodeURIComponent(container.id)}`,
-      undefined,
-      AbortSignal.timeout(answerWaitMs),
-    )
-    .catch(() => undefined);
-  const listeners = (answer?.body as NodeHealth | undefined)?.listeners;
-  return listeners && { port, listeners };
+  const bound = answers.filter((each) => each?.listeners.some(({ port }) => port === each.port));
+  const local = bound.find((each) => !reachablePorts(each!.listeners).includes(each!.port));
+  return local ?? bound[0] ?? (answers.includes(undefined) ? undefined : answers[0]);
 }
 
 /** Adds `closedPort` if a task is known not to listen where the gateway connects. */
@@ -47,12 +77,7 @@ export async function withClosedPort(
   route: RouteDto,
 ): Promise<RouteDto> {
   const service = view.services.get(route.serviceId);
-  const { target } =
-    routesIn(view)
-      .get(route.serviceId)
-      ?.statuses.find(({ name }) => name === route.name) ?? {};
-  // A Traefik router may lead to another service, whose ports this service's tasks say nothing about.
-  if (service === undefined || route.state !== 'active' || target?.serviceId !== service.id) return route;
+  if (service === undefined || route.state !== 'active') return route;
   const found = await findListeners(client, view, service, route.name);
   const isClosed = found?.listeners.every(({ port, isLoopback }) => isLoopback || port !== found.port);
   return isClosed ? { ...route, closedPort: found!.port } : route;

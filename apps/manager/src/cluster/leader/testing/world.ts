@@ -21,7 +21,7 @@ import { beginTerm, recordsFeature, specCreation, specUpdate, type Term } from '
 import { applyChanges } from '#libs/store';
 import { planRebalance, type RebalancePlan } from '../../../scheduling/placement/plan-rebalance.js';
 import { Agenda } from '../agenda.js';
-import type { Scope } from '../loops.js';
+import type { LoopInput, Scope } from '../loops.js';
 import { leaderLoops } from '../loops.js';
 import { planPass, type PassPlan } from '../pass.js';
 import { Agents, containerOf, type AgentTimes } from './agents.js';
@@ -42,6 +42,8 @@ export class World {
   loseRest: (changes: number) => number = (changes) => changes;
   /** Limits each pass, leaving the rest to the next one, as in a large cluster. */
   tasksPerPassMax = Infinity;
+  /** Set it with `tasksPerPassMax`, because the answers change between two plans of one view. */
+  entrancesOf: LoopInput['entrancesOf'];
   #agenda: Agenda;
   #rebalancing: RebalancePlan = { changes: [] };
   #ids = 0;
@@ -97,6 +99,11 @@ export class World {
     throw new Error(`the loops still want changes after ${passesMax} passes: ${JSON.stringify(last)}`);
   }
 
+  replan(id: ServiceId): void {
+    this.#agenda.wake(id, this.leaderMs);
+    this.settle();
+  }
+
   /** True if it changed something. */
   #rebalance(): boolean {
     const [{ view, newId }, nowMs] = [this, this.leaderMs];
@@ -142,10 +149,14 @@ export class World {
   }
 
   #planScope(scope: Scope): PassPlan {
-    const [{ view, newId }, nowMs] = [this, this.leaderMs];
-    return planPass(leaderLoops, { view, nowMs, term: this.#term, newId, scope }, (loop, cause) => {
-      throw new Error(`the ${loop.name} failed`, { cause });
-    });
+    const [{ view, newId, entrancesOf }, nowMs] = [this, this.leaderMs];
+    return planPass(
+      leaderLoops,
+      { view, nowMs, term: this.#term, newId, scope, entrancesOf },
+      (loop, cause) => {
+        throw new Error(`the ${loop.name} failed`, { cause });
+      },
+    );
   }
 
   /** Jumps to the next event before `untilMs`. If there is none, advances to `untilMs` and returns false. */

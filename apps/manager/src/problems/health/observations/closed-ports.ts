@@ -55,7 +55,7 @@ function routesToCheck(view: ClusterView, service: Readonly<Service>, nowMs: num
   const endpoint = gatewayEndpoints(view, service.id).find(
     ({ revisionId }) => revisionId === service.revisionId,
   );
-  const task = endpoint && !endpoint.isOnHost ? view.tasks.get(endpoint.taskId) : undefined;
+  const task = endpoint && view.tasks.get(endpoint.taskId);
   if (task === undefined || Math.abs(nowMs - task.status.atMs) < startMs) return [];
   return own.map(({ name, target }) => ({ service, route: name, key: `${task.id} ${name} ${target?.port}` }));
 }

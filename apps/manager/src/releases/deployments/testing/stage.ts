@@ -134,7 +134,11 @@ export class Stage {
   ) {
     this.#startMs = world.nowMs;
     const id = world.addNode('n1', { memoryBytes: 2 ** 30 });
-    const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
+    const description = {
+      ...world.view.nodes.get(id)!.description,
+      features: [...supportedFeatures],
+      gateway: { ports: [80, 443] },
+    };
     world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
     world.checkers.push((before, after) => {
       for (const row of historyOf(after, stack)) this.#tell(deployments.rows(before).get(row.id), row);
@@ -235,6 +239,11 @@ export class Stage {
           ...(service().spec.TaskTemplate.ContainerSpec!.Mounts ?? []).map(({ Target }) => Target ?? ''),
         );
         return;
+      case 'gateway': {
+        const gateway = first === 'up' ? { ports: [80, 443] } : { ports: [], errors: ['port 443 is in use'] };
+        const { id, description } = view.nodes.get('n1')!;
+        return world.patchNode(id, { description: { ...description, gateway } });
+      }
       case 'routes':
         return void this.#lines.push(routesOf(view).join(', '));
       case 'status': {

@@ -1,0 +1,40 @@
+/**
+ * The last part of a deployment's proof: whether the gateway serves the routes of its services. Their rollouts have
+ * already shown that the tasks listen. Pure.
+ */
+import type { ClusterView } from '#libs/model';
+import type { RouteDto } from '../../traffic/gateway/gateway.dto.js';
+import { presentRoutes } from '../../traffic/gateway/route-list.js';
+import type { Step } from './deployment-table.js';
+
+/** A gateway starts with the cluster's first route, and takes a port a few seconds after it has become free. */
+const gatewayWaitMs = { starting: 60_000, down: 10_000, disabled: 0, traefik: 0 };
+
+/** Undefined if all routes work. Otherwise the deployment fails with `reason`, once that has been so for `waitMs`. */
+export function routeFailure(
+  view: ClusterView,
+  steps: readonly Step[],
+): { reason: string; waitMs: number } | undefined {
+  const services = steps.flatMap(({ stage, objectId = '' }) =>
+    stage === 'services' ? (view.services.get(objectId) ?? []) : [],
+  );
+  const failed = presentRoutes(view, services).filter((route) => failureOf(route) !== undefined);
+  const [first] = failed;
+  if (first === undefined) return undefined;
+  const address = first.urls[0] ?? (first.rule || first.name);
+  const more = failed.length > 1 ? ` (and ${failed.length - 1} more)` : '';
+  return {
+    reason: `service ${first.service} cannot be reached at ${address}: ${failureOf(first)}${more}`,
+    waitMs: Math.min(...failed.map(({ noGateway }) => (noGateway ? gatewayWaitMs[noGateway] : 0))),
+  };
+}
+
+function failureOf({ name, state, errors, certificates, noGateway }: RouteDto): string | undefined {
+  if (noGateway === 'traefik') return undefined;
+  if (noGateway === 'disabled') return 'the gateway is disabled. Run "enxame gateway enable"';
+  if (noGateway !== undefined) return 'no node\'s gateway listens on its port. See "enxame status"';
+  // Traefik's labels may describe routers that only Traefik serves, such as that of its dashboard.
+  if (state === 'active' || (state === 'refused' && !name.includes('@enxame'))) return undefined;
+  // A route without tasks and without an error of its own belongs to a service that sleeps, or was stopped on purpose.
+  return errors.length > certificates.filter(({ error }) => error).length ? errors[0] : undefined;
+}

@@ -1,0 +1,280 @@
+import {
+  isTerminal,
+  isWanted,
+  reachablePorts,
+  waitingForPorts,
+  type AwaitedPorts,
+  type ListeningPort,
+  type ServiceId,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
+import { expect } from 'chai';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { World } from '../cluster/leader/testing/world.js';
+import { PortAdviser } from './awaited-ports.js';
+import { PortWatch } from './port-watch.js';
+
+const web = 'web' as ServiceId;
+
+interface Options {
+  replicas?: number;
+  order?: 'start-first';
+  parallelism?: number;
+  port?: number;
+  isPublished?: true;
+  hasVolume?: true;
+}
+
+/** The real leader loops, watch and adviser, with nodes whose programs listen as their image's tag says. */
+class Cluster {
+  readonly #world = new World({ prepareMs: () => 0, startMs: () => 1e9, stopMs: () => 0, lifeMs: () => 0 });
+  readonly #started = new Map<string, { atMs: number; ports: AwaitedPorts }>();
+  readonly #options: Options;
+  #watch!: PortWatch;
+  /** In the last release: the seconds without a task that serves, and with one that takes connections but refuses them. */
+  downS = 0;
+  refusingS = 0;
+  tookS = 0;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#world.addNode('n1');
+    this.#world.tasksPerPassMax = 1_000;
+    this.#beginWatch();
+  }
+
+  #beginWatch(): void {
+    const watch = new PortWatch({
+      listenersOf: async (task) => this.#listeners(task),
+      replan: () => undefined,
+      nowMs: () => this.#world.leaderMs,
+    });
+    this.#watch = watch;
+    this.#world.entrancesOf = (view, service) => watch.entrancesOf(view, service);
+  }
+
+  #tagOf({ revisionId }: Readonly<Task>): string {
+    return this.#world.view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!.Image!.split(':')[1]!;
+  }
+
+  #alive(): Readonly<Task>[] {
+    const { view } = this.#world;
+    return view
+      .tasksOfService(web)
+      .filter(({ id, status }) => this.#started.has(id) && !isTerminal(status.state));
+  }
+
+  #listeners(task: Readonly<Task>): ListeningPort[] {
+    const ageMs = this.#world.nowMs - (this.#started.get(task.id)?.atMs ?? Infinity);
+    const at80 = (isOpen: boolean): ListeningPort[] => (isOpen ? [{ port: 80, isLoopback: false }] : []);
+    switch (this.#tagOf(task).replace(/\d+$/, '')) {
+      case 'local':
+        return [{ port: 80, isLoopback: true }];
+      case 'moved':
+        return [{ port: 8080, isLoopback: false }];
+      case 'hung':
+        return [];
+      case 'mute':
+        throw new Error('the node does not answer');
+      case 'late':
+        return at80(ageMs > 20_000 * task.slot);
+      case 'patchy':
+        return at80(task.slot !== 2);
+      case 'elected':
+        return at80(this.#alive()[0]?.id === task.id);
+      case 'lock':
+        return at80(this.#alive().find(({ slot }) => slot === task.slot)?.id === task.id);
+      default:
+        return at80(true);
+    }
+  }
+
+  #serves(task: Readonly<Task>): boolean {
+    return this.#tagOf(task) === 'mute' || reachablePorts(this.#listeners(task)).includes(80);
+  }
+
+  async #advanceStartingTasks(): Promise<void> {
+    const world = this.#world;
+    const adviser = new PortAdviser({
+      view: () => world.view,
+      listenersOf: async (task) => this.#listeners(task),
+      oldVersionOf: (service) => this.#watch.oldVersionOf(service),
+    });
+    for (const task of world.view.tasksOfService(web)) {
+      if (task.status.state !== 'starting' || !isWanted(task)) continue;
+      if (!this.#started.has(task.id)) {
+        const ports = await adviser.answer(task.nodeId!, { taskId: task.id, exposedPort: 0 });
+        this.#started.set(task.id, { atMs: world.nowMs, ports });
+      }
+      const { atMs, ports } = this.#started.get(task.id)!;
+      const givesUp = ports.failsAfterMs === 0 && world.nowMs - atMs >= 120_000;
+      const runs = task.cause === 'create' || ports.entryPorts.length === 0 || this.#serves(task) || givesUp;
+      const message = runs ? 'started' : `${waitingForPorts} port 80`;
+      if (message === task.status.message) continue;
+      const status = { state: runs ? 'running' : 'starting', atMs: world.nowMs, message } as const;
+      world.commit([{ op: 'patch', table: 'tasks', id: task.id, fields: { status } }]);
+    }
+  }
+
+  /** Returns how the release's rollout ended, once the service is at rest. */
+  async release(tag: string, more: Options & { newLeaderAtS?: number } = {}): Promise<string> {
+    const world = this.#world;
+    const {
+      replicas = 1,
+      order,
+      parallelism = 1,
+      port = 80,
+      isPublished,
+      hasVolume,
+    } = { ...this.#options, ...more };
+    const spec: ServiceSpec = {
+      Name: web,
+      Labels: isPublished ? {} : { 'enxame.http': `a.test:${port}` },
+      Mode: { Replicated: { Replicas: replicas } },
+      UpdateConfig: { Order: order, Parallelism: parallelism },
+      EndpointSpec: { Ports: isPublished ? [{ TargetPort: port }] : [] },
+      TaskTemplate: {
+        ContainerSpec: {
+          Image: `demo:${tag}`,
+          Mounts: hasVolume ? [{ Type: 'bind', Source: '/d', Target: '/d' }] : [],
+        },
+      },
+    };
+    if (world.view.services.get(web)) world.updateService(web, spec);
+    else world.createService(spec);
+    const { id } = world.service(web).rollouts!.at(-1)!;
+    this.downS = this.refusingS = 0;
+    for (this.tookS = 0; world.service(web).rollouts!.at(-1)!.state === 'running'; this.tookS++) {
+      expect(this.tookS, 'the rollout ends').to.be.below(4_000);
+      if (this.tookS === more.newLeaderAtS) {
+        this.#beginWatch();
+        world.changeLeader(0, 3_600_000);
+      }
+      await this.#advanceStartingTasks();
+      await nextTurn();
+      world.replan(web);
+      const running = this.#alive().filter((task) => isWanted(task) && task.status.state === 'running');
+      if (!running.some((task) => this.#serves(task))) this.downS++;
+      if (!running.every((task) => this.#serves(task))) this.refusingS++;
+      world.runFor(1_000);
+    }
+    const { state, reason } = world.service(web).rollouts!.find((rollout) => rollout.id === id)!;
+    return reason === undefined ? state : `${state}: ${reason}`;
+  }
+
+  get isStable(): boolean {
+    const { revisionId, stableRevisionId } = this.#world.service(web);
+    return revisionId === stableRevisionId;
+  }
+}
+
+async function running(tag: string, options: Options = {}): Promise<Cluster> {
+  const cluster = new Cluster(options);
+  expect(await cluster.release(tag)).to.equal('succeeded');
+  return cluster;
+}
+
+describe("the ports in a rollout's proof", () => {
+  const faults = {
+    local: /a closed port: task web.\d listens on port 80 only on localhost/,
+    moved: /a closed port: task web.\d listens on 8080, but not on port 80/,
+    hung: /a closed port: task web.\d did not listen on port 80 within 5m/,
+  };
+  for (const [tag, reason] of Object.entries(faults)) {
+    it(`fail a first version that is ${tag}, and its retry`, async () => {
+      const cluster = new Cluster({});
+      for (const _ of ['first', 'retry'])
+        expect(await cluster.release(tag))
+          .to.match(reason)
+          .and.match(/^failed/);
+      expect(cluster.isStable).to.equal(false);
+      expect(await cluster.release('good')).to.equal('succeeded');
+    });
+
+    for (const options of [
+      {},
+      { order: 'start-first' },
+      { replicas: 2 },
+      { replicas: 3, order: 'start-first' },
+    ] as const)
+      it(`roll back an update that is ${tag}, with ${JSON.stringify(options)}`, async () => {
+        const cluster = await running('good', options);
+        expect(await cluster.release(tag))
+          .to.match(reason)
+          .and.match(/^rolled-back/);
+        expect(cluster.isStable).to.equal(true);
+        if ('replicas' in options) expect([cluster.downS, cluster.refusingS]).to.deep.equal([0, 0]);
+        // Only a silent task gets its chance without the old one, for less time than the gateways hold requests.
+        else if ('order' in options) expect(cluster.downS).to.be.at.most(tag === 'hung' ? 35 : 0);
+      });
+  }
+
+  it('fail a change of the label alone', async () => {
+    const cluster = await running('good');
+    expect(await cluster.release('good', { port: 81 })).to.match(
+      /^failed: .* listens on 80, but not on port 81/,
+    );
+    expect(await cluster.release('good')).to.equal('succeeded');
+  });
+
+  it('keep an update whose route was closed before, and call it failed', async () => {
+    const cluster = new Cluster({});
+    await cluster.release('local');
+    expect(await cluster.release('local2')).to.match(/^failed/);
+  });
+
+  it('want every replica to listen if every old one did', async () => {
+    const cluster = await running('good', { replicas: 3 });
+    expect(await cluster.release('patchy')).to.match(/^rolled-back: .* web.2 did not listen/);
+    expect(cluster.refusingS).to.equal(0);
+  });
+
+  it('do not count a silent node as an open port', async () => {
+    expect(await new Cluster({}).release('mute')).to.match(/^failed: no answer from node n1/);
+  });
+
+  it('give a sole writer time, and do not roll it back', async () => {
+    const cluster = await running('good', { hasVolume: true });
+    expect(await cluster.release('hung')).to.match(/^failed: .* within 1h/);
+  });
+
+  it('survive a new leader', async () => {
+    const cluster = await running('good');
+    expect(await cluster.release('local', { newLeaderAtS: 15 })).to.match(/^rolled-back/);
+  });
+
+  for (const replicas of [1, 2])
+    it(`let ${replicas} replicas listen only after their predecessors have exited`, async () => {
+      const cluster = await running('lock', { replicas, order: 'start-first', hasVolume: true });
+      expect(await cluster.release('lock2')).to.equal('succeeded');
+      expect(cluster.downS).to.be.below(3);
+    });
+
+  for (const options of [{ replicas: 2 }, { replicas: 3, order: 'start-first' }] as const)
+    it(`let only an elected replica listen, with ${JSON.stringify(options)}`, async () => {
+      const cluster = await running('elected', options);
+      expect(await cluster.release('elected2')).to.equal('succeeded');
+      expect(cluster.tookS).to.be.below(20);
+      expect(await cluster.release('hung')).to.match(/^rolled-back/);
+    });
+
+  it('ignore a published port that was never open', async () => {
+    const cluster = await running('moved', { isPublished: true, order: 'start-first' });
+    expect(await cluster.release('moved2')).to.equal('succeeded');
+    expect(cluster.tookS).to.be.below(10);
+  });
+
+  it('fail an update that closes the published port, and its retry', async () => {
+    const cluster = await running('good', { isPublished: true, hasVolume: true });
+    for (const _ of ['update', 'retry'])
+      expect(await cluster.release('local')).to.match(/^failed: a closed published port/);
+  });
+
+  for (const parallelism of [1, 3])
+    it(`keep connections from slow replicas that stop first, ${parallelism} at a time`, async () => {
+      const cluster = await running('good', { replicas: 3, parallelism });
+      expect(await cluster.release('late')).to.equal('succeeded');
+      expect(cluster.refusingS).to.equal(0);
+    });
+});

@@ -1,0 +1,215 @@
+/**
+ * Asks the nodes where the tasks of a rollout listen, for the orchestrator's verdict (`rollouts/ports.ts`). The answers
+ * are kept only in memory, so a new leader asks again.
+ */
+import type { Target } from '#libs/gateway';
+import {
+  chosenPortMin,
+  isWanted,
+  reachablePorts,
+  strayPorts,
+  type ClusterView,
+  type ListeningPort,
+  type Service,
+  type ServiceId,
+  type Task,
+} from '#libs/model';
+import { closedPublishedPort, type Entrance, type PortFinding } from '#libs/orchestrator';
+import { portsLike, publishedTargetsOf, routedPortOf, routedTargets, type Model } from './entry-ports.js';
+import { takesRequests } from './gateway/takes-requests.js';
+
+/** The limit on open questions about one service. It is also how many old tasks stand for their version. */
+const questionsMax = 16;
+/** The pause before a closed port is asked about again grows with the time for which it has been closed. */
+const pauseMs = { min: 100, rolloutMax: 2_000, afterwardsMax: 15_000 };
+
+export interface PortWatchOptions {
+  /** Undefined if the task's runtime hides its sockets. Rejects if the task's node does not answer. */
+  listenersOf(task: Readonly<Task>): Promise<readonly ListeningPort[] | undefined>;
+  /** Has the service planned again, after `delayMs`. */
+  replan(serviceId: ServiceId, delayMs: number): void;
+  nowMs(): number;
+}
+
+type Answer = readonly ListeningPort[] | 'hidden' | 'unanswered';
+
+interface Look {
+  answer: Answer;
+  /** The task's status when it was asked about. */
+  status: string;
+  sinceMs: number;
+  againAtMs: number;
+}
+
+interface Watch {
+  rolloutId: string;
+  revisionId: string;
+  /** The tasks of earlier versions that ran when the rollout began. Undefined until their nodes have answered. */
+  old?: Model[];
+  looks: Map<string, Look>;
+  asked: Set<string>;
+}
+
+export class PortWatch {
+  readonly #options: PortWatchOptions;
+  readonly #watches = new Map<ServiceId, Watch>();
+
+  constructor(options: PortWatchOptions) {
+    this.#options = options;
+  }
+
+  /** As `PlanningInput.entrancesOf`. Asks whatever it does not know, and has the service planned again with the answers. */
+  entrancesOf(view: ClusterView, service: Readonly<Service>): Entrance[] | undefined {
+    if (!takesRequests(view, service)) return [];
+    // The routes of a spec that this pass has only planned are not known yet.
+    if (view.services.get(service.id)?.revisionId !== service.revisionId) return undefined;
+    const watch = this.#watchOf(view, service);
+    if (watch.old === undefined) return undefined;
+    const old = watch.old.map((model) => ({ ...model, like: portsLike(view, service, model) }));
+    const answered = old.filter(({ open }) => open !== undefined);
+    const servedBy = (serves: (model: (typeof old)[number]) => boolean): Entrance['servedBy'] => {
+      const count = answered.filter(serves).length;
+      if (count === 0) return answered.length < Math.max(old.length, 1) ? 'unknown' : 'none';
+      return count < answered.length ? 'some' : old.length > 1 ? 'every' : 'one';
+    };
+    const [targets, published] = [routedTargets(view, service), publishedTargetsOf(service.spec)];
+    const routedOf = (task: Readonly<Task>, some: readonly Target[]): number[] =>
+      some.flatMap((target) => routedPortOf(view, target, task) ?? []);
+    const entrance = (
+      facts: Omit<Entrance, 'findingOf'>,
+      portsOf: (task: Readonly<Task>) => number[],
+    ): Entrance => {
+      const usual = facts.servedBy === 'none' ? [] : answered.flatMap(({ like }) => like.others);
+      const findingOf = (task: Readonly<Task>): PortFinding | undefined =>
+        this.#findingOf(service, watch, task, {
+          anyOf: portsOf(task),
+          explained: [...usual, ...published, ...routedOf(task, targets)],
+        });
+      return { ...facts, findingOf };
+    };
+    const routes = targets.map((target) => {
+      const serves = ({ task, open }: Model): boolean =>
+        open!.includes(routedPortOf(view, target, task) ?? 0);
+      return entrance({ isRoute: true, servedBy: servedBy(serves) }, (task) => routedOf(task, [target]));
+    });
+    // A program may publish a port that it never opens, so a published port counts only if it was served before.
+    const wasServed = servedBy(({ like }) => like.published.length > 0);
+    const counts = wasServed === 'unknown' ? hasClosedPublishedPort(service) : wasServed !== 'none';
+    return counts ? [...routes, entrance({ isRoute: false, servedBy: wasServed }, () => published)] : routes;
+  }
+
+  /** An old task with the ports that all old tasks had open when the rollout began. Undefined if none had any. */
+  oldVersionOf({ id, revisionId }: Readonly<Service>): Model | undefined {
+    const watch = this.#watches.get(id);
+    const old = watch?.revisionId === revisionId ? (watch.old?.filter(({ open }) => open) ?? []) : [];
+    const model = old.find(({ open }) => open!.length > 0);
+    // While an earlier update is unfinished, the old tasks may rightly differ.
+    const peers = old.filter(({ task }) => task.revisionId === model?.task.revisionId);
+    return (
+      model && {
+        ...model,
+        open: model.open!.filter((port) => peers.every(({ open }) => open!.includes(port))),
+      }
+    );
+  }
+
+  #watchOf(view: ClusterView, { id, revisionId, rollouts }: Readonly<Service>): Watch {
+    const rolloutId = rollouts!.at(-1)!.id;
+    const known = this.#watches.get(id);
+    if (known?.rolloutId === rolloutId) return known;
+    for (const other of this.#watches.keys())
+      if (!isJudged(view.services.get(other))) this.#watches.delete(other);
+    const watch: Watch = { rolloutId, revisionId, looks: new Map(), asked: new Set() };
+    this.#watches.set(id, watch);
+    const old = view
+      .tasksOfService(id)
+      .filter((task) => task.revisionId !== revisionId && isWanted(task) && task.status.state === 'running')
+      .filter(({ nodeId = '' }) => view.nodes.get(nodeId)?.status.state !== 'down')
+      .slice(0, questionsMax);
+    const modelOf = async (task: Readonly<Task>): Promise<Model> => {
+      const answer = await this.#ask(task);
+      return { task, open: typeof answer === 'string' ? undefined : reachablePorts(answer) };
+    };
+    if (old.length === 0) watch.old = [];
+    else
+      void Promise.all(old.map(modelOf)).then((models) => {
+        watch.old = models;
+        this.#options.replan(id, 0);
+      });
+    return watch;
+  }
+
+  #findingOf(
+    service: Readonly<Service>,
+    watch: Watch,
+    task: Readonly<Task>,
+    ports: Ports,
+  ): PortFinding | undefined {
+    if (ports.anyOf.length === 0) return { is: 'open', sinceMs: 0 };
+    const look = watch.looks.get(task.id);
+    // An open port is asked about again when the task has outlived its monitor time.
+    const finding = look?.status === statusOf(task) ? findingIn(look, ports) : undefined;
+    if (finding?.is === 'open') return finding;
+    const delayMs = finding === undefined ? 0 : look!.againAtMs - this.#options.nowMs();
+    if (delayMs > 0) this.#options.replan(service.id, delayMs);
+    else if (!watch.asked.has(task.id) && watch.asked.size < questionsMax)
+      void this.#look(service, watch, task);
+    return finding;
+  }
+
+  async #look({ id, rollouts }: Readonly<Service>, watch: Watch, task: Readonly<Task>): Promise<void> {
+    watch.asked.add(task.id);
+    const answer = await this.#ask(task);
+    watch.asked.delete(task.id);
+    const [before, nowMs] = [watch.looks.get(task.id), this.#options.nowMs()];
+    const sinceMs = before && gistOf(before.answer) === gistOf(answer) ? before.sinceMs : nowMs;
+    const pauseMsMax = rollouts!.at(-1)!.state === 'running' ? pauseMs.rolloutMax : pauseMs.afterwardsMax;
+    const againAtMs = nowMs + Math.min(pauseMs.min + (nowMs - sinceMs) / 10, pauseMsMax);
+    watch.looks.set(task.id, { answer, status: statusOf(task), sinceMs, againAtMs });
+    this.#options.replan(id, 0);
+  }
+
+  #ask(task: Readonly<Task>): Promise<Answer> {
+    return this.#options.listenersOf(task).then(
+      (listeners) => listeners ?? 'hidden',
+      () => 'unanswered',
+    );
+  }
+}
+
+interface Ports {
+  anyOf: readonly number[];
+  /** A task that listens on one of these has not mistaken its port. */
+  explained: readonly number[];
+}
+
+function findingIn({ answer, sinceMs }: Look, { anyOf, explained }: Ports): PortFinding {
+  if (answer === 'unanswered') return { is: answer, sinceMs };
+  // Nothing could ever prove such a task's ports, so its uptime has to do.
+  if (answer === 'hidden') return { is: 'open', sinceMs };
+  if (reachablePorts(answer).some((port) => anyOf.includes(port))) return { is: 'open', sinceMs };
+  const local = answer.find(({ port }) => anyOf.includes(port));
+  const others = strayPorts(answer, explained);
+  const is = local ? 'loopback' : others.length > 0 ? 'elsewhere' : 'silent';
+  return { is, port: local?.port ?? anyOf[0]!, others, sinceMs };
+}
+
+const statusOf = ({ status }: Readonly<Task>): string => `${status.state} ${status.upMs}`;
+
+function gistOf(answer: Answer): string {
+  if (typeof answer === 'string') return answer;
+  const fixed = answer.filter(({ port }) => port < chosenPortMin);
+  return [...new Set(fixed.map(({ port, isLoopback }) => `${port} ${isLoopback}`))].sort().join();
+}
+
+function isJudged(service: Readonly<Service> | undefined): boolean {
+  if (service === undefined) return false;
+  return service.stableRevisionId !== service.revisionId || service.rollouts?.at(-1)?.state === 'running';
+}
+
+/** A retry has no old tasks to compare with, and must not succeed where the first try failed. */
+function hasClosedPublishedPort({ rollouts = [], revisionId }: Readonly<Service>): boolean {
+  return rollouts
+    .slice(-2)
+    .some(({ to, reason }) => to.revisionId === revisionId && reason?.startsWith(closedPublishedPort));
+}

@@ -1,0 +1,21 @@
+/** What the leader knows about the ports of a rollout's tasks. `ports.ts` judges it. */
+import type { Task } from '#libs/model';
+
+/** A route, or all published TCP ports together. */
+export interface Entrance {
+  isRoute: boolean;
+  /** Which tasks of the earlier version listened there when the rollout began. `every` needs at least two. */
+  servedBy: 'every' | 'one' | 'some' | 'none' | 'unknown';
+  /** Undefined until the task's node has answered, or failed to. */
+  findingOf(task: Readonly<Task>): PortFinding | undefined;
+}
+
+/** `sinceMs` is the time, by the leader's clock, since which the node has given this answer. */
+export type PortFinding = { sinceMs: number } & ({ is: 'open' } | { is: 'unanswered' } | ClosedPort);
+
+export interface ClosedPort {
+  /** `elsewhere`: the task listens on `others`, which nothing explains. */
+  is: 'loopback' | 'elsewhere' | 'silent';
+  port: number;
+  others: readonly number[];
+}

@@ -1,0 +1,168 @@
+/**
+ * Decides whether a version serves: a task that runs proves little if clients cannot connect to it. The leader asks the
+ * nodes where the tasks listen, and passes the answers in as `PlanningInput.entrancesOf`.
+ *
+ * A task that listens in the wrong place is evidence against its version. A task that listens nowhere is not, because it
+ * may be slow, wait for its predecessor's lock, or follow an elected replica.
+ */
+import { formatDuration, isWanted, waitingForPorts, type Task } from '#libs/model';
+import { isGatewayAway } from '../handover.js';
+import type { ServiceBoard } from '../service-board.js';
+import { isWriter } from '../task-data.js';
+import { hasEnded, isLost } from '../task-predicates.js';
+import { ownTime } from '../term.js';
+import type { ClosedPort, Entrance, PortFinding } from './entrance.js';
+import { amended, isProven, latestOf, rolloutRules, type Failure } from './record.js';
+import { rolloutSettings } from './settings.js';
+import { isOnTrial } from './status.js';
+import { startedAtMsOf } from './uptime.js';
+
+export type PortVerdict =
+  | { is: 'open' | 'waiting' }
+  /**
+   * `rollback` whatever the failure action says, because a pause would leave the service down. `stop` as the failure
+   * action says. `record` changes only the outcome, because the earlier version is not known to be better.
+   */
+  | { is: 'failed'; failure: Failure; action: 'rollback' | 'stop' | 'record' };
+
+/** How long a task may keep a port closed, counted from its start. */
+const closedMsMax = {
+  /** A sole writer may be initializing or migrating its data, and stopping that could do harm. */
+  writer: { loopback: 300_000, elsewhere: 300_000, silent: 3_600_000 },
+  /** The task takes no connections yet, so patience costs nothing. */
+  waiting: { loopback: 30_000, elsewhere: 300_000, silent: 300_000 },
+  running: { loopback: 30_000, elsewhere: 120_000, silent: 300_000 },
+};
+/** How long a task gets after its predecessor has exited, or after another replica has begun to listen. */
+const followMs = 30_000;
+/** A task that has run for long may close its port for a moment. */
+const confirmMs = 10_000;
+const unansweredMsMax = 120_000;
+const noticeMs = 2_000;
+
+export const closedPublishedPort = 'a closed published port';
+
+/**
+ * `during` a rollout, judges only what the earlier version served, and `waiting` means that no further task may be
+ * replaced yet. At its `end`, judges all entrances.
+ */
+export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortVerdict {
+  const { input, service } = board;
+  const entrances = input.entrancesOf === undefined ? [] : input.entrancesOf(input.view, service);
+  // A rollback must not wait, or the restart planner would bring the failed version back.
+  if (entrances === undefined)
+    return { is: moment === 'during' && latestOf(service).kind === 'rollback' ? 'open' : 'waiting' };
+  const verdicts = entrances
+    .filter(({ servedBy }) => moment === 'end' || servedBy === 'every' || servedBy === 'one')
+    .flatMap((entrance) => judgeEntrance(board, entrance, moment));
+  return verdicts.find(({ is }) => is === 'failed') ?? verdicts[0] ?? { is: 'open' };
+}
+
+const isWaiting = ({ status }: Readonly<Task>): boolean =>
+  status.state === 'starting' && status.message.startsWith(waitingForPorts);
+
+/** Returns a verdict for each task that stands in the way. */
+function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during' | 'end'): PortVerdict[] {
+  const { servedBy } = entrance;
+  const found = board
+    .tasks()
+    .filter((task) => isWanted(task) && board.isCurrent(task) && (board.isRunning(task) || isWaiting(task)))
+    .map((task) => ({ task, finding: entrance.findingOf(task) }));
+  const openSinceMs = found.reduce(
+    (first, { finding }) => (finding?.is === 'open' ? Math.min(first, finding.sinceMs) : first),
+    Infinity,
+  );
+  const waiting: PortVerdict[] = moment === 'end' || servedBy === 'every' ? [{ is: 'waiting' }] : [];
+  return found.flatMap(({ task, finding }): PortVerdict[] => {
+    const blocks = isWaiting(task) ? [] : waiting;
+    if (finding === undefined) return blocks;
+    if (finding.is === 'open') return [];
+    if (finding.is === 'unanswered') {
+      if (moment === 'during') return [];
+      return isPast(board, finding.sinceMs + unansweredMsMax) ? [unanswered(board, task)] : blocks;
+    }
+    const mayFollow = servedBy === 'some' || (servedBy !== 'every' && finding.is !== 'loopback');
+    if (mayFollow && openSinceMs < Infinity && !isWaiting(task)) {
+      // Replicas that start together differ a little, so this one may still open its port.
+      const isSettled = servedBy === 'some' || isProven(board.service);
+      return isSettled || isPast(board, openSinceMs + followMs) ? [] : blocks;
+    }
+    if (moment === 'end') announce(board, finding);
+    if (!isOverdue(board, task, finding)) return blocks;
+    const action = actionFor(board, entrance, task);
+    if (action === 'record' && moment === 'during') return [];
+    return [{ is: 'failed', action, failure: { reason: reasonOf(board, entrance, task, finding) } }];
+  });
+}
+
+function isPast(board: ServiceBoard, atMs: number): boolean {
+  if (atMs > board.input.nowMs) board.wakeAt(atMs);
+  return atMs <= board.input.nowMs;
+}
+
+function isSoleWriter(board: ServiceBoard, task: Readonly<Task>): boolean {
+  if (!isWriter(board.input.view, task) && !task.status.container?.hasAnonymousVolumes) return false;
+  const startsFirst =
+    latestOf(board.service).stage === 'replacing' && rolloutRules(board.service).order === 'start-first';
+  return !startsFirst || board.isSingleWriter(task);
+}
+
+function limitMsOf(board: ServiceBoard, task: Readonly<Task>, { is }: ClosedPort): number {
+  const kind = isSoleWriter(board, task) ? 'writer' : isWaiting(task) ? 'waiting' : 'running';
+  const { deadlineMs } = rolloutSettings(board.service.spec);
+  return is === 'loopback' || isWaiting(task) ? closedMsMax[kind][is] : (deadlineMs ?? closedMsMax[kind][is]);
+}
+
+/** Before it gives up on a silent task, stops the task's predecessor, whose lock the task may be waiting for. */
+function isOverdue(board: ServiceBoard, task: Readonly<Task>, closed: ClosedPort & PortFinding): boolean {
+  const endMs = startedAtMsOf(board, task) + limitMsOf(board, task, closed);
+  if (!isPast(board, Math.max(endMs, closed.sinceMs + confirmMs))) return false;
+  if (closed.is !== 'silent' || isOnTrial(board.service)) return true;
+  const earlier = board.slotFor(task).tasks.filter((other) => !board.isCurrent(other));
+  const left = earlier.filter((other) => !hasEnded(other) && !isLost(board.input.view, other));
+  for (const other of left) if (!isGatewayAway(board, other)) board.desire(other, 'shutdown');
+  const goneAtMs = Math.max(...earlier.map((other) => ownTime(board.input, other, other.updatedAtMs)));
+  return left.length === 0 && isPast(board, goneAtMs + followMs);
+}
+
+function actionFor(board: ServiceBoard, { servedBy }: Entrance, task: Readonly<Task>) {
+  const { stableRevisionId, revisionId } = board.service;
+  const hasServed =
+    servedBy === 'unknown' ? (stableRevisionId ?? revisionId) !== revisionId : servedBy !== 'none';
+  if (!hasServed || rolloutRules(board.service).failureAction === 'continue') return 'record';
+  // The new version may have converted the data.
+  return isSoleWriter(board, task) ? 'stop' : 'rollback';
+}
+
+/** Shows the wait in the rollout's record. A rollback's message stays, because it has the cause. */
+function announce(board: ServiceBoard, { port, sinceMs }: ClosedPort & PortFinding): void {
+  const { state, kind, message } = latestOf(board.service);
+  if (state !== 'running' || kind === 'rollback' || message?.startsWith(waitingForPorts)) return;
+  if (isPast(board, sinceMs + noticeMs))
+    board.patchService(amended(board.service, { message: `${waitingForPorts} port ${port}` }));
+}
+
+function nameOf({ input, service }: ServiceBoard, { slot, nodeId }: Readonly<Task>): string {
+  return `${service.spec.Name}.${slot || input.view.nodes.get(nodeId ?? '')?.description.hostname}`;
+}
+
+function reasonOf(
+  board: ServiceBoard,
+  { isRoute }: Entrance,
+  task: Readonly<Task>,
+  closed: ClosedPort,
+): string {
+  const { is, port, others } = closed;
+  const texts = {
+    loopback: `listens on port ${port} only on localhost. Make the program listen on 0.0.0.0`,
+    elsewhere: `listens on ${others.slice(0, 3).join(', ')}, but not on port ${port}. Correct the port, or give a slow program a health check`,
+    silent: `did not listen on port ${port} within ${formatDuration(limitMsOf(board, task, closed))}. If the program needs longer, give it a health check`,
+  };
+  return `${isRoute ? 'a closed port' : closedPublishedPort}: task ${nameOf(board, task)} ${texts[is]}`;
+}
+
+function unanswered(board: ServiceBoard, task: Readonly<Task>): PortVerdict {
+  const node = board.input.view.nodes.get(task.nodeId ?? '')?.description.hostname;
+  const reason = `no answer from node ${node} about the ports of task ${nameOf(board, task)}. Run "enxame check"`;
+  return { is: 'failed', action: 'record', failure: { reason } };
+}
