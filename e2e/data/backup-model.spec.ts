@@ -1,12 +1,13 @@
 /**
- * Two clusters use one backup target, through seeded runs of backups, restores, rehearsals, total losses, emptied volumes, deleted objects
- * and jumps of their clocks. The checker knows who wrote what. Damage inside a repository is restic's, and tested in `backup-targets.e2e.ts`.
+ * Two clusters use one backup target, through seeded runs of backups, restores, rehearsals, total losses, emptied and re-created volumes,
+ * moves, changes of the target's address, deleted objects and jumps of their clocks. The checker knows who wrote what, and which backups
+ * lack data. Damage inside a repository is restic's, and tested in `backup-targets.e2e.ts`.
  */
 import { nextSequence, writerOf, type Cluster, type Retention, type VolumeBackup } from '#libs/model';
 import { expiredStates, type StateSnapshot } from '#libs/restic';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { today, version06, type Member, type Rules } from './backup-rules.js';
+import { today, version06, type Job, type Member, type Rules } from './backup-rules.js';
 
 const hourMs = 3_600_000;
 const fullBytes = 20_000_000;
@@ -32,14 +33,26 @@ const actions = [
     'deleteRepository',
     'jumpClock',
   ] as const),
+  ...(['recreate', 'move', 'accept', 'loseLeader', 'loseManager', 'changeAddress', 'unmount'] as const),
 ];
 const faults = {
   crossed: 'retention removed a backup of another line',
   wrongBackup: 'a restore returns the wrong backup',
   unnoticed: 'the status does not name a loss',
   pushedOut: 'backups of an emptied volume pushed out the data',
+  passedDrill: 'a drill passes on a backup that lacks data',
   wrongCluster: 'a total restore returns the wrong cluster',
 } as const;
+
+/** Version 0.6.0 raised no alarms, so it has no false ones. */
+const falseAlarm = 'the status or a drill names a loss that did not happen';
+
+/** The ground truth about data that the user has neither brought back nor given up. `good` is the last backup with it. */
+interface Loss {
+  good: VolumeBackup;
+  /** The volume is as large as before, so only its cluster can know of the loss. */
+  isHidden: boolean;
+}
 
 type Identity = Pick<Cluster, 'id' | 'createdAtMs' | 'restored' | 'ancestors'>;
 
@@ -50,14 +63,21 @@ interface Site extends Member {
   /** The ground truth: this number changes whenever the volume's data stops being a continuation of its last backup. */
   line: number;
   written: VolumeBackup[];
-  /** The last backup before the volume was emptied, until it is restored. */
-  lastFull?: VolumeBackup | undefined;
+  /** The backup that was last made of the volume, or restored into it. */
+  source?: VolumeBackup;
+  loss?: Loss | undefined;
+  /** Something has happened that may be taken for a loss, until the user accepts the volume's data. */
+  isSuspect?: boolean | undefined;
+  /** The record in the last backup of the cluster's state. */
+  saved: Member['record'];
 }
 
 class World {
   readonly found = new Set<string>();
   readonly #lines = new Map<string, number>();
   readonly #authors = new Map<string, Site>();
+  readonly #losses = new Map<string, Loss | undefined>();
+  readonly #suspects = new Set<string>();
   readonly #deleted = new Set<string>();
   readonly #sites: Site[] = [];
   #backups: VolumeBackup[] = [];
@@ -76,11 +96,12 @@ class World {
   step(action: (typeof actions)[number], who: number, hours: number): void {
     this.#nowMs += hours * hourMs + 1_000;
     for (const site of this.#sites) this.#backUpState(site);
+    if (hours === 24) for (const site of this.#sites) site.saved = { ...site.record };
     this[action](this.#sites[who] ?? this.#sites[0]!);
     for (const site of this.#sites) this.#check(site);
   }
 
-  backUp(site: Site, isManual = false): void {
+  backUp(site: Site, isManual = false, job: Omit<Job, 'keep'> = {}): void {
     const { sizeBytes, volume } = site;
     const id = `backup-${++this.#count}`;
     const sizes = { files: 1, sizeBytes, diskBytes: sizeBytes, addedBytes: 0, pauseMs: 0 };
@@ -94,8 +115,12 @@ class World {
       volumeCreatedAtMs: volume.createdAtMs,
       ...sizes,
     };
-    const after = this.rules.backUp(site, this.#backups, made, this.keep);
+    const after = this.rules.backUp(site, this.#backups, made, { ...job, keep: this.keep });
     if (after === undefined) return;
+    if (job.accepts) site.loss = site.isSuspect = undefined;
+    site.source = made;
+    this.#losses.set(id, site.loss);
+    if (site.isSuspect) this.#suspects.add(id);
     this.#lines.set(id, site.line);
     this.#authors.set(id, site);
     site.written.push(made);
@@ -106,6 +131,16 @@ class World {
 
   backUpByHand(site: Site): void {
     this.backUp(site, true);
+  }
+
+  accept(site: Site): void {
+    this.backUp(site, true, { accepts: true });
+    site.saved = { ...site.record };
+  }
+
+  loseLeader(site: Site): void {
+    // The status reports a volume that has no recorded backup at all as unprotected.
+    this.backUp(site, false, { isUnrecorded: site.record.lastBackup !== undefined });
   }
 
   restore(site: Site, limitMs?: number): void {
@@ -119,21 +154,65 @@ class World {
   }
 
   empty(site: Site): void {
-    const latest = site.written.at(-1);
-    if (site.sizeBytes > 0 && latest?.sizeBytes && this.#lines.get(latest.id) === site.line)
-      site.lastFull = latest;
+    if (site.sizeBytes > 0 && site.source?.sizeBytes) site.loss ??= { good: site.source, isHidden: false };
+    site.isSuspect = true;
     site.sizeBytes = 0;
   }
 
   replace(site: Site): void {
     this.empty(site);
-    site.volume = { name: 'data', createdAtMs: this.#clockOf(site) };
-    site.line = ++this.#count;
+    this.#create(site);
+  }
+
+  /** The volume is created again, and a fresh database takes as much space as the old one. */
+  recreate(site: Site): void {
+    if (site.sizeBytes === 0) return;
+    const { source } = site;
+    // Only the clocks show that the volume is newer than another cluster's backup.
+    const isEvident =
+      source !== undefined && (this.#authors.get(source.id) === site || source.atMs < this.#clockOf(site));
+    if (isEvident) site.loss ??= { good: source, isHidden: true };
+    site.isSuspect = true;
+    this.#create(site);
+  }
+
+  move(site: Site): void {
+    this.rules.moving(site);
+    site.volume = { name: 'data', createdAtMs: this.#clockOf(site), moveId: 'move' };
+  }
+
+  /** The cluster now knows the same target by another address. */
+  changeAddress(site: Site): void {
+    site.record = this.rules.atNewTarget(site.record);
+    site.saved = { ...site.record };
+    // An empty target cannot be told from a new one. The first backup to a target is due at once.
+    if (!site.written.some((each) => this.#has(each))) site.written = [];
+    this.backUp(site);
+  }
+
+  /** The target looks empty for a while. */
+  unmount(site: Site): void {
+    this.rules.problems(site, [], this.#clockOf(site));
+  }
+
+  /** The cluster is restored, and the volume stays on a worker that has survived. */
+  loseManager(lost: Site): void {
+    const { volume, sizeBytes, source, loss, isSuspect } = lost;
+    this.#sites[this.#sites.indexOf(lost)] = {
+      ...this.#successorOf(lost),
+      volume,
+      sizeBytes,
+      source,
+      loss,
+      isSuspect,
+    };
   }
 
   /** Staging takes a copy of the data. */
   attach(): void {
     const staging = (this.#sites[1] = this.#site(this.#newCluster()));
+    // If no backup is restored, its own data is newer than the backups, and may lack theirs.
+    staging.isSuspect = true;
     this.restore(staging);
   }
 
@@ -166,18 +245,48 @@ class World {
     site.clockOffsetMs = site.clockOffsetMs === 0 ? 72 * hourMs : 0;
   }
 
+  /** A new volume is due for a backup at once. */
+  #create(site: Site): void {
+    site.volume = { name: 'data', createdAtMs: this.#clockOf(site) };
+    site.line = ++this.#count;
+    this.backUp(site);
+  }
+
   #check(site: Site): void {
     const latest = site.written.at(-1);
-    const hasProblem = this.rules.problems(site, this.#backups, this.#clockOf(site)).length > 0;
+    const problems = this.rules.problems(site, this.#backups, this.#clockOf(site));
+    const hasProblem = problems.length > 0;
+    // A change of doubt leads to a backup of the state.
+    if (site.saved.doubt?.kind !== site.record.doubt?.kind) site.saved = { ...site.record };
+    this.#checkLoss(site, problems);
     if (latest === undefined) return;
     const chosen = this.rules.choose(site, this.#backups).map(({ id }) => id);
     if (this.#deleted.has(latest.id)) {
       if (!hasProblem) this.found.add(faults.unnoticed);
     } else if (chosen.join() !== latest.id) this.found.add(faults.wrongBackup);
-    const { lastFull } = site;
-    if (lastFull === undefined || this.#deleted.has(lastFull.id)) return;
-    if (!this.#has(lastFull)) this.found.add(faults.pushedOut);
-    else if (latest.sizeBytes === 0 && !hasProblem) this.found.add(faults.unnoticed);
+  }
+
+  #checkLoss(site: Site, problems: readonly string[]): void {
+    const { loss, source, isSuspect, writer, saved } = site;
+    const isDoubted = problems.includes('collapsed') || problems.includes('replaced');
+    const drill = this.rules.chooseWithState({ writer, record: saved }, this.#backups);
+    const isDrillOfSource = source !== undefined && drill.backup?.id === source.id;
+    if (
+      !isSuspect &&
+      this.#deleted.size === 0 &&
+      source !== undefined &&
+      (isDoubted || (isDrillOfSource && drill.fails))
+    )
+      this.found.add(falseAlarm);
+    if (loss === undefined || this.#deleted.has(loss.good.id)) return;
+    // Another cluster's retention may remove its own backups.
+    if (!this.#has(loss.good)) {
+      if (this.#authors.get(loss.good.id) === site) this.found.add(faults.pushedOut);
+      return;
+    }
+    const isBackedUp = this.#losses.get(source?.id ?? '') === loss;
+    if ((isBackedUp || loss.isHidden) && !isDoubted) this.found.add(faults.unnoticed);
+    if (isBackedUp && isDrillOfSource && !drill.fails) this.found.add(faults.passedDrill);
   }
 
   /** If the command asks, the user must find the lost cluster's last state among the choices. */
@@ -186,15 +295,22 @@ class World {
     if (!this.rules.chooseState(this.#states).includes(wanted)) this.found.add(faults.wrongCluster);
   }
 
-  #restoreCluster(lost: Site): Site {
+  #successorOf(lost: Site): Site {
     this.#chooseState(lost);
     const { id, ancestors } = lost.writer;
     const restored = { atMs: this.#nowMs, takesOver: false };
     const site = this.#site({ ...lost.identity, restored, ancestors: [id, ...ancestors] });
-    const [backup, latest] = [this.rules.chooseWithState(lost.writer, this.#backups), lost.written.at(-1)];
+    return { ...site, record: this.rules.inherited(lost.saved), saved: this.rules.inherited(lost.saved) };
+  }
+
+  #restoreCluster(lost: Site): Site {
+    const site = { ...this.#successorOf(lost), loss: lost.loss };
+    const { backup } = this.rules.chooseWithState({ writer: lost.writer, record: lost.saved }, this.#backups);
+    const latest = lost.written.at(-1);
     if (latest !== undefined && !this.#deleted.has(latest.id) && backup?.id !== latest.id)
       this.found.add(faults.wrongBackup);
-    if (backup !== undefined) this.#fill(site, backup);
+    if (backup === undefined) return { ...site, loss: undefined, isSuspect: true };
+    this.#fill(site, backup);
     return site;
   }
 
@@ -203,10 +319,18 @@ class World {
     site.line = continues ? this.#lines.get(backup.id)! : ++this.#count;
     site.volume = { name: 'data', createdAtMs: this.#clockOf(site), moveId: 'restore' };
     site.sizeBytes = backup.sizeBytes;
-    site.lastFull = undefined;
+    site.source = backup;
+    site.isSuspect = this.#suspects.has(backup.id);
+    // A cluster that did not have the loss on record can know of it only by the sizes.
+    const loss = this.#losses.get(backup.id);
+    site.loss = loss === site.loss || (loss?.isHidden === false && this.#isOpen(loss)) ? loss : undefined;
     // The user has seen what is left, and chosen from it.
     if (!site.written.slice(-1).every((each) => this.#has(each))) site.written = [];
-    this.rules.restored(site, backup);
+    this.rules.restored(site, this.#backups, backup);
+  }
+
+  #isOpen(loss: Loss): boolean {
+    return this.#has(loss.good) && this.#sites.some((site) => site.loss === loss);
   }
 
   #backUpState(site: Site): void {
@@ -223,6 +347,12 @@ class World {
   #delete(backups: readonly VolumeBackup[]): void {
     for (const { id } of backups) this.#deleted.add(id);
     this.#backups = this.#backups.filter(({ id }) => !this.#deleted.has(id));
+    // A restored backup that has become the latest is continued.
+    for (const site of this.#sites) {
+      const latest = this.#backups.findLast(({ id }) => this.#authors.get(id) === site);
+      if (latest !== undefined && latest.id === site.source?.id && site.volume.moveId !== undefined)
+        site.line = this.#lines.get(latest.id)!;
+    }
   }
 
   #newCluster(): Identity {
@@ -232,7 +362,15 @@ class World {
   #site(identity: Identity): Site {
     const volume = { name: 'data', createdAtMs: this.#nowMs };
     const truth = { sizeBytes: fullBytes, line: ++this.#count, written: [] };
-    return { identity, writer: writerOf(identity), volume, record: {}, clockOffsetMs: 0, ...truth };
+    return {
+      identity,
+      writer: writerOf(identity),
+      volume,
+      record: {},
+      saved: {},
+      clockOffsetMs: 0,
+      ...truth,
+    };
   }
 
   #has({ id }: VolumeBackup): boolean {
@@ -264,7 +402,7 @@ describe('two clusters on one backup target', function () {
 
   it('get their own data back, or are told why not', () => {
     fc.assert(
-      fc.property(story, (each) => void expect(faultsIn(today, each)).to.deep.equal([])),
+      fc.property(story, (each) => void expect(faultsIn(today, each).join()).to.equal('')),
       options,
     );
   });

@@ -3,18 +3,17 @@
  * combined as the leader and the node combine them, and those of 0.6.0.
  */
 import { ownBackups, restoreCandidates, type Retention, type VolumeBackup, type Writer } from '#libs/model';
-import type { BackupRecord } from '#libs/orchestrator';
+import { collapseLimitOf, knownBackup, lossIn, referenceOf, type BackupRecord } from '#libs/orchestrator';
 import { expiredBackups, expiredInLine, stateCandidates, type StateSnapshot } from '#libs/restic';
 import { chooseLineToWrite, type Situation } from '../../apps/agent/src/engine/volume-backups/choose-line.js';
+import { inheritedFrom } from '../../apps/cli/src/cluster/older-state.js';
 import { chooseForCluster } from '../../apps/cli/src/cluster/volume-choice.js';
 import {
   afterBackup,
   afterInspection,
   afterListing,
+  afterNewTarget,
   afterRestore,
-  collapseLimitOf,
-  knownBackup,
-  referenceOf,
 } from '../../apps/manager/src/data/volume-backups/doubts.js';
 import { faultsOf, stopsRetention } from '../../apps/manager/src/data/volume-backups/protection.js';
 
@@ -26,26 +25,36 @@ export interface Member {
   restoredFrom?: string | undefined;
 }
 
+/** `isUnrecorded`: the leader dies after the node has stored the backup. */
+export interface Job {
+  keep: Retention;
+  accepts?: boolean;
+  isUnrecorded?: boolean;
+}
+
 export interface Rules {
   /**
    * Adds the backup `made`, which has not been assigned to a line of backups yet. Returns the repository's backups
    * afterwards, or undefined if the backup is refused.
    */
-  backUp(
-    member: Member,
-    backups: VolumeBackup[],
-    made: VolumeBackup,
-    keep: Retention,
-  ): VolumeBackup[] | undefined;
+  backUp(member: Member, backups: VolumeBackup[], made: VolumeBackup, job: Job): VolumeBackup[] | undefined;
   /** Returns the backups that `enxame volume restore` could choose. */
   choose(member: Member, backups: VolumeBackup[], limitMs?: number): VolumeBackup[];
-  restored(member: Member, backup: VolumeBackup): void;
+  restored(member: Member, backups: VolumeBackup[], backup: VolumeBackup): void;
+  /** Called before a move gives the volume a new copy. */
+  moving(member: Member): void;
+  /** These two return the record after a change of target, and in a restored cluster. */
+  atNewTarget(record: Member['record']): Member['record'];
+  inherited(record: Member['record']): Member['record'];
   /**
    * `chooseState` returns the states that `enxame restore --from` could choose. `chooseWithState` returns the volume
-   * backup that is restored with a state.
+   * backup that is restored with a state, and whether the restore and its drill then exit with 1.
    */
   chooseState(states: StateSnapshot[]): StateSnapshot[];
-  chooseWithState(writer: Writer, backups: VolumeBackup[]): VolumeBackup | undefined;
+  chooseWithState(
+    state: Pick<Member, 'writer' | 'record'>,
+    backups: VolumeBackup[],
+  ): { backup: VolumeBackup | undefined; fails: boolean };
   /** Returns the problems that `enxame status` reports once the leader has listed the target. */
   problems(member: Member, backups: VolumeBackup[], nowMs: number): string[];
   hasRehearsals: boolean;
@@ -61,48 +70,58 @@ const faults = ({ record }: Member, nowMs: number) =>
     nowMs,
   });
 
-function survey(member: Member, backups: VolumeBackup[], nowMs: number): void {
-  const latest = restoreCandidates(backups, { writer: member.writer }).at(-1);
-  Object.assign(
-    member.record,
-    afterListing(member.record, { backups, latest, own: ownBackups(backups, member.writer) }, nowMs),
-  );
+function survey({ record, writer }: Member, backups: VolumeBackup[], nowMs: number): void {
+  Object.assign(record, afterListing(record, { backups, writer }, nowMs));
 }
 
 export const today: Rules = {
-  backUp(member, backups, draft, keep) {
-    const { record } = member;
+  backUp(member, backups, draft, { keep, accepts = false, isUnrecorded }) {
+    const { record, writer } = member;
     const nowMs = draft.atMs;
     survey(member, backups, nowMs);
-    Object.assign(record, afterInspection(record, member.volume));
+    const isOwn = ownBackups(backups, writer).some(({ atMs }) => atMs === referenceOf(record)?.atMs);
+    Object.assign(record, afterInspection(record, member.volume, isOwn));
     const hasBackups = record.lastBackup !== undefined;
-    const { place, objection } = chooseLineToWrite({ ...member, backups, nowMs, hasBackups });
+    const restoredFrom = record.doubt?.kind === 'replaced' ? '' : member.restoredFrom;
+    const { place, objection } = chooseLineToWrite({ ...member, backups, nowMs, hasBackups, restoredFrom });
     if (objection !== undefined && !draft.isManual) {
       record.failure = { atMs: nowMs, error: objection };
       return undefined;
     }
-    const made = { ...draft, ...place };
+    const made = { ...draft, ...place, ...(accepts && { isAccepted: true as const }) };
     const expired = expiredInLine([...backups, made], made, {
-      keep: faults(member, nowMs).some(stopsRetention) ? [] : [keep],
-      keepsAllBelowBytes: collapseLimitOf(referenceOf(record), 'files'),
+      keep: !accepts && faults(member, nowMs).some(stopsRetention) ? [] : [keep],
+      keepsAllBelowBytes: accepts ? 0 : collapseLimitOf(referenceOf(record), 'files'),
     });
-    Object.assign(record, afterBackup(record, knownBackup(made), { nowMs, accepts: false }));
-    Object.assign(record, { lastBackup: { ...made, durationMs: 0 }, failure: undefined });
-    member.restoredFrom = undefined;
+    if (!isUnrecorded) {
+      Object.assign(record, afterBackup(record, knownBackup(made), { nowMs, accepts }));
+      Object.assign(record, { lastBackup: { ...made, durationMs: 0 }, failure: undefined });
+      member.restoredFrom = undefined;
+    }
     return [...backups, made].filter((backup) => !expired.includes(backup));
   },
   choose: ({ writer }, backups, limitMs) => restoreCandidates(backups, { writer, limitMs }),
-  restored(member, backup) {
+  restored(member, backups, backup) {
+    const { record, writer } = member;
+    survey(member, backups, backup.atMs);
     member.restoredFrom = backup.id;
-    Object.assign(member.record, afterRestore(member.record, knownBackup(backup)));
+    record.lastRestore = {} as BackupRecord['lastRestore'];
+    Object.assign(
+      record,
+      afterRestore(record, knownBackup(backup), lossIn(backup, { backups, writer }, record)),
+    );
   },
+  moving: ({ record, volume }) => void Object.assign(record, afterInspection(record, volume)),
+  atNewTarget: afterNewTarget,
+  inherited: (record) => inheritedFrom(record) ?? {},
   chooseState: (states) => stateCandidates(states, {}),
-  chooseWithState(writer, backups) {
+  chooseWithState({ writer, record }, backups) {
     try {
-      return chooseForCluster('data', new Map([['data', backups]]), { writer })?.backup;
+      const { backup, loss, gap } =
+        chooseForCluster('data', new Map([['data', backups]]), { writer, record }) ?? {};
+      return { backup, fails: backup === undefined || (loss ?? gap) !== undefined };
     } catch {
-      // The restore names the volume as a problem, and exits with 1.
-      return undefined;
+      return { backup: undefined, fails: true };
     }
   },
   problems(member, backups, nowMs) {
@@ -116,7 +135,7 @@ const byTime = <T extends { atMs: number }>(list: T[]): T[] => list.toSorted((a,
 
 /** One history for each repository, ordered by the clocks. A backup is good if its job succeeded. */
 export const version06: Rules = {
-  backUp({ volume, record }, backups, made, keep) {
+  backUp({ volume, record }, backups, made, { keep }) {
     const latest = byTime(backups).at(-1);
     const isOtherCopy = latest !== undefined && latest.volumeCreatedAtMs !== volume.createdAtMs;
     const isRefused =
@@ -131,8 +150,11 @@ export const version06: Rules = {
       .filter(({ atMs }) => atMs <= limitMs)
       .slice(-1),
   restored: () => undefined,
+  moving: () => undefined,
+  atNewTarget: () => ({}),
+  inherited: () => ({}),
   chooseState: (states) => [...new Map(byTime(states).map((state) => [state.clusterId, state])).values()],
-  chooseWithState: (_writer, backups) => byTime(backups).at(-1),
+  chooseWithState: (_state, backups) => ({ backup: byTime(backups).at(-1), fails: backups.length === 0 }),
   problems: ({ record }) => (record.failure ? ['failed'] : []),
   hasRehearsals: false,
 };

@@ -286,7 +286,7 @@ describe('a restored state', () => {
     ]);
     const older = planOlderState(world.view, { nowMs: world.nowMs, revokeTokens: false });
     const backup = changed({ state: world.view } as OpenBackup, older.changes);
-    const losses = new Map([['late', { loss: '', larger: good as never }]]);
+    const losses = new Map([['late', doubt]]);
     const { state } = changed(backup, planDoubts(backup.state, '/new', losses));
     expect(
       Array.from(backupRecords.rows(state).all(), (row) => [row.id, row.target, row.doubt, row.prunedAtMs]),

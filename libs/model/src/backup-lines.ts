@@ -91,6 +91,15 @@ export function ownBackups(backups: readonly VolumeBackup[], writer: Writer): Vo
   return byWriter(backups, writer).get(writer.id) ?? [];
 }
 
+/** Returns the backups of the cluster's ancestors, from the most distant one on, and then its own. */
+export function familyBackups(backups: readonly VolumeBackup[], writer: Writer): VolumeBackup[] {
+  const newestFirst = [writer.id, ...writer.ancestors].flatMap((id) =>
+    ownBackups(backups, { ...writer, id }).toReversed(),
+  );
+  // A backup of version 0.6.0 names no writer, so it can count for several.
+  return [...new Set(newestFirst)].toReversed();
+}
+
 /** The line of this cluster's latest backup. */
 export function currentLine(backups: readonly VolumeBackup[], writer: Writer): VolumeBackup[] {
   const own = ownBackups(backups, writer);

@@ -10,6 +10,7 @@ import {
   volumeLocks,
   volumeMoves,
   volumeTurns,
+  type Knowledge,
 } from '#libs/orchestrator';
 import { repositoryRecords } from '#libs/restic';
 
@@ -49,6 +50,11 @@ export function returningTokens(view: ClusterView, nowMs: number): string[] {
     .sort();
 }
 
+/** A restored cluster starts its own lines of backups. It keeps only what it needs to judge the earlier ones. */
+export function inheritedFrom({ listing, doubt, baseline }: Knowledge): Knowledge | undefined {
+  return (listing?.latest ?? doubt ?? baseline) && { listing, doubt, baseline };
+}
+
 export function planOlderState(
   view: ClusterView,
   { nowMs, revokeTokens }: { nowMs: number; revokeTokens: boolean },
@@ -57,12 +63,13 @@ export function planOlderState(
   const notes: string[] = [];
   for (const table of [...tablesOfWork, repositoryRecords.name])
     for (const { id } of view.table(table).all()) changes.push({ op: 'delete', table, id });
-  // The restored cluster starts its own lines of backups. Only a sign of lost data stays, because no one has settled it.
-  for (const { id, target, listing, doubt } of backupRecords.rows(view).all())
+  for (const record of backupRecords.rows(view).all()) {
+    const [{ id, target }, inherited] = [record, inheritedFrom(record)];
     changes.push(
       backupRecords.delete(id),
-      ...(doubt ? [backupRecords.put({ id, target, listing, doubt })] : []),
+      ...(inherited ? [backupRecords.put({ id, target, ...inherited })] : []),
     );
+  }
   for (const { id, spec } of view.services.all())
     if (isCommandRun(spec)) changes.push({ op: 'delete', table: 'services', id });
   for (const move of volumeMoves.rows(view).all())

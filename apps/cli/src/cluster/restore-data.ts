@@ -45,14 +45,25 @@ export async function readVolumeFacts(api: ApiClient, name: string): Promise<Vol
   return { restoredBackupId, isAccepted: state?.lastBackup !== undefined && state.doubt === undefined };
 }
 
+/** By volume: the losses that the cluster reports for the volumes of its services, and what to do about them. */
+export async function readDoubts(api: ApiClient): Promise<[volume: string, text: string][]> {
+  const { volumes } = await api.call('listVolumeBackupStates');
+  return volumes.flatMap(({ volume, services, doubt, protection, restorable }) => {
+    if (doubt === undefined || services.length === 0) return [];
+    const command =
+      restorable && protection !== 'vanished' ? `To restore: ${restorable.command}` : 'See: enxame status';
+    return [[volume, `${doubt} ${command}`]];
+  });
+}
+
 /** If the backup is a command's output, which only the user can load, returns its path. The volume is then still missing. */
 export async function restoreVolume(
   api: ApiClient,
   volume: string,
   backup: VolumeBackup,
-  choices: { node: string; goodBackupId: string | undefined },
+  node: string,
 ): Promise<string | undefined> {
-  const body = { volumes: [volume], ...choices, backupIds: [backup.id] };
+  const body = { volumes: [volume], node, backupIds: [backup.id] };
   if (backup.kind === 'files') return void (await untilDone(api, await api.call('restoreVolumes', { body })));
   const as = `${volume}-dump-${backup.id.slice(0, 8)}`;
   if ((await directoryOf(api, as)) === undefined)

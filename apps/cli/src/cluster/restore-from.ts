@@ -44,6 +44,7 @@ import { nodeOfState, readJson } from './node-of-state.js';
 import { planRehearsal } from './rehearsal.js';
 import {
   isStillLost,
+  readDoubts,
   readVolumeFacts,
   restoreImage,
   restoreVolume,
@@ -83,6 +84,13 @@ export interface RestoreFromOptions extends RestoreOptions {
   drill?: boolean;
   rehearse?: boolean;
   allowOutside?: boolean;
+}
+
+/** One run of the command. `save` stores the progress in `recovery`. */
+interface Run {
+  recovery: Recovery;
+  save: () => void;
+  isRehearsal: boolean;
 }
 
 /** A node sends no output while it unpacks a large image. */
@@ -142,7 +150,8 @@ async function restoreCluster(address: string, options: RestoreFromOptions): Pro
     await api.call('setBackupTarget', { body: { address, credentials, recoveryKey } });
     recovery.access = hashOf(source.target);
   }
-  const { failures, losses, notes } = await restoreData(api, source, backup, recovery, save);
+  const isRehearsal = options.rehearse === true;
+  const { failures, losses, notes } = await restoreData(api, source, backup, { recovery, save, isRehearsal });
   await api.call('finishClusterRestore', { params: { node: backup.head.nodeId } });
   // Each obstacle is reported only once, because the user may have dealt with it by the next run.
   const problems = [...failures, ...losses, ...recovery.obstacles.splice(0)];
@@ -152,7 +161,7 @@ async function restoreCluster(address: string, options: RestoreFromOptions): Pro
     problems.push(...services.problems);
     notes.push(...services.notes);
   } else notes.push('The services were not checked. See: enxame status');
-  console.log(summaryOf(backup, recovery, { notes, problems }, options.rehearse === true));
+  console.log(summaryOf(backup, recovery, { notes, problems }, isRehearsal));
   // Keep the file until the user has seen a summary without problems, so that the command can be run again.
   if (problems.length === 0) return rmSync(file);
   save();
@@ -201,7 +210,6 @@ async function begin(
   const own = { id: backup.head.nodeId, hostname: config.nodeName, address: config.address };
   const { changes, notes, volumes, obstacles } = planLoss(state, { own, survivors }, present.state);
   const losses = await findSurvivingLosses(source, backup, volumes);
-  obstacles.push(...Array.from(losses.values(), ({ loss }) => loss));
   changes.push(...planDoubts(state, target.address, losses));
   // Store the target's address and credentials that this restore used, because those in the backup may be outdated.
   changes.push(backupTargets.patch(backupTargets.rows(state).get(targetId)!, { ssh: undefined, ...target }));
@@ -261,9 +269,10 @@ async function restoreData(
   api: ApiClient,
   source: TargetBackups,
   backup: OpenBackup,
-  recovery: Recovery,
-  save: () => void,
+  run: Run,
 ): Promise<{ failures: string[]; losses: string[]; notes: string[] }> {
+  const { recovery, save, isRehearsal } = run;
+  const reported = new Set<string>();
   const [failures, losses, notes]: [string[], string[], string[]] = [[], [], []];
   const images = source.images.filter(({ id }) => recovery.snapshot.images.includes(id));
   if (images.length < recovery.snapshot.images.length)
@@ -286,22 +295,26 @@ async function restoreData(
     let facts: VolumeFacts;
     if (volume.restored === undefined && (await isStillLost(api, name))) {
       console.log(`Restoring volume ${name}`);
-      const failure = await restoreLostVolume(api, source, backup, { recovery, volume, save }).catch(
+      const failure = await restoreLostVolume(api, source, backup, volume, run).catch(
         (error: unknown) =>
           `Volume ${name} was not restored: ${describeError(error)}. Its services wait. To start them on an empty volume, run: enxame volume forget ${name}`,
       );
       if (failure !== undefined) {
         failures.push(failure);
+        reported.add(name);
         continue;
       }
       facts = { restoredBackupId: volume.chosen?.backupId, isAccepted: false };
     } else facts = await readVolumeFacts(api, name);
-    const outcome = outcomeOf(volume, facts);
+    const outcome = outcomeOf(volume, facts, isRehearsal);
     volume.restored = outcome.restored;
     notes.push(...outcome.notes);
     losses.push(...outcome.problems);
+    if (outcome.problems.length > 0) reported.add(name);
     save();
   }
+  // The cluster also knows of losses in volumes that a surviving worker has, or that the user has restored by hand.
+  for (const [name, doubt] of await readDoubts(api)) if (!reported.has(name)) losses.push(doubt);
   return { failures, losses, notes };
 }
 
@@ -310,7 +323,8 @@ async function restoreLostVolume(
   api: ApiClient,
   source: TargetBackups,
   { head, state, cluster }: OpenBackup,
-  { recovery, volume, save }: { recovery: Recovery; volume: VolumeProgress; save: () => void },
+  volume: VolumeProgress,
+  { recovery, save, isRehearsal }: Run,
 ): Promise<string | undefined> {
   const { name } = volume;
   const choice = {
@@ -322,7 +336,6 @@ async function restoreLostVolume(
     warnings = [],
     loss: emptied,
     gap,
-    larger,
     files,
   } = (await findVolumeBackup(source, state, name, choice)) ?? {};
   if (backup === undefined) {
@@ -338,7 +351,7 @@ async function restoreLostVolume(
   const loss = [gap, emptied].filter(Boolean).join(' ') || undefined;
   volume.chosen = { backupId: backup.id, at, size, warnings, loss };
   save();
-  const dumpFile = await restoreVolume(api, name, backup, { node: head.nodeId, goodBackupId: larger?.id });
+  const dumpFile = await restoreVolume(api, name, backup, head.nodeId);
   if (dumpFile === undefined) return undefined;
   volume.dumpFile = dumpFile;
   save();
@@ -349,7 +362,9 @@ async function restoreLostVolume(
     );
   return (
     `The backup of volume ${name} is a command's output (${size}, from ${ageOf(at)}), which you must load yourself. ` +
-    `Scheduled backups wait until you have done so, and run "enxame volume backup ${name}". ` +
+    (isRehearsal
+      ? ''
+      : `Scheduled backups wait until you have done so, and run "enxame volume backup ${name}". `) +
     `Stop the database's clients, start it empty with "enxame volume forget ${name}", and run a client such as psql: ` +
     `enxame exec ${servicesMounting(state, name)[0]?.spec.Name} -- CLIENT < ${dumpFile}`
   );

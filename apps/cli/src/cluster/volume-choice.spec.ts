@@ -75,10 +75,12 @@ for (const version of ['0.6', '0.7'])
       it('warns of no loss that the user has accepted, also after that backup has expired', () => {
         const listing = { atMs: 9, latest: small };
         expect(chooseWith([large, small], { listing }).loss).to.equal(undefined);
-        expect(chooseWith([large, small], { listing: { atMs: 3, latest: large } }).larger?.id).to.equal('2');
-        expect(chooseWith([large, small], { listing, baseline: large }).larger?.id).to.equal('2');
+        expect(chooseWith([large, small], { listing: { atMs: 3, latest: large } }).doubt?.good.id).to.equal(
+          '2',
+        );
+        expect(chooseWith([large, small], { listing, baseline: large }).doubt?.good.id).to.equal('2');
         expect(
-          chooseWith([large, small], { listing, doubt: { kind: 'collapsed', good: large } }).larger?.id,
+          chooseWith([large, small], { listing, doubt: { kind: 'collapsed', good: large } }).doubt?.good.id,
         ).to.equal('2');
       });
 
@@ -124,7 +126,9 @@ describe("a restored cluster's first backup of a volume", () => {
       doubt: { kind: 'collapsed', good: good! },
     } as never;
     for (const more of [{}, { record }])
-      expect(chooseForCluster('data', listed, { writer: restored, ...more })?.larger).to.equal(good);
+      expect(chooseForCluster('data', listed, { writer: restored, ...more })?.doubt?.good.id).to.equal(
+        good!.id,
+      );
   });
 });
 
@@ -148,7 +152,12 @@ describe('two volumes that a cluster and its restored copy back up together', ()
 
   for (const [title, data, log, expected] of [
     ["get the copy's pair", [made(2), made(6)], [made(2), made(6)], ['6', '6']],
-    ["get the original's pair if the copy's is incomplete", [made(2)], [made(2), made(6)], ['2', '2']],
+    [
+      "get the original's pair, with a report, if the copy's is incomplete",
+      [made(2)],
+      [made(2), made(6)],
+      ['2', '2 gap'],
+    ],
     ['are reported if no pair is left', [made(2)], [made(6)], ['2 gap', '6 gap']],
     ['need not match once they have parted', [made(2)], [made(6, ['log'])], ['2', '6']],
   ] as const)
@@ -162,7 +171,7 @@ describe('two volumes that a cluster and its restored copy back up together', ()
     const gapOf = (times: number[], more: object) =>
       both(
         times.map((atMs) => made(atMs)),
-        [made(2)],
+        times.map((atMs) => made(atMs)),
         more,
       )[0]!.gap;
     for (const record of [{ listing: { latest: made(6) } }, { doubt: { kind: 'vanished', good: made(6) } }]) {

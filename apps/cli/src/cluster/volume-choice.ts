@@ -1,27 +1,35 @@
 /** Chooses the backup of each volume that a whole-cluster restore uses. Pure. */
 import {
   chooseVolumeBackup,
+  familyBackups,
   formatBytes,
   lineOf,
   ownBackups,
   warningsAbout,
   type BackupChoice,
   type VolumeBackup,
-  type Writer,
 } from '#libs/model';
-import { describeBackup, goodBeforeCollapse, latestOf, type BackupRecord } from '#libs/orchestrator';
+import {
+  describeBackup,
+  hasVanished,
+  latestOf,
+  lossIn,
+  restoreCommand,
+  type Doubt,
+  type Knowledge,
+} from '#libs/orchestrator';
 
 interface ClusterChoice extends Omit<BackupChoice, 'line'> {
   /** Another cluster with services has written to the target. */
   isTargetShared?: boolean;
   /** What the cluster knew of the volume's backups when its state was backed up. */
-  record?: Pick<BackupRecord, 'lastBackup' | 'listing' | 'doubt' | 'baseline'> | undefined;
+  record?: Knowledge | undefined;
 }
 
 /**
  * Chooses the latest backup in the backup lines of `writer`, the cluster that is being restored, or an earlier one that
  * was taken together with another volume's latest backup. `listed` has the backups of this volume and of the other
- * volumes that its services mount. Returns undefined if the target has no backup of the volume, and throws if none is
+ * volumes that its services mount. Returns undefined if the volume has never been backed up, and throws if none is
  * suitable. `files` is the latest backup of the volume's files, which matters if the chosen one is a dump. `gap`
  * describes a backup that the restore should have used and that the target lacks.
  */
@@ -33,14 +41,18 @@ export function chooseForCluster(
   | {
       backup: VolumeBackup;
       warnings: string[];
-      loss?: string;
+      loss: string | undefined;
       gap: string | undefined;
-      larger?: VolumeBackup;
+      doubt: Doubt | undefined;
       files: VolumeBackup | undefined;
     }
   | undefined {
   const all = listed.get(volume) ?? [];
-  if (all.length === 0) return undefined;
+  const vanished = describeVanished(volume, all, { writer, limitMs, record });
+  if (all.length === 0) {
+    if (vanished === undefined) return undefined;
+    throw new Error('the target has lost all of its backups');
+  }
   const { backup: latest } = chooseVolumeBackup(volume, all, { writer, limitMs });
   const family = [writer.id, ...writer.ancestors];
   const ofSameWriter = (backup: VolumeBackup): VolumeBackup[] | undefined =>
@@ -56,36 +68,23 @@ export function chooseForCluster(
   const histories = new Map(
     Array.from(listed, ([name, backups]) => [
       name,
-      ofFamily(backups, writer).filter(({ atMs }) => atMs <= limitMs),
+      familyBackups(backups, writer).filter(({ atMs }) => atMs <= limitMs),
     ]),
   );
   const backup = matchingBackup(volume, latest, histories);
-  const own = ofSameWriter(backup)!;
-  const inherited = all
-    .slice(0, all.indexOf(own[0]!))
-    .findLast((each) => writer.ancestors.includes(each.writer?.id ?? ''));
+  const doubt = lossIn(backup, { backups: all, writer }, record);
   return {
     backup,
     warnings: warningsAbout(volume, backup, all, writer),
-    files: own.findLast(({ kind }) => kind === 'files'),
-    gap:
-      describeVanished(volume, all, { writer, limitMs, record }) ??
-      describeMismatch(volume, backup, histories),
-    ...lossOf(volume, backup, { own, all, inherited }, record),
+    files: ofSameWriter(backup)!.findLast(({ kind }) => kind === 'files'),
+    gap: vanished ?? describeMismatch(volume, backup, histories) ?? describeFallback(volume, backup, latest),
+    loss: doubt && describeLoss(volume, backup, doubt),
+    doubt,
   };
 }
 
 /** For each volume, the backups that the restore may use. The last one is the default. */
 type Histories = ReadonlyMap<string, readonly VolumeBackup[]>;
-
-/** Returns the backups of the cluster's ancestors, from the most distant one on, and then its own. */
-function ofFamily(backups: readonly VolumeBackup[], writer: Writer): VolumeBackup[] {
-  const newestFirst = [writer.id, ...writer.ancestors].flatMap((id) =>
-    ownBackups(backups, { ...writer, id }).toReversed(),
-  );
-  // A backup of version 0.6.0 names no writer, so it can count for several.
-  return [...new Set(newestFirst)].toReversed();
-}
 
 /**
  * The backups of a service's volumes finish one at a time, so the machine may have died between two of them. Prefers
@@ -115,24 +114,27 @@ function describeMismatch(volume: string, backup: VolumeBackup, histories: Histo
   return undefined;
 }
 
+/** Reports a latest backup that is passed over, because the target lacks another one that was taken with it. */
+function describeFallback(volume: string, backup: VolumeBackup, latest: VolumeBackup): string | undefined {
+  if (backup === latest || latest.set === undefined) return undefined;
+  const others = latest.set.volumes.filter((name) => name !== volume).join(' or ');
+  return `The target lacks the backup of ${others} that was taken with ${describeBackup(latest)} of volume ${volume}, so these volumes get ${describeBackup(backup)}.`;
+}
+
 /** Reports a backup that the state has on record, if the target has neither that one nor a later one. */
 function describeVanished(
   volume: string,
-  all: readonly VolumeBackup[],
+  backups: readonly VolumeBackup[],
   { writer, limitMs = Infinity, record }: ClusterChoice,
 ): string | undefined {
-  const backups = ofFamily(all, writer);
-  const vanished = [record?.doubt?.good, latestOf(record)].find(
+  const vanished = [
+    record?.doubt?.kind === 'vanished' ? record.doubt.good : undefined,
+    latestOf(record),
+  ].find(
     (known) =>
-      known !== undefined &&
-      known.atMs <= limitMs &&
-      !all.some(({ atMs }) => atMs === known.atMs) &&
-      !backups.some(({ atMs, sequence = 0 }) => atMs > known.atMs || sequence > (known.sequence ?? Infinity)),
+      known !== undefined && known.atMs <= limitMs && hasVanished(known, { backups, writer }, record),
   );
-  return (
-    vanished &&
-    `The target has lost ${describeBackup(vanished)} of volume ${volume}, and has only older ones.`
-  );
+  return vanished && `The target has lost ${describeBackup(vanished)} of volume ${volume}.`;
 }
 
 /**
@@ -158,41 +160,16 @@ function requireOwnLine(
   );
 }
 
-/**
- * Describes the loss if the volume had lost its data before this backup. `larger` is the good backup if that is much
- * larger, so that the restored cluster can tell by itself when the data is back. `inherited` is the last backup of the
- * cluster that this one was restored from.
- */
-function lossOf(
-  volume: string,
-  backup: VolumeBackup,
-  {
-    own,
-    all,
-    inherited,
-  }: Record<'own' | 'all', readonly VolumeBackup[]> & { inherited: VolumeBackup | undefined },
-  { listing, doubt, baseline }: NonNullable<ClusterChoice['record']> = {},
-): { loss?: string; larger?: VolumeBackup } {
-  // Skip the backups that the cluster had seen without a doubt. Retention may have removed the ones that explain a
-  // smaller size, such as the one that the user accepted.
-  const seen = (doubt ?? baseline) ? -1 : own.findIndex(({ atMs }) => atMs === listing?.latest?.atMs);
-  const unseen = seen >= 0 && seen <= own.indexOf(backup) ? own.slice(seen) : own;
-  const doubted = all.find(({ atMs }) => doubt?.kind !== 'vanished' && atMs === doubt?.good.atMs);
-  const since = doubted ? all.slice(all.indexOf(doubted) + 1, all.indexOf(backup) + 1) : [];
-  const isOpen = since.length > 0 && !since.some((each) => each.isAccepted && own.includes(each));
-  const hasSeenOwn = own.some(({ atMs }) => atMs === listing?.latest?.atMs);
-  const good = isOpen ? doubted : goodBeforeCollapse(unseen, backup, hasSeenOwn ? undefined : inherited);
-  if (good === undefined) return {};
-  const isLarger = good.kind === backup.kind && 2 * backup.sizeBytes < good.sizeBytes;
-  if (!isLarger && (doubt?.kind !== 'replaced' || backup.kind === 'command')) return {};
-  const reason = isLarger
-    ? `it has ${formatBytes(backup.sizeBytes)}, much less than`
-    : 'the volume was created again after';
-  const as = good.kind === 'command' ? ` --as ${volume}-dump` : '';
-  return {
-    loss: `The backup of volume ${volume} may lack data: ${reason} ${describeBackup(good)}. To restore that one, run "enxame volume restore ${volume} --id ${good.id.slice(0, 8)}${as}"`,
-    ...(isLarger && { larger: good }),
-  };
+function describeLoss(volume: string, backup: VolumeBackup, { kind, good }: Doubt): string {
+  const reason =
+    kind === 'collapsed'
+      ? `it has ${formatBytes(backup.sizeBytes)}, much less than`
+      : 'the volume was created again after';
+  const cure =
+    good.id === ''
+      ? ', which this target does not have.'
+      : `. To restore that one, run "${restoreCommand(volume, good, true)}"`;
+  return `The backup of volume ${volume} may lack data: ${reason} ${describeBackup(good)}${cure}`;
 }
 
 function wereTakenTogether(own: VolumeBackup, theirs: VolumeBackup, latest: VolumeBackup): boolean {

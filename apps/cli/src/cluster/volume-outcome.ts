@@ -35,6 +35,7 @@ export interface VolumeOutcome {
 export function outcomeOf(
   { name, chosen, restored, startsEmpty, dumpFile }: VolumeProgress,
   { restoredBackupId, isAccepted }: VolumeFacts,
+  isRehearsal = false,
 ): VolumeOutcome {
   // The cluster drops its records when the target's address changes.
   const usedId = restoredBackupId ?? (restored && chosen?.backupId);
@@ -57,6 +58,11 @@ export function outcomeOf(
     return only(`Volume ${name} starts empty: it has no backup, and its services say that it needs none.`);
   if (dumpFile !== undefined && isAccepted)
     return only(`The dump of volume ${name} was loaded by hand, or given up.`);
+  // A rehearsal makes no backup that could show the loaded data.
+  if (dumpFile !== undefined && isRehearsal)
+    return only(
+      `Volume ${name} was started empty. A rehearsal cannot tell whether you have loaded ${dumpFile}, so check its data yourself.`,
+    );
   if (dumpFile !== undefined)
     return {
       restored: undefined,

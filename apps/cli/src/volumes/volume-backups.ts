@@ -28,7 +28,7 @@ export async function backUpVolume(name: string, options: { accept: boolean }): 
   const isAsked = doubted !== undefined && !options.accept && process.stdin.isTTY && process.stdout.isTTY;
   if (doubted !== undefined && (isAsked || options.accept)) {
     console.log(`${doubted.doubt} If you accept the present state, the older backups expire as usual.`);
-    if (isAsked && doubted.restorable) console.log(`To restore it instead: ${doubted.restorable.command}`);
+    if (isAsked && cureOf(doubted)) console.log(`To restore it instead: ${doubted.restorable!.command}`);
     await askOnTerminal(options.accept, 'Accept the present state?');
   }
   const query = options.accept || isAsked ? { accept: true } : {};
@@ -49,11 +49,15 @@ export async function backUpVolume(name: string, options: { accept: boolean }): 
 }
 
 async function warnOfDoubts(client: ApiClient, names: readonly string[]): Promise<void> {
-  for (const { volume, doubt, restorable } of await doubtedOf(client, names))
+  for (const state of await doubtedOf(client, names))
     warn(
-      `${doubt} Its older backups are kept.${restorable ? ` To restore: ${restorable.command}.` : ''} To accept the present state: enxame volume backup ${volume} --accept`,
+      `${state.doubt} Its older backups are kept.${cureOf(state)} To accept the present state: enxame volume backup ${state.volume} --accept`,
     );
 }
+
+/** A volume whose backups have vanished still has its data, which a restore would replace with older data. */
+const cureOf = ({ restorable, protection }: BackupState): string =>
+  restorable && protection !== 'vanished' ? ` To restore: ${restorable.command}.` : '';
 
 async function doubtedOf(client: ApiClient, names: readonly string[]): Promise<BackupState[]> {
   const { volumes } = await retryDuringOutage(() => client.call('listVolumeBackupStates'));
@@ -82,11 +86,9 @@ export async function drillVolume(name: string): Promise<void> {
   console.log(`Testing the latest backup of ${operation.volumes.join(', ')} in scratch space.`);
   console.log(`Drill: ${describeDrill((await untilDone(client, operation)).drill!)}`);
   // The backup of an emptied volume restores well, and a database is healthy on it.
-  for (const { doubt, restorable, lastBackup } of await doubtedOf(client, operation.volumes))
-    if (lastBackup !== undefined && restorable?.at !== lastBackup.at)
-      throw new UserError(
-        `the drill does not show that the data is safe. ${doubt}${restorable ? ` To restore: ${restorable.command}` : ''}`,
-      );
+  const [doubted] = await doubtedOf(client, operation.volumes);
+  if (doubted !== undefined)
+    throw new UserError(`the drill does not show that the data is safe. ${doubted.doubt}${cureOf(doubted)}`);
 }
 
 function describeDrill(drill: NonNullable<BackupState['lastDrill']>): string {

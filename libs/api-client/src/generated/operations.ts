@@ -1100,7 +1100,7 @@ export interface RestoreRequest {
   node?: string;
   /** Use only the backups with these IDs, such as those of a confirmed plan. An ID may be shortened */
   backupIds?: Array<string>;
-  /** For a volume that a restored cluster lacks: an earlier, much larger backup. The cluster reports a loss until that is settled */
+  /** Ignored. The cluster finds the last good backup by itself */
   goodBackupId?: string;
   /** Bring back the data that the last restore has replaced */
   undo?: boolean;

@@ -12,7 +12,7 @@ import type { NodeReference } from './tables.js';
 
 export const protectionFeature = 'volume-protection';
 
-/** The ID and the image are known once the backup has been read from the target. */
+/** The ID and the image are known once the backup has been read from the target. The ID is empty if the target lacks it. */
 export interface KnownBackup
   extends Pick<VolumeBackup, 'atMs' | 'kind' | 'sizeBytes' | 'volumeCreatedAtMs' | 'sequence'> {
   id?: string;
@@ -24,11 +24,9 @@ export interface Doubt {
   /** `collapsed`: a backup is much smaller than `good`. `replaced`: the volume was created after `good`. `vanished`: the target lost `good`. */
   kind: 'collapsed' | 'replaced' | 'vanished';
   good: KnownBackup;
-  /** A backup of the `replaced` volume has been restored, so the volume no longer looks new but still lacks the data. */
-  isRestored?: true;
 }
 
-/** The leader deletes the record when the cluster's target changes, and long after the volume has gone. */
+/** Only `doubt` and `baseline` outlast a change of target. The leader deletes the record long after the volume has gone. */
 export interface BackupRecord extends ObjectMeta {
   /** The volume's name. */
   id: string;
@@ -85,47 +83,9 @@ export function latestOf(
  */
 export function dumpVolumeOf(view: ClusterView, volumes: readonly string[]): string | undefined {
   const dumpedAtMs = (volume: string): number => {
-    const latest = latestOf(backupRecords.rows(view).get(volume));
+    const record = backupRecords.rows(view).get(volume);
+    const latest = latestOf(record) ?? record?.baseline ?? record?.doubt?.good;
     return latest?.kind === 'command' ? latest.atMs : 0;
   };
   return volumes.toSorted((a, b) => dumpedAtMs(b) - dumpedAtMs(a))[0];
-}
-
-/** Small volumes often shrink by large factors, so a smaller loss than this counts only if the backup is empty. */
-const lossBytesMin = 1_000_000;
-
-/**
- * Returns the size below which a backup has collapsed: it is empty, or it has under a quarter of the reference's size
- * and has lost more than `lossBytesMin`.
- */
-export function collapseLimitOf(
-  reference: Pick<KnownBackup, 'kind' | 'sizeBytes'> | undefined,
-  kind: KnownBackup['kind'],
-): number {
-  if (reference?.kind !== kind || reference.sizeBytes === 0) return 0;
-  return Math.max(1, Math.min(Math.ceil(reference.sizeBytes / 4), reference.sizeBytes - lossBytesMin));
-}
-
-/**
- * Returns the last good backup if the volume had collapsed by the time of `backup`. `backups` are those of the same
- * writer, in written order. They are the only evidence for a cluster that did not see the loss happen. `before` is the
- * good backup that precedes them, if one is known.
- */
-export function goodBeforeCollapse<Before extends Pick<KnownBackup, 'kind' | 'sizeBytes'> = VolumeBackup>(
-  backups: readonly VolumeBackup[],
-  backup: VolumeBackup,
-  before?: Before,
-): VolumeBackup | Before | undefined {
-  let good: VolumeBackup | Before | undefined = before;
-  let hasCollapsed = false;
-  for (const each of backups.slice(0, backups.indexOf(backup) + 1)) {
-    // A backup has not collapsed if the user accepted its data, or chose it by a restore, which begins a new line.
-    const isChosen: boolean | undefined =
-      each.isAccepted ?? (each.parent !== undefined && each.line === `${each.writer?.id}.${each.sequence}`);
-    const limit: number =
-      hasCollapsed && each.kind === good?.kind ? good.sizeBytes / 2 : collapseLimitOf(good, each.kind);
-    hasCollapsed = !isChosen && each.sizeBytes < limit;
-    if (!hasCollapsed) good = each;
-  }
-  return hasCollapsed ? good : undefined;
 }

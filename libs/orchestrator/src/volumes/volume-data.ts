@@ -35,7 +35,7 @@ export interface VolumeData {
   copies: VolumeCopy[];
   /** The standby that can be promoted, and the command that does it. It is usually newer than any backup. */
   standby?: { node: NodeReference; atMs: number; command: string };
-  /** The newest backup that is not in doubt, and the command that restores it. */
+  /** The newest backup that is not in doubt (or the latest, if the target lacks that one), and the command that restores it. */
   backup?: KnownBackup & { command: string };
 }
 
@@ -60,7 +60,8 @@ export function volumeDataOf(
   const move = volumeMoves.rows(view).get(volume);
   const { doubt, lastRestore } = record ?? {};
   const latest = latestOf(record);
-  const backup = doubt === undefined || doubt.kind === 'vanished' ? latest : doubt.good;
+  const backup =
+    doubt === undefined || doubt.kind === 'vanished' || doubt.good.id === '' ? latest : doubt.good;
   const standby = completeStandbysOf(view, volume).find(
     ({ node }) => copy('current', node).isReachable && !current.some((home) => isSameNode(view, home, node)),
   );

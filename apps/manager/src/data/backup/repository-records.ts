@@ -20,15 +20,24 @@ type Fields = Partial<Omit<Draft<RepositoryRecord>, 'id' | 'target'>>;
 export const repositoryNameOf = (volume: string | undefined): string =>
   volume === undefined ? clusterRepository : `volumes/${volume}`;
 
+/**
+ * Only `restoredFrom` outlasts a change of target. The new address may name the same repository, where the next backup
+ * must not continue the line of the data that was replaced.
+ */
 export function repositoryRecordOf(view: ClusterView, name: string): Readonly<RepositoryRecord> | undefined {
   const record = repositoryRecords.rows(view).get(name);
-  return record?.target === targetOf(view)?.address ? record : undefined;
+  const target = targetOf(view)?.address ?? '';
+  if (record === undefined || record.target === target) return record;
+  const { id, version, createdAtMs, updatedAtMs, restoredFrom } = record;
+  return restoredFrom === undefined
+    ? undefined
+    : { id, version, createdAtMs, updatedAtMs, target, restoredFrom };
 }
 
-/** Returns no changes if there is no target, the record is up to date, or a manager is too old for the table. */
+/** Returns no changes if the record is up to date, or a manager is too old for the table. */
 export function changeRepository(view: ClusterView, id: string, fields: Fields): Change[] {
-  const target = targetOf(view)?.address;
-  if (target === undefined || managersWithout(view, backupLinesFeature).length > 0) return [];
+  const target = targetOf(view)?.address ?? '';
+  if (managersWithout(view, backupLinesFeature).length > 0) return [];
   const record = repositoryRecordOf(view, id);
   const isSame = ([name, value]: [string, unknown]): boolean =>
     String(record?.[name as keyof Fields]) === String(value);
@@ -40,9 +49,9 @@ export function changeRepository(view: ClusterView, id: string, fields: Fields):
     checkError: undefined,
     damage: undefined,
     lostBackups: undefined,
-    restoredFrom: undefined,
-  } satisfies Record<keyof Fields, undefined>;
-  return [repositoryRecords.patch(stored, { ...(record === undefined && blank), target, ...fields })];
+    restoredFrom: stored.restoredFrom,
+  } satisfies Record<keyof Fields, unknown>;
+  return [repositoryRecords.patch(stored, { ...(stored.target !== target && blank), target, ...fields })];
 }
 
 /** `began` is the view from when the work started. The update is dropped if the backup target has changed since. */

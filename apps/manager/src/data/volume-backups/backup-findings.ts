@@ -16,7 +16,9 @@ import {
   servicesMounting,
   usesAnonymousVolumes,
   volumeDataOf,
+  type Doubt,
 } from '#libs/orchestrator';
+import { whyReadOnly } from '#libs/restic';
 import { about, addLabel, advice, problem, type Found, type Identified } from '#libs/status';
 import { targetOf } from '../backup/target-table.js';
 import { setWith, sharedVolumesOf, volumeSetsOf } from './backup-sources.js';
@@ -39,6 +41,7 @@ export function backupFindings(view: ClusterView, nowMs: number): Identified[] {
     const service = schedule?.service ?? setWith(view, name).service ?? users[0]?.spec.Name;
     if (service === undefined || isLostVolume(view, name)) return [];
     const checks = [
+      ...ofDoubt(view, state),
       ...(schedule ? ofScheduled(view, state, service, nowMs) : ofUnscheduled(view, state, service, nowMs)),
       ...ofDrill(state, nowMs),
     ];
@@ -108,8 +111,9 @@ function* ofScheduled(
   nowMs: number,
 ): Iterable<Check> {
   const { volume, record, faults, isPending } = state;
-  // Failed drills and damaged repositories have their own findings.
+  // Doubts, failed drills and damaged repositories have their own findings.
   const fault = faults.find((each) => each !== 'drill-failed' && each !== 'damaged');
+  if (fault === 'replaced' || fault === 'collapsed' || fault === 'vanished') return;
   if (fault !== undefined) yield ofFault(view, state, fault, nowMs);
   else if (isPending)
     yield [
@@ -148,18 +152,51 @@ export function describeDoubt(
   record: Readonly<BackupRecord> | undefined,
 ): string | undefined {
   if (record?.doubt === undefined) return undefined;
-  const good = describeBackup(record.doubt.good);
-  return {
-    replaced: `Volume ${volume} was created after ${good}, so it may lack that data.`,
-    collapsed: `Volume ${volume} may have lost data: its latest backup has ${formatBytes((record.lastBackup ?? record.listing?.latest)?.sizeBytes ?? 0)}, much less than ${good}.`,
-    vanished: `The backup target has lost backups of volume ${volume}, among them ${good}.`,
-  }[record.doubt.kind];
+  const { kind, good: backup } = record.doubt;
+  const good = describeBackup(backup);
+  if (kind === 'vanished')
+    return `The backup target has lost backups of volume ${volume}, among them ${good}.`;
+  const latest = record.baseline ? undefined : (record.lastBackup ?? latestOf(record));
+  const size = latest
+    ? `its latest backup has ${formatBytes(latest.sizeBytes)}, much less`
+    : 'it is much smaller';
+  const what =
+    kind === 'replaced'
+      ? `Volume ${volume} was created after ${good}, or is another copy, so it may lack that data.`
+      : `Volume ${volume} may have lost data: ${size} than ${good}.`;
+  return backup.id === '' ? `${what} The target does not have that backup.` : what;
+}
+
+/** A doubt is about the volume's data, so it is reported also without a schedule or a writable target. */
+function* ofDoubt(view: ClusterView, { volume, record }: BackupState): Iterable<Check> {
+  if (record?.doubt === undefined) return;
+  const { kind, good } = record.doubt;
+  const { backup } = volumeDataOf(view, volume);
+  const isRestorable = kind !== 'vanished' && good.id !== '' && backup !== undefined;
+  const commands = [...(isRestorable ? [backup.command] : []), `enxame volume backups ${volume}`];
+  const details = [
+    ...(record.failure && kind !== 'replaced'
+      ? [`The last attempt failed: ${firstLine(record.failure.error)}`]
+      : []),
+    ...(kind !== 'vanished' && good.id === ''
+      ? ['If an earlier target has that backup, set that target again, and restore it from there.']
+      : []),
+    ...(whyReadOnly(view) === undefined
+      ? [
+          `No backup of it is removed until this is settled. To accept the present state: enxame volume backup ${volume} --accept`,
+        ]
+      : []),
+  ];
+  yield [
+    `backup-${kind}`,
+    { ...problem(describeDoubt(volume, record)!, ...(targetOf(view) ? commands : [setTarget])), details },
+  ];
 }
 
 function ofFault(
   view: ClusterView,
   { volume, record }: BackupState,
-  fault: Exclude<Fault, 'drill-failed' | 'damaged'>,
+  fault: Exclude<Fault, 'drill-failed' | 'damaged' | Doubt['kind']>,
   nowMs: number,
 ): Check {
   const { copies, backup, standby } = volumeDataOf(view, volume);
@@ -173,26 +210,12 @@ function ofFault(
     details,
     causeNode,
   });
-  const accept = `No backup of it is removed until this is settled. To accept the present state: ${backUp} --accept`;
   switch (fault) {
     case 'no-target':
       return [
         'backup-failed',
         problem(`Volume ${volume} is not backed up, because the cluster has no backup target.`, setTarget),
       ];
-    case 'replaced':
-    case 'collapsed':
-    case 'vanished': {
-      const failed =
-        record?.failure && fault !== 'replaced'
-          ? [`The last attempt failed: ${firstLine(record.failure.error)}`]
-          : [];
-      const commands = fault === 'vanished' || backup === undefined ? [list] : [backup.command, list];
-      return [
-        `backup-${fault}`,
-        { ...problem(describeDoubt(volume, record)!, ...commands), details: [...failed, accept] },
-      ];
-    }
     case 'failed':
       return [
         'backup-failed',

@@ -45,13 +45,13 @@ export function protectionOf({
   isReadOnly,
   record,
 }: BackupState): Protection {
-  if (schedule === undefined) return 'unscheduled';
-  if (isReadOnly) return 'read-only';
+  if (schedule === undefined) return record?.doubt?.kind ?? 'unscheduled';
+  if (isReadOnly) return record?.doubt?.kind ?? 'read-only';
   return fault ?? (isPending || record?.lastBackup === undefined ? 'pending' : 'protected');
 }
 
 /**
- * The volumes that have or had a schedule, those with a recorded backup, failure or drill, and the pinned volumes of
+ * The volumes that have or had a schedule, those with a recorded backup, failure, drill or doubt, and the pinned volumes of
  * existing services.
  */
 export function backupStates(view: ClusterView, nowMs: number): BackupState[] {
@@ -62,8 +62,8 @@ export function backupStates(view: ClusterView, nowMs: number): BackupState[] {
     return states.get(volume)!;
   };
   for (const { id } of backupRecords.rows(view).all()) {
-    const { lastBackup, failure, lastDrill } = recordOf(view, id) ?? {};
-    if (lastBackup ?? failure ?? lastDrill) add(id);
+    const { lastBackup, failure, lastDrill, doubt } = recordOf(view, id) ?? {};
+    if (lastBackup ?? failure ?? lastDrill ?? doubt) add(id);
   }
   for (const { id, isShared } of volumeHomes.rows(view).all())
     if (!isShared && servicesMounting(view, id).length > 0) add(id);

@@ -1,14 +1,9 @@
 import type { VolumeBackup } from '#libs/model';
+import { collapseLimitOf, lossIn, type Knowledge } from '#libs/orchestrator';
 import { expect } from 'chai';
-import {
-  afterBackup,
-  afterInspection,
-  afterListing,
-  afterRestore,
-  collapseLimitOf,
-  type Knowledge,
-} from './doubts.js';
+import { afterBackup, afterInspection, afterListing, afterNewTarget, afterRestore } from './doubts.js';
 
+const writer = { id: 'prod', host: '', ancestors: [], sinceMs: 0 };
 const megabyte = 1_000_000;
 type Backup = Omit<VolumeBackup, 'image'>;
 const backup = (atMs: number, megabytes: number, kind = 'files'): Backup =>
@@ -23,11 +18,11 @@ const made =
 const listed =
   (...backups: VolumeBackup[]): Step =>
   (record) =>
-    afterListing(record, { backups, latest: backups.at(-1) }, 0);
+    afterListing(record, { backups, writer: { ...writer, sinceMs: Infinity } }, 0);
 const listedAsOwn =
   (...backups: VolumeBackup[]): Step =>
   (record) =>
-    afterListing(record, { backups, own: backups, latest: backups.at(-1) }, 0);
+    afterListing(record, { backups, writer }, 0);
 const madeBy06 =
   (each: Backup): Step =>
   () => ({ lastBackup: { ...each, durationMs: 0 } });
@@ -37,9 +32,17 @@ const found =
   (record) =>
     afterInspection(record, { createdAtMs, moveId });
 const restored =
-  (each: Backup): Step =>
+  (each: Backup, ...before: Backup[]): Step =>
   (record) =>
-    afterRestore(record, each);
+    afterRestore(record, each, lossIn(each, { backups: [...before, each], writer }, record));
+const newTarget: Step = (record) => ({
+  lastBackup: undefined,
+  listing: undefined,
+  ...afterNewTarget(record),
+});
+const recorded: Step = ({ listing }) => ({
+  lastBackup: { ...listing!.latest!, addedBytes: 0, pauseMs: 0, durationMs: 0 },
+});
 
 describe('detecting suspicious backups of a volume', () => {
   const [good, dump] = [backup(10, 100), backup(10, 100, 'command')];
@@ -100,7 +103,7 @@ describe('detecting suspicious backups of a volume', () => {
       'collapsed 10',
       made(good),
       made(backup(20, 0)),
-      restored(backup(20, 0)),
+      restored(backup(20, 0), good),
     ],
     ['a new volume of the same size', 'replaced 10', made(good), found(15), made(backup(20, 100)), found(15)],
     ...(
@@ -115,14 +118,111 @@ describe('detecting suspicious backups of a volume', () => {
       made(good),
       found(15),
       made(backup(20, 100)),
-      restored(backup(20, 100)),
+      restored(backup(20, 100), good),
       found(25, 'restore'),
       last,
     ]),
     ['a moved volume', undefined, made(good), found(15, 'move')],
     [
-      'an import of too little',
+      'a new volume that is moved',
+      'replaced 10',
+      made(good),
+      found(15),
+      found(20, 'move'),
+      made(backup(30, 100)),
+    ],
+    [
+      'the original copy in place of a new one',
+      undefined,
+      listedAsOwn({ ...good, volumeCreatedAtMs: 5 }),
+      found(15),
+      found(5),
+    ],
+    [
+      'a collapse and another address',
       'collapsed 10',
+      made(good),
+      made(backup(20, 0)),
+      newTarget,
+      listedAsOwn(good, backup(20, 0)),
+    ],
+    [
+      'a collapse and an empty target',
+      'collapsed 10',
+      made(good),
+      made(backup(20, 0)),
+      newTarget,
+      listed(),
+      made(backup(30, 0)),
+    ],
+    [
+      'a collapse and a target with older backups',
+      'collapsed 10',
+      made(good),
+      made(backup(20, 0)),
+      newTarget,
+      listedAsOwn(backup(5, 0)),
+    ],
+    [
+      'an empty target and then a collapse',
+      'collapsed 10',
+      made(good),
+      recorded,
+      newTarget,
+      listed(),
+      made(backup(30, 0)),
+    ],
+    [
+      'a new volume and an empty target',
+      'replaced 10',
+      made(good),
+      found(15),
+      newTarget,
+      listed(),
+      made(backup(30, 100)),
+    ],
+    [
+      "another cluster's backup and an empty target",
+      undefined,
+      listed(good),
+      newTarget,
+      listed(),
+      made(backup(30, 0)),
+    ],
+    ['a deleted repository and an empty target', undefined, made(good), listed(), newTarget, listed()],
+    [
+      'a deleted backup and another address',
+      'vanished 10',
+      made(good),
+      listed(),
+      newTarget,
+      listedAsOwn(backup(5, 100)),
+    ],
+    [
+      'a collapse and a repository that comes back',
+      'collapsed 10',
+      made(good),
+      made(backup(20, 0)),
+      listed(),
+      listedAsOwn(good, backup(20, 0)),
+    ],
+    [
+      'a new volume while the repository is away',
+      'replaced 10',
+      made(good),
+      listed(),
+      found(15),
+      listedAsOwn(good),
+    ],
+    [
+      'a restore of a collapse from long ago',
+      'collapsed 1',
+      made(good),
+      restored(backup(5, 0), backup(1, 100)),
+    ],
+    [
+      'an import into a new volume',
+      'replaced 10',
       made(good),
       found(15),
       made(backup(20, 0)),
@@ -170,7 +270,7 @@ describe('the first list of backups after the target was set again', () => {
     const own = [{ sizeBytes: 20e6 }, last].map(
       (more, atMs) => ({ id: `${atMs}`, atMs, kind: 'files', ...more }) as VolumeBackup,
     );
-    const { doubt } = afterListing(undefined, { backups: own, own, latest: own[1] }, 2);
+    const { doubt } = afterListing(undefined, { backups: own, writer }, 2);
     return doubt && [doubt.kind, doubt.good.id];
   }
 

@@ -1,119 +1,97 @@
 /**
- * Decides when a volume's backups suggest a loss of data (a "doubt"), and what clears that. Each function returns the
- * record's changed fields. Pure.
+ * Keeps a volume's record of a suspected loss of data (a "doubt") up to date. Only evidence about the data ends a doubt:
+ * a good backup is restored, the size or the original copy is back, or the user accepts the loss. A move or a change of
+ * target never does. Each function returns the record's changed fields. Pure.
  */
-import type { TransferFacts, VolumeBackup } from '#libs/model';
+import { familyBackups, ownBackups, restoreCandidates, type TransferFacts } from '#libs/model';
 import {
-  collapseLimitOf,
-  goodBeforeCollapse,
+  asListed,
+  hasVanished,
+  isWrittenAfter,
+  knownBackup,
   latestOf,
-  type BackupRecord,
+  lossAfter,
+  lossIn,
+  lossOf,
+  referenceOf,
+  type Doubt,
+  type Knowledge,
   type KnownBackup,
+  type Listing,
 } from '#libs/orchestrator';
-
-export { collapseLimitOf };
-
-export type Knowledge = Pick<BackupRecord, 'lastBackup' | 'listing' | 'doubt' | 'baseline'>;
 
 /** Clocks of nodes may differ by this much before a time counts as the future. */
 const skewMsMax = 300_000;
 
 export const isFuture = (atMs: number, nowMs: number): boolean => atMs > nowMs + skewMsMax;
 
-/** Only backups of version 0.6.0 must be compared by their times, which a wrong clock can swap. */
-export const isWrittenAfter = (a: Pick<KnownBackup, 'atMs' | 'sequence'>, b: typeof a): boolean =>
-  a.sequence && b.sequence ? a.sequence > b.sequence : a.atMs > b.atMs;
-
-export function knownBackup({
-  sequence,
-  id,
-  atMs,
-  kind,
-  sizeBytes,
-  volumeCreatedAtMs,
-  image,
-}: VolumeBackup): KnownBackup {
-  return {
-    id,
-    atMs,
-    kind,
-    sizeBytes,
-    ...(sequence && { sequence }),
-    ...(volumeCreatedAtMs && { volumeCreatedAtMs }),
-    ...(image && { image: image.reference }),
-  };
-}
-
-/** The backup that the next one is compared with. */
-export function referenceOf(record: Knowledge | undefined): KnownBackup | undefined {
-  const { doubt, baseline } = record ?? {};
-  return (doubt?.kind === 'vanished' ? undefined : doubt?.good) ?? baseline ?? latestOf(record);
-}
-
-/**
- * A volume's backups at the target, or why they could not be listed. `latest` is the backup that a restore would use.
- * `own` lists the backups that this cluster made.
- */
-export type Listed =
-  | { backups: readonly VolumeBackup[]; latest: VolumeBackup | undefined; own?: readonly VolumeBackup[] }
-  | { error: string };
+/** A volume's backups at the target, or why they could not be listed. */
+export type Listed = Listing | { error: string };
 
 export function afterListing(record: Knowledge | undefined, listed: Listed, nowMs: number): Knowledge {
-  const { doubt } = record ?? {};
+  const { doubt, baseline } = record ?? {};
   const known = latestOf(record);
-  if ('error' in listed) return { listing: { atMs: nowMs, latest: known, error: listed.error }, doubt };
-  const { backups, latest } = listed;
+  if ('error' in listed)
+    return { listing: { atMs: nowMs, latest: known, error: listed.error }, doubt, baseline };
+  const { backups, writer } = listed;
+  const latest = restoreCandidates(backups, { writer }).at(-1);
   const listing = { atMs: nowMs, ...(latest && { latest: knownBackup(latest) }) };
-  const good = backups.find(({ atMs }) => atMs === doubt?.good.atMs);
-  if (doubt?.kind === 'vanished') return { listing, doubt: good ? undefined : doubt };
-  if (doubt !== undefined)
-    return { listing, doubt: good ? { ...doubt, good: knownBackup(good) } : { ...doubt, kind: 'vanished' } };
-  const larger = goodBeforeUnseenCollapse(record, listed.own ?? []);
-  if (larger !== undefined) return { listing, doubt: { kind: 'collapsed', good: larger } };
-  // A known backup may simply have expired, but then a later one exists. Another cluster's backup does not count as a
-  // successor to this cluster's.
-  const later = known?.atMs === record?.lastBackup?.atMs && listed.own ? listed.own.at(-1) : latest;
-  const hasVanished =
-    known !== undefined &&
-    !backups.some(({ atMs }) => atMs === known.atMs) &&
-    !(later && isWrittenAfter(later, known));
-  return { listing, doubt: hasVanished ? { kind: 'vanished', good: known } : undefined };
+  if (doubt?.kind === 'vanished') {
+    const good = asListed(doubt.good, listed);
+    // Nothing has vanished from a new target that this cluster has never used.
+    if (record?.listing === undefined && familyBackups(backups, writer).length === 0)
+      return { listing, doubt: undefined, baseline: baseline ?? good };
+    if (good.id !== '') {
+      const seen = known && isWrittenAfter(known, good) ? known : good;
+      return afterListing(
+        { ...record, doubt: undefined, listing: { atMs: nowMs, latest: seen } },
+        listed,
+        nowMs,
+      );
+    }
+  }
+  const judged = { doubt, baseline, ...afterUnseenBackups(record, listed) };
+  const open = judged.doubt ?? vanishedOf(record);
+  if (open !== undefined)
+    return { listing, ...judged, doubt: { ...open, good: asListed(open.good, listed) } };
+  if (known === undefined || !hasVanished(known, listed, record)) return { listing, ...judged };
+  return { listing, ...judged, doubt: { kind: 'vanished', good: asListed(known, listed) } };
 }
 
 /**
- * Looks for a collapse in size among the cluster's own backups that `afterBackup` has not seen, because the next backup
- * is compared with the latest of them. A job may have stored its backup just before it failed, was cancelled or lost
- * its leader. All backups are unseen if the target was set again, or if version 0.6.0 made the record.
+ * Judges the backups that `afterBackup` has not seen. A job may have stored its backup just before it failed, was
+ * cancelled or lost its leader, and a restored cluster knows only what its original knew at the state's last backup.
  */
-function goodBeforeUnseenCollapse(
-  record: Knowledge | undefined,
-  own: readonly VolumeBackup[],
-): KnownBackup | undefined {
+function afterUnseenBackups(record: Knowledge | undefined, listing: Listing): Knowledge {
+  const { backups, writer } = listing;
+  const { doubt, baseline } = record ?? {};
   const seen = record?.listing?.latest;
-  if (seen === undefined && record?.baseline !== undefined) return undefined;
-  const unseen = own.filter((backup) => seen === undefined || isWrittenAfter(backup, seen));
-  if (unseen.length === 0) return undefined;
-  const reference = seen && referenceOf(record);
-  const good = goodBeforeCollapse(unseen, unseen.at(-1)!, reference);
-  const listed = unseen.find((backup) => backup === good);
-  return listed ? knownBackup(listed) : good && reference;
+  // The latest backup may be older than the baseline, or of data that a restore has replaced.
+  if (baseline !== undefined && seen === undefined) return {};
+  // Once this cluster has restored the volume, the later backups of its original are of other data.
+  const last = (record?.lastRestore ? ownBackups(backups, writer) : familyBackups(backups, writer)).at(-1);
+  if (last === undefined || [seen, lossOf(record)?.good].some((each) => each && !isWrittenAfter(last, each)))
+    return {};
+  const isOfOldCopy = doubt?.kind === 'replaced' && last.volumeCreatedAtMs === doubt.good.volumeCreatedAtMs;
+  return { doubt: lossIn(last, listing, record) ?? (isOfOldCopy ? doubt : undefined), baseline: undefined };
 }
 
 /**
- * Detects a volume that is newer than its last good backup, which suggests that the service lost its data. Volumes from
- * moves, imports and restores are exempt, because they come with their data.
+ * Detects a volume that is newer than its last good backup, which suggests that the service lost its data. A volume
+ * from a move, an import or a restore (`moveId`) is only as good as its source, so it neither raises nor ends a doubt.
+ * With `isOwn`, this cluster made the good backup, so any other copy is suspect, whatever the clocks say.
  */
 export function afterInspection(
   record: Knowledge | undefined,
-  { createdAtMs = 0, moveId }: Partial<NonNullable<TransferFacts['volume']>>,
+  { createdAtMs, moveId }: Partial<NonNullable<TransferFacts['volume']>>,
+  isOwn = false,
 ): Knowledge {
   const good = referenceOf(record);
-  if (good === undefined || record?.doubt?.kind === 'vanished') return {};
-  const isNew = createdAtMs > good.atMs && createdAtMs !== good.volumeCreatedAtMs && moveId === undefined;
-  if (isNew) return { doubt: { kind: 'replaced', good } };
-  return record?.doubt?.kind === 'replaced' && !record.doubt.isRestored
-    ? { doubt: undefined, baseline: good }
-    : {};
+  if (good === undefined || createdAtMs === undefined) return {};
+  if (createdAtMs === good.volumeCreatedAtMs)
+    return record?.doubt?.kind === 'replaced' ? { doubt: undefined, baseline: good } : {};
+  const isNew = createdAtMs > good.atMs || (isOwn && good.volumeCreatedAtMs !== undefined);
+  return isNew && moveId === undefined ? { doubt: { kind: 'replaced', good } } : {};
 }
 
 /** Called after a successful backup, which the node has confirmed in the target's list. */
@@ -126,34 +104,40 @@ export function afterBackup(
   // earlier ones.
   const isUnread = record?.listing?.error !== undefined && record.listing.latest === undefined;
   const latest = { atMs, kind, sizeBytes, ...(sequence && { sequence }) };
-  const fields = {
+  const loss = lossAfter({ good: referenceOf(record), kind: lossOf(record)?.kind }, latest);
+  return {
     listing: isUnread ? record.listing : { atMs: nowMs, latest },
     baseline: undefined,
+    doubt: accepts ? undefined : (loss ?? vanishedOf(record)),
   };
-  const [good, doubt] = [referenceOf(record), record?.doubt];
-  if (accepts) return { ...fields, doubt: undefined };
-  if (doubt === undefined || doubt.kind === 'vanished')
-    return {
-      ...fields,
-      doubt: good && sizeBytes < collapseLimitOf(good, kind) ? { kind: 'collapsed', good } : doubt,
-    };
-  // A fresh database takes about as much disk space as a small one in use, so for a replaced volume only the size of a
-  // dump shows that the data is back.
-  const isBack =
-    kind === doubt.good.kind &&
-    2 * sizeBytes >= doubt.good.sizeBytes &&
-    (doubt.kind === 'collapsed' || kind === 'command');
-  return { ...fields, doubt: isBack ? undefined : doubt };
 }
 
-export function afterRestore(record: Knowledge | undefined, restored: KnownBackup): Knowledge {
-  const { doubt } = record ?? {};
-  if (doubt === undefined || doubt.kind === 'vanished') return { baseline: restored };
-  if (!isWrittenAfter(restored, doubt.good)) return { baseline: restored, doubt: undefined };
-  // The restored backup is newer than the last good one, so the doubt remains. If it is of the volume that was created
-  // again, its size proves nothing. Otherwise the size of later backups can clear the doubt.
-  const { volumeCreatedAtMs = Infinity } = restored;
-  if (doubt.kind === 'replaced' && volumeCreatedAtMs !== doubt.good.volumeCreatedAtMs)
-    return { doubt: { ...doubt, isRestored: true } };
-  return { doubt: { ...doubt, kind: 'collapsed' } };
+/** `loss` is what `lossIn` says of the restored backup. The volume now has that loss, and no other. */
+export function afterRestore(
+  record: Knowledge | undefined,
+  restored: KnownBackup,
+  loss: Doubt | undefined,
+): Knowledge {
+  return { baseline: restored, doubt: loss ?? vanishedOf(record) };
 }
+
+/**
+ * Returns what stays true when the target's address changes: the doubt, and the backup to compare the next one with.
+ * IDs and numbers are dropped, because they have a meaning only in one repository.
+ */
+export function afterNewTarget(record: Knowledge): Pick<Knowledge, 'doubt' | 'baseline'> {
+  const { doubt, lastBackup, listing } = record;
+  const bare = ({ atMs, kind, sizeBytes, volumeCreatedAtMs }: KnownBackup): KnownBackup => ({
+    atMs,
+    kind,
+    sizeBytes,
+    ...(volumeCreatedAtMs && { volumeCreatedAtMs }),
+  });
+  // The latest backup in the listing may be another cluster's, which says nothing about this volume.
+  const own = listing?.latest?.atMs === lastBackup?.atMs ? listing?.latest : listing && lastBackup;
+  const baseline = record.baseline ?? (doubt ? undefined : own);
+  return { doubt: doubt && { ...doubt, good: bare(doubt.good) }, baseline: baseline && bare(baseline) };
+}
+
+const vanishedOf = (record: Knowledge | undefined): Doubt | undefined =>
+  record?.doubt?.kind === 'vanished' ? record.doubt : undefined;

@@ -44,7 +44,7 @@ export function unprotectedSinceMs(
     madeAtMs !== undefined &&
     madeAtMs >= usedSinceMs &&
     !isFuture(madeAtMs, nowMs) &&
-    !(record?.doubt?.kind === 'vanished' && (latestOf(record)?.atMs ?? 0) < madeAtMs);
+    !(record?.doubt !== undefined && (latestOf(record)?.atMs ?? 0) < madeAtMs);
   return isProtected ? undefined : Math.max(usedSinceMs, ...changedAtMs);
 }
 

@@ -223,12 +223,13 @@ function historyOf(
   view: ClusterView,
   volume: string,
 ): Pick<BackupJob<unknown>['volumes'][number], 'hasBackups' | 'restoredFrom' | 'isSuspect'> {
-  const { lastBackup, lastDrill } = recordOf(view, volume) ?? {};
+  const { lastBackup, lastDrill, doubt } = recordOf(view, volume) ?? {};
   const { damage, restoredFrom } = repositoryRecordOf(view, `volumes/${volume}`) ?? {};
   const hasFailedDrill = lastDrill?.result === 'failed' && lastDrill.atMs > (lastBackup?.atMs ?? 0);
   return {
     hasBackups: lastBackup !== undefined,
-    restoredFrom,
+    // A volume that was created again continues no backup, even if a move has since made it look like a faithful copy.
+    restoredFrom: doubt?.kind === 'replaced' ? '' : restoredFrom,
     isSuspect: damage !== undefined || hasFailedDrill,
   };
 }

@@ -1,11 +1,18 @@
 /** Which operations may start, and what is stored when one starts and ends. Pure. */
 import { isTerminal, type Change, type ClusterView } from '#libs/model';
-import { isLostVolume, latestOf, lostVolumes, servicesMounting } from '#libs/orchestrator';
+import {
+  isLostVolume,
+  latestOf,
+  lostVolumes,
+  servicesMounting,
+  type Doubt,
+  type Knowledge,
+} from '#libs/orchestrator';
 import { dataNodesOf } from './backup-sources.js';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
 import { requireTarget, targetOf } from '../backup/target-table.js';
 import { operationAhead } from '../volumes/volume-queue.js';
-import { afterBackup, afterRestore } from './doubts.js';
+import { afterBackup, afterInspection, afterRestore } from './doubts.js';
 import { planReplaced } from './replaced-data.js';
 import {
   activeOperations,
@@ -29,7 +36,17 @@ const pruneEveryMs = 86_400_000;
 
 type Operation = Readonly<BackupOperation>;
 
-export type Outcome = Pick<BackupOperation, 'error' | 'errorCode' | 'backups' | 'drill' | 'replacedVolumes'>;
+export interface Outcome
+  extends Pick<BackupOperation, 'error' | 'errorCode' | 'backups' | 'drill' | 'replacedVolumes'> {
+  /** By volume: what a restore found out about the data that it has brought. */
+  sources?: ReadonlyMap<string, RestoreSource>;
+}
+
+/** The loss in the backup that is restored, or the set-aside copy that an undo brings back. */
+export interface RestoreSource {
+  loss?: Doubt | undefined;
+  copy?: Parameters<typeof afterInspection>[1];
+}
 
 export interface Attempt {
   /** The target's address when the attempt started. */
@@ -160,11 +177,12 @@ export function planEnd(
   { target, startedAtMs, nowMs }: Attempt & { nowMs: number },
 ): Change[] {
   const { error, backups = [], drill = { result: 'failed', detail: error } } = outcome;
+  const { sources: _sources, ...stored } = outcome;
   const changes = [
     // A scheduled operation is deleted at once, because no client waits for its result.
     operation.isManual
       ? backupOperations.patch(operation, {
-          ...outcome,
+          ...stored,
           ...(operation.restore && { earlierTasks: endedTasksOf(view, touchedBy(operation)) }),
           state: error === undefined ? 'done' : 'failed',
           endedAtMs: nowMs,
@@ -216,13 +234,18 @@ function endedTasksOf(view: ClusterView, volumes: readonly string[]): Operation[
 export function planRestored(
   view: ClusterView,
   { restore }: Pick<Operation, 'restore'>,
-  { replacedVolumes = [] }: Outcome,
+  { replacedVolumes = [], sources }: Outcome,
   { target, nowMs }: { target: string; nowMs: number },
 ): Change[] {
   if (restore === undefined) return [];
   const { node, formerNode } = restore;
   return restore.backups.flatMap(({ volume: id, into, backup, backupId, fromVolume }) => {
-    if (into !== id) return [];
+    const { loss, copy = {} } = sources?.get(id) ?? {};
+    // A dump that is restored for a lost volume is what the user will load into it.
+    if (into !== id)
+      return backup?.kind === 'command' && isLostVolume(view, id)
+        ? changeRecord(view, { id, target, ...afterRestore(recordOf(view, id), backup, loss) })
+        : [];
     const replacedVolume = replacedVolumes.find((name) => name.replace(/-replaced-\d+$/, '') === id);
     const { moment } = recordOf(view, id)?.lastRestore ?? {};
     const isOfLatest = backup !== undefined && backup.atMs === latestOf(recordOf(view, id))?.atMs;
@@ -234,13 +257,11 @@ export function planRestored(
       backupId,
       ...(formerNode ? { formerNode } : { replacedVolume }),
     };
+    const known: Knowledge = backup
+      ? afterRestore(recordOf(view, id), backup, loss)
+      : afterInspection(recordOf(view, id), copy);
     return [
-      changeRecord(view, {
-        id,
-        target,
-        lastRestore,
-        ...(backup && afterRestore(recordOf(view, id), backup)),
-      }),
+      changeRecord(view, { id, target, lastRestore, ...known }),
       // The data of an undo comes from no backup. The empty ID makes its next backup begin a new line, so that
       // retention cannot remove the backups of the data that the undo has replaced.
       ...changeRepository(view, repositoryNameOf(id), { restoredFrom: fromVolume ? '' : backupId }),

@@ -4,13 +4,28 @@
  */
 import { untilAborted } from '#libs/concurrency';
 import type { Log } from '#libs/log';
-import { describeError, errorCodeOf, type Change, type ClusterStore, type ClusterView } from '#libs/model';
-import { dataNodesOf, volumeLocks, type NodeReference } from '#libs/orchestrator';
+import {
+  describeError,
+  errorCodeOf,
+  ownBackups,
+  type Change,
+  type ClusterStore,
+  type ClusterView,
+} from '#libs/model';
+import {
+  dataNodesOf,
+  isLostVolume,
+  lossIn,
+  referenceOf,
+  volumeLocks,
+  type Knowledge,
+  type NodeReference,
+} from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
-import { catchUpState } from '../backup/catch-up.js';
+import { catchUpState, requestStateBackup } from '../backup/catch-up.js';
 import { requireTarget, targetOf } from '../backup/target-table.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
@@ -19,7 +34,7 @@ import { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks, type HeldLock, type Swap } from '../volumes/volume-locks.js';
 import { operationAhead } from '../volumes/volume-queue.js';
 import { refusal } from './backup-sources.js';
-import { afterInspection, afterListing, referenceOf, type Knowledge } from './doubts.js';
+import { afterInspection, afterListing } from './doubts.js';
 import { firstUsedAtMs } from './first-backup.js';
 import { NodeJobs, type Copy } from './node-jobs.js';
 import {
@@ -33,6 +48,7 @@ import {
   planUnswapped,
   startable,
   type Outcome,
+  type RestoreSource,
 } from './operation-rules.js';
 import { restorePlanAtStart } from './restore-rules.js';
 import { withRoomAdvice } from './room-advice.js';
@@ -47,7 +63,7 @@ import {
   type BackupOperation,
   type RestorePlan,
 } from './tables.js';
-import { readTarget } from './target-survey.js';
+import { listedOf, readTarget, storeListing } from './target-survey.js';
 
 const retryMs = 1_000;
 /** How long a client can read the result of an operation. */
@@ -163,6 +179,13 @@ export class OperationRunner extends LeaderLoop {
 
   async #drill(operation: Operation, { signal }: HeldLock, run: Run): Promise<void> {
     await run.write(planStart);
+    // A drill of an older backup must not pass for one of a latest backup that has vanished.
+    for (const volume of canJudge(this.store.view()) ? operation.volumes : []) {
+      const before = this.store.view();
+      const listed = await readTarget(this.jobs, before, volume);
+      if ('error' in listed || (listed.backups.length === 0 && !recordOf(before, volume))) continue;
+      await storeListing(this.store, before, volume, listed, this.clock.nowMs());
+    }
     await run.end({ drill: await this.jobs.drill(this.store.view(), operation, signal) });
   }
 
@@ -176,6 +199,8 @@ export class OperationRunner extends LeaderLoop {
     const backups = await this.jobs.backUp(view, operation, startedAtMs, signal);
     if (operation.isManual) await catchUpState(this.store, signal);
     await run.end({ backups });
+    // Once the accepted backup has expired, only the state tells a restore that the smaller size is no loss.
+    if (operation.accepts !== undefined) await requestStateBackup(this.store);
   }
 
   /**
@@ -200,12 +225,14 @@ export class OperationRunner extends LeaderLoop {
       isManual || doubt?.kind === 'replaced' || firstUsedAtMs(before, id) >= (lastBackup?.atMs ?? 0);
     const [node] = reference && mayBeNew ? dataNodesOf(before, id) : [];
     const [copy] = node ? await this.jobs.copiesOn(node, [id], signal).catch(() => []) : [];
+    const own = 'error' in listed ? [] : ownBackups(listed.backups, listed.writer);
+    const isOwn = own.some(({ atMs, writer }) => atMs === reference?.atMs && writer !== undefined);
     await run.write((view) => {
       const target = requireTarget(view).address;
       if (target !== targetOf(before)?.address) throw refusal('the backup target has changed');
-      const { listing, doubt: listedDoubt } = known(view);
-      const inspected = copy && afterInspection(known(view), copy);
-      return [changeRecord(view, { id, target, listing, doubt: listedDoubt, ...inspected })];
+      const inspected = copy && afterInspection(known(view), copy, isOwn);
+      const fields = afterListing(recordOf(view, id), listed, listedAtMs);
+      return [changeRecord(view, { id, target, ...fields, ...inspected })];
     });
   }
 
@@ -238,18 +265,36 @@ export class OperationRunner extends LeaderLoop {
     try {
       await this.#replaceable(node, volumes, lock.signal);
       const staged: Swap[] = [];
+      const sources = new Map<string, RestoreSource>();
       for (const backup of backups) {
         const { into, fromVolume } = backup;
+        sources.set(backup.volume, await this.#examineSource(node, backup, lock.signal));
         const receipt = await (fromVolume === undefined
           ? this.jobs.stage(this.store.view(), node, backup, lock.signal)
           : this.nodes.stageReplaced(node, into, fromVolume, lock.signal));
         staged.push({ volume: into, node, ...receipt });
       }
-      await run.end({ replacedVolumes: await this.#swap(plan, staged, lock, run) });
+      await run.end({ sources, replacedVolumes: await this.#swap(plan, staged, sources, lock, run) });
     } catch (error) {
       await this.jobs.discard(node, volumes);
       throw await withRoomAdvice({ jobs: this.jobs, nodes: this.nodes }, this.store.view(), plan, error);
     }
+  }
+
+  /** Finds out whether the data that a restore is about to bring is itself in doubt. */
+  async #examineSource(
+    node: NodeReference,
+    { volume, into, backup, fromVolume }: RestorePlan['backups'][number],
+    signal: AbortSignal,
+  ): Promise<RestoreSource> {
+    if (fromVolume !== undefined) return { copy: (await this.jobs.copiesOn(node, [fromVolume], signal))[0] };
+    const before = this.store.view();
+    // A copy under another name concerns the volume only if it is a dump that the user loads into a lost volume.
+    if (backup === undefined || (into !== volume && !isLostVolume(before, volume))) return {};
+    const listing = listedOf(before, await this.jobs.list(before, volume));
+    await storeListing(this.store, before, volume, listing, this.clock.nowMs());
+    const listed = listing.backups.find(({ id }) => id === backup.id);
+    return { loss: listed && lossIn(listed, listing, recordOf(this.store.view(), volume)) };
   }
 
   async #replaceable(node: NodeReference, volumes: string[], signal: AbortSignal): Promise<Copy[]> {
@@ -259,7 +304,13 @@ export class OperationRunner extends LeaderLoop {
   }
 
   /** Returns the new names of the replaced volumes. */
-  async #swap(plan: RestorePlan, staged: Swap[], lock: HeldLock, { write }: Run): Promise<string[]> {
+  async #swap(
+    plan: RestorePlan,
+    staged: Swap[],
+    sources: Outcome['sources'],
+    lock: HeldLock,
+    { write }: Run,
+  ): Promise<string[]> {
     const { node, backups } = plan;
     const volumes = staged.map(({ volume }) => volume);
     // A container may have begun to use a volume during the download.
@@ -278,7 +329,7 @@ export class OperationRunner extends LeaderLoop {
             planRestored(
               view,
               { restore: { ...plan, backups: [backups[index]!] } },
-              { replacedVolumes: replaced.flatMap((name) => name ?? []) },
+              { sources, replacedVolumes: replaced.flatMap((name) => name ?? []) },
               { target: requireTarget(view).address, nowMs: this.clock.nowMs() },
             ),
           );

@@ -1,9 +1,10 @@
 /**
- * Updates the backup records after an import, unconfirmed restore, stack undo or failover has replaced a volume's data.
- * Pure.
+ * Updates the backup records when a volume gets another copy of its data: by a move, an import, an unconfirmed restore,
+ * a stack's undo or a failover. Pure.
  */
 import type { Change, ClusterView } from '#libs/model';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
+import { afterInspection } from './doubts.js';
 import { changeRecord, recordOf } from './tables.js';
 
 /**
@@ -18,4 +19,15 @@ export function planReplaced(view: ClusterView, id: string, nowMs: number): Chan
     // The empty ID matches no backup.
     ...changeRepository(view, repositoryNameOf(id), { restoredFrom: '' }),
   ];
+}
+
+/** Judges the copy that a move or a promotion takes the data from, because the new copy will not show how old that was. */
+export function planInspected(
+  view: ClusterView,
+  id: string,
+  source: Parameters<typeof afterInspection>[1],
+): Change[] {
+  const record = recordOf(view, id);
+  const fields = afterInspection(record, source);
+  return record && 'doubt' in fields ? [changeRecord(view, { id, target: record.target, ...fields })] : [];
 }

@@ -4,14 +4,12 @@ import {
   invalidArgument,
   isCommandRun,
   satisfiesConstraints,
-  type Change,
   type ClusterView,
   type Node,
   type Service,
   type VolumeBackup,
 } from '#libs/model';
 import {
-  backupRecords,
   fixedVolumesOf,
   describeBackup,
   isLostVolume,
@@ -19,14 +17,13 @@ import {
   resolveNode,
   servicesMounting,
   restoreCommand,
-  goodBeforeCollapse,
+  lossIn,
+  type Listing,
   type NodeReference,
   volumeDataOf,
 } from '#libs/orchestrator';
-import { requireTarget } from '../backup/target-table.js';
 import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
-import { isWrittenAfter, knownBackup } from './doubts.js';
-import { changeRecord, recordOf, type RestorePlan } from './tables.js';
+import { recordOf, type RestorePlan } from './tables.js';
 
 export { parseLimitMs } from '#libs/orchestrator';
 
@@ -159,36 +156,21 @@ export function withIds(
 
 /**
  * Returns a warning if the backup was made after the volume had lost its data. The restore still uses that backup,
- * because the volume may have shrunk on purpose, and an older one would then be the wrong data. `all` are the volume's
- * backups.
+ * because the volume may have shrunk on purpose, and an older one would then be the wrong data.
  */
 export function lossWarnings(
   view: ClusterView,
   volume: string,
   backup: VolumeBackup,
-  all: readonly VolumeBackup[],
+  listing: Listing,
 ): string[] {
-  const { doubt } = recordOf(view, volume) ?? {};
-  const isDoubted = doubt !== undefined && doubt.kind !== 'vanished' && isWrittenAfter(backup, doubt.good);
-  const ofWriter = all.filter(({ writer }) => writer === undefined || writer.id === backup.writer?.id);
-  const listed = goodBeforeCollapse(ofWriter, backup);
-  const good = isDoubted ? doubt.good : listed && knownBackup(listed);
+  const good = lossIn(backup, listing, recordOf(view, volume))?.good;
   if (good === undefined) return [];
-  return [
-    `this backup of ${volume} (${formatBytes(backup.sizeBytes)}) may lack data. To restore ${describeBackup(good)} instead: ${restoreCommand(volume, good, true)}`,
-  ];
-}
-
-/**
- * Makes a restored cluster report a loss that happened before it existed. It compares only its own backups, so it would
- * otherwise take the emptied volume for the normal state. `good` is the last backup from before the loss.
- */
-export function planInheritedDoubt(view: ClusterView, id: string, good: VolumeBackup | undefined): Change[] {
-  if (good === undefined || !isLostVolume(view, id)) return [];
-  // The doubt about a volume that was created again is stricter, because growth does not clear it.
-  if (backupRecords.rows(view).get(id)?.doubt?.kind === 'replaced') return [];
-  const doubt = { kind: 'collapsed', good: knownBackup(good) } as const;
-  return [changeRecord(view, { id, target: requireTarget(view).address, doubt })];
+  const instead =
+    good.id === ''
+      ? `The last good one was ${describeBackup(good)}, which this target does not have`
+      : `To restore ${describeBackup(good)} instead: ${restoreCommand(volume, good, true)}`;
+  return [`this backup of ${volume} (${formatBytes(backup.sizeBytes)}) may lack data. ${instead}`];
 }
 
 /** A restore may have waited for a move, so its node is chosen and checked again when it starts. */

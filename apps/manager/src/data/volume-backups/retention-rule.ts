@@ -1,7 +1,6 @@
 /** Which backups a node may remove after it has made a new one. Pure. */
 import { settingsOf, type BackupJob, type ClusterView } from '#libs/model';
-import { servicesMounting } from '#libs/orchestrator';
-import { collapseLimitOf, referenceOf } from './doubts.js';
+import { collapseLimitOf, referenceOf, servicesMounting } from '#libs/orchestrator';
 import { faultsOf, stopsRetention } from './protection.js';
 import { activeOperationsOn, recordOf, type BackupOperation } from './tables.js';
 

@@ -20,6 +20,7 @@ import {
   type NodeReference,
 } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
+import { afterNewTarget } from './doubts.js';
 
 /** One for each service that has or had a schedule in the label `enxame.backup`, until the label is `off`. */
 export interface BackupSchedule extends ObjectMeta {
@@ -42,10 +43,16 @@ export { backupRecords, type BackupRecord };
 
 export const canJudge = (view: ClusterView): boolean => managersWithout(view, protectionFeature).length === 0;
 
-/** Backups on an earlier target do not count, because the cluster can no longer restore them. */
+/**
+ * Backups on an earlier target do not count, because the cluster can no longer restore them. What they showed about the
+ * volume's data still does. The record's `target` is empty while the cluster has none.
+ */
 export function recordOf(view: ClusterView, volume: string): Readonly<BackupRecord> | undefined {
-  const record = backupRecords.rows(view).get(volume);
-  return record?.target === targetOf(view)?.address ? record : undefined;
+  const [record, target] = [backupRecords.rows(view).get(volume), targetOf(view)?.address ?? ''];
+  if (record === undefined || record.target === target) return record;
+  const { id, version, createdAtMs, updatedAtMs } = record;
+  const kept = afterNewTarget(record);
+  return (kept.doubt ?? kept.baseline) && { id, version, createdAtMs, updatedAtMs, target, ...kept };
 }
 
 export function changeRecord(view: ClusterView, { id, ...all }: Draft<BackupRecord>): Change {
@@ -68,6 +75,7 @@ export function changeRecord(view: ClusterView, { id, ...all }: Draft<BackupReco
     prunedAtMs: undefined,
     isUnlocked: undefined,
     ...sinceProtection,
+    ...afterNewTarget(record),
   };
   return backupRecords.patch(record, { ...(record.target !== fields.target && blank), ...fields });
 }

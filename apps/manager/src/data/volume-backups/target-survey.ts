@@ -3,15 +3,8 @@
  * needed.
  */
 import type { Log } from '#libs/log';
-import {
-  describeError,
-  ownBackups,
-  restoreCandidates,
-  writerOf,
-  type ClusterStore,
-  type ClusterView,
-  type VolumeBackup,
-} from '#libs/model';
+import { describeError, writerOf, type ClusterStore, type ClusterView, type VolumeBackup } from '#libs/model';
+import type { Listing } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
@@ -36,9 +29,8 @@ export async function readTarget(jobs: NodeJobs, view: ClusterView, volume: stri
   }
 }
 
-export function listedOf(view: ClusterView, backups: readonly VolumeBackup[]): Listed {
-  const writer = writerOf(requireCluster(view));
-  return { backups, latest: restoreCandidates(backups, { writer }).at(-1), own: ownBackups(backups, writer) };
+export function listedOf(view: ClusterView, backups: readonly VolumeBackup[]): Listing {
+  return { backups, writer: writerOf(requireCluster(view)) };
 }
 
 /** `before` is the view from before the target was read. */
@@ -108,8 +100,9 @@ export class TargetSurvey extends LeaderLoop {
     // After a restart, this manager's own node may not be able to read the target yet.
     if (Math.abs(this.clock.nowMs() - this.#startedAtMs) < passMs / 2) return;
     if (targetOf(view) === undefined || !canJudge(view)) return;
-    for (const { volume, schedule } of backupStates(view, this.clock.nowMs()))
-      if (schedule !== undefined && this.reconciler.isOn && this.#isDue(volume)) await this.#survey(volume);
+    for (const { volume, schedule, record } of backupStates(view, this.clock.nowMs()))
+      if ((schedule ?? record?.doubt) !== undefined && this.reconciler.isOn && this.#isDue(volume))
+        await this.#survey(volume);
   }
 
   #isDue(volume: string): boolean {

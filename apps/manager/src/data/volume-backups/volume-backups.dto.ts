@@ -160,8 +160,7 @@ export class RestoreRequestDto {
   backupIds?: string[];
   @Field('string', {
     optional: true,
-    description:
-      'For a volume that a restored cluster lacks: an earlier, much larger backup. The cluster reports a loss until that is settled',
+    description: 'Ignored. The cluster finds the last good backup by itself',
   })
   goodBackupId?: string;
   @Field('boolean', { optional: true, description: 'Bring back the data that the last restore has replaced' })

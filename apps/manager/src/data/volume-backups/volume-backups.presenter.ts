@@ -13,6 +13,7 @@ import {
 import {
   homeOf,
   isScheduled,
+  lossOf,
   resolveNode,
   servicesMounting,
   updateRules,
@@ -78,7 +79,8 @@ export function presentState(view: ClusterView, access: Access, state: BackupSta
     isLate: faults.includes('late') || faults.includes('missing'),
     protection: protectionOf(state),
     doubt: describeDoubt(volume, record),
-    restorable: presentRestorable(volumeDataOf(view, volume)),
+    // Clients offer this backup as the cure for the doubt.
+    restorable: lossOf(record)?.good.id === '' ? undefined : presentRestorable(volumeDataOf(view, volume)),
     running: activeOperationsOn(view, [volume])[0]?.kind,
     lastBackup: lastBackup && presentSummary(lastBackup),
     failure: failure && { at: instant(failure.atMs), error: shownError(access, failure.error) },

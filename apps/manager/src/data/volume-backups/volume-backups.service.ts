@@ -12,7 +12,7 @@ import {
   type IdSource,
   type VolumeBackup,
 } from '#libs/model';
-import { isLostVolume, operationOn, referenceTo, restoreWarnings } from '#libs/orchestrator';
+import { knownBackup, operationOn, referenceTo, restoreWarnings } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
@@ -26,14 +26,12 @@ import { waitingMoveOf } from '../volumes/volume-queue.js';
 import { findNode } from '../volumes/volumes.service.js';
 import { describeBackup } from './backup-plan.js';
 import { dataNodesOf, refusal, setWith } from './backup-sources.js';
-import { knownBackup } from './doubts.js';
 import { answerWaitMs, NodeJobs } from './node-jobs.js';
 import {
   checkRestore,
   chooseNode,
   lossWarnings,
   parseLimitMs,
-  planInheritedDoubt,
   requireUsable,
   withIds,
 } from './restore-rules.js';
@@ -44,7 +42,6 @@ import {
   type BackupOperation,
   type RestorePlan,
 } from './tables.js';
-import { listedOf, storeListing } from './target-survey.js';
 import { earlierDataWarnings, planUndo, planUndoTo, type Undo } from './undo-rules.js';
 import type { RestorePlanDto, RestoreRequestDto } from './volume-backups.dto.js';
 import { presentBackup, presentPlan } from './volume-backups.presenter.js';
@@ -124,11 +121,10 @@ export class VolumeBackupsService {
     return undo;
   }
 
-  /** `listed` has the target's backups of each volume that is restored from one. */
   async #plan(
     access: Access,
     request: RestoreRequestDto,
-  ): Promise<{ plan: RestorePlan; shown: RestorePlanDto; listed?: Map<string, VolumeBackup[]> }> {
+  ): Promise<{ plan: RestorePlan; shown: RestorePlanDto }> {
     const view = this.store.view();
     const volumes = [...new Set(request.volumes)];
     // JSON clients may send null for an omitted field.
@@ -151,10 +147,8 @@ export class VolumeBackupsService {
       : chooseNode(view, volumes, found);
     const warnings = checkRestore(view, into, node);
     const backups: { volume: string; backup: VolumeBackup }[] = [];
-    const listed = new Map<string, VolumeBackup[]>();
     for (const volume of volumes) {
       const all = await this.jobs.list(view, volume);
-      listed.set(volume, all);
       const named = request.backupIds ? withIds(volume, all, request.backupIds) : all;
       const writer = writerOf(requireCluster(view));
       const { backup } = chooseVolumeBackup(volume, named, {
@@ -168,7 +162,7 @@ export class VolumeBackupsService {
         throw refusal(
           `this backup of volume ${volume} is a command's output, which cannot replace the volume's files. To get it as the file "${dumpFileName}" in a new volume: enxame volume restore ${volume} --as ${volume}-dump`,
         );
-      warnings.push(...lossWarnings(view, volume, backup, all));
+      warnings.push(...lossWarnings(view, volume, backup, { backups: all, writer }));
       if (as === undefined) warnings.push(...restoreWarnings(view, volume, backup));
       backups.push({ volume, backup });
     }
@@ -191,7 +185,7 @@ export class VolumeBackupsService {
       })),
     };
     const shown = backups.map(({ volume, backup }) => presentBackup(volume, backup));
-    return { plan, shown: presentPlan(view, plan, shown, warnings), listed };
+    return { plan, shown: presentPlan(view, plan, shown, warnings) };
   }
 
   /**
@@ -199,16 +193,7 @@ export class VolumeBackupsService {
    * that was chosen.
    */
   async restore(access: Access, request: RestoreRequestDto): Promise<string> {
-    const before = this.store.view();
-    const { plan, listed } = await this.#plan(access, request);
-    // If the cluster has never listed the target, store this listing first, so that it notices a data loss in the list.
-    // After the restore, backups are compared only with the restored one, and retention could remove the good ones.
-    for (const [volume, backups] of listed ?? [])
-      if (
-        (!request.as || isLostVolume(before, volume)) &&
-        recordOf(before, volume)?.listing?.latest === undefined
-      )
-        await storeListing(this.store, before, volume, listedOf(before, backups), this.clock.nowMs());
+    const { plan } = await this.#plan(access, request);
     const volumes = plan.backups.map(({ volume }) => volume);
     const id = this.newId();
     await proposeInSequence(this.store, () => {
@@ -218,13 +203,6 @@ export class VolumeBackupsService {
         throw refusal(`volume ${restoring.volumes.join(' and ')} is already being restored`);
       return [
         ...others.filter(({ isManual }) => !isManual).map((other) => this.#cancellation(other)),
-        ...[...(listed ?? [])].flatMap(([volume, backups]) =>
-          planInheritedDoubt(
-            this.store.view(),
-            volume,
-            backups.find((each) => each.id === request.goodBackupId),
-          ),
-        ),
         backupOperations.put({
           id,
           kind: 'restore',

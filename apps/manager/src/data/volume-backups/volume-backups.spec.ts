@@ -9,14 +9,7 @@ import {
   type ServiceSpec,
   type VolumeBackup,
 } from '#libs/model';
-import {
-  formatInstant,
-  lostVolumes,
-  referenceTo,
-  replicaNodes,
-  volumeHomes,
-  restoreWarnings,
-} from '#libs/orchestrator';
+import { formatInstant, referenceTo, replicaNodes, volumeHomes, restoreWarnings } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
 import { World } from '../../cluster/leader/testing/world.js';
@@ -28,15 +21,7 @@ import { backupStates, protectionOf } from './backup-states.js';
 import { afterListing } from './doubts.js';
 import { exclusionsOf } from './exclusions.js';
 import { planEnd, planRestored, planStart, startable, type Outcome } from './operation-rules.js';
-import {
-  checkRestore,
-  chooseNode,
-  lossWarnings,
-  parseLimitMs,
-  planInheritedDoubt,
-  restorePlanAtStart,
-  withIds,
-} from './restore-rules.js';
+import { checkRestore, chooseNode, lossWarnings, restorePlanAtStart } from './restore-rules.js';
 import { planReplaced } from './replaced-data.js';
 import { retentionOf } from './retention-rule.js';
 import { planForgottenRecords } from './forgotten-records.js';
@@ -46,6 +31,7 @@ import { planSchedule } from './schedule.js';
 import { activeOperations, backupOperations, backupSchedules, changeRecord, recordOf } from './tables.js';
 
 const hourMs = 3_600_000;
+const writer = { id: 'prod', host: '', ancestors: [], sinceMs: 0 };
 const hourly = { 'enxame.backup': '@every 1h' };
 const pinned = { 'enxame.volumes': 'pinned' };
 const putTarget = (): Change =>
@@ -201,7 +187,7 @@ describe('volume backups on the leader', () => {
     finish();
     expect(findings()).to.deep.equal([]);
     world.commit([backupTargets.patch(targetOf(world.view)!, { address: '/other' })]);
-    expect(recordOf(world.view, 'data')).to.equal(undefined);
+    expect(recordOf(world.view, 'data')).not.to.have.any.keys('lastBackup', 'listing');
     world.commit([backupTargets.delete(targetId)]);
     expect(findings()).to.deep.equal(['wrong backup-failed/volume/data']);
   });
@@ -331,7 +317,8 @@ describe('volume backups on the leader', () => {
           sizeBytes,
         }) as VolumeBackup,
     );
-    const warnings = (index: number): string => lossWarnings(world.view, 'data', all[index]!, all).join();
+    const warnings = (index: number): string =>
+      lossWarnings(world.view, 'data', all[index]!, { backups: all, writer }).join();
     expect(warnings(1)).to.match(/may lack data.* --id id0$/);
     deploy(hourly);
     finish(undefined, 20e6);
@@ -342,13 +329,35 @@ describe('volume backups on the leader', () => {
   });
 
   it('goes on reporting a loss from before the cluster was restored', () => {
-    const good = { id: 'id0', atMs: 1, kind: 'files', sizeBytes: 20e6 } as VolumeBackup;
+    const good = { id: 'id0', atMs: 1, kind: 'files', sizeBytes: 20e6 } as const;
     deploy(hourly);
-    expect(planInheritedDoubt(world.view, 'data', good)).to.deep.equal([]);
-    world.commit([lostVolumes.put({ id: 'data' })]);
-    world.commit([...planInheritedDoubt(world.view, 'data', good), lostVolumes.delete('data')]);
+    const backups = [{ volume: 'data', into: 'data', backupId: '', at: '', backup: { ...good, atMs: 2 } }];
+    const restore = { node: sourceNodeOf(world.view, ['data']), backups };
+    const sources = new Map([['data', { loss: { kind: 'collapsed', good } } as const]]);
+    world.commit(planRestored(world.view, { restore }, { sources }, { target: '/backups', nowMs: 0 }));
     finish(undefined, 11);
     expect(findings()).to.deep.equal(['wrong backup-collapsed/volume/data']);
+  });
+
+  it('reports a loss whatever becomes of the target and the schedule', () => {
+    const after = (change: Change): string[] => {
+      world.commit([change]);
+      const atOnce = findings();
+      world.commit(planForgottenRecords(world.view, world.nowMs));
+      expect([findings(), planForgottenRecords(world.view, world.nowMs)]).to.deep.equal([atOnce, []]);
+      return atOnce;
+    };
+    const loss = 'wrong backup-collapsed/volume/data';
+    deploy(hourly);
+    finish(undefined, 20e6);
+    pass(hourMs);
+    finish(undefined, 0);
+    expect(after(backupTargets.patch(targetOf(world.view)!, { address: '/other' }))).to.deep.equal([loss]);
+    expect(after(backupTargets.delete(targetId))).to.deep.equal([loss, 'wrong backup-failed/volume/data']);
+    expect(after(putTarget())).to.deep.equal([loss]);
+    world.updateService(db, specOf({ 'enxame.backup': 'off' }));
+    pass(1_000);
+    expect([findings(), protection()]).to.deep.equal([[loss], 'collapsed']);
   });
 
   it('forgets the records of a volume long after it has gone, and never those of one that exists', () => {
@@ -398,6 +407,12 @@ describe('volume backups on the leader', () => {
     pass(60_000);
     expect([requested(), protection()]).to.deep.equal([['backup data'], 'pending']);
     expect(repositoryRecordOf(world.view, 'volumes/data')?.restoredFrom).to.equal('');
+    for (const address of ['/other', '/backups']) {
+      world.commit([backupTargets.patch(targetOf(world.view)!, { address })]);
+      world.commit(planForgottenRecords(world.view, world.nowMs));
+      world.commit(changeRepository(world.view, 'volumes/data', { checkedAtMs: world.nowMs }));
+      expect(repositoryRecordOf(world.view, 'volumes/data')?.restoredFrom, address).to.equal('');
+    }
     finish();
     pass(hourMs);
     expect([requested(), findings()]).to.deep.equal([[], []]);
@@ -412,7 +427,7 @@ describe('volume backups on the leader', () => {
     );
     const fields = afterListing(
       recordOf(world.view, 'data'),
-      { backups: [made!, ahead!], latest: ahead },
+      { backups: [made!, ahead!], writer },
       world.nowMs,
     );
     world.commit([changeRecord(world.view, { id: 'data', target: '/backups', ...fields })]);
@@ -493,14 +508,6 @@ describe('volume backups on the leader', () => {
     expect(objections(specOf(excluding('/cache')))).to.match(/^warning.*no effect on \/cache/);
   });
 
-  it('finds a backup by the start of its ID', () => {
-    const backups = ['abcd01', 'abcd02', 'ffff03'].map((id) => ({ id }) as VolumeBackup);
-    expect(withIds('data', backups, ['abcd02', '1234'])).to.deep.equal([backups[1]]);
-    expect(() => withIds('data', backups, ['abcd'])).to.throw('several backups');
-    expect(() => withIds('data', backups, ['1234'])).to.throw('no backup with the ID 1234');
-    expect(() => withIds('data', backups, [''])).to.throw('not the ID of a backup');
-  });
-
   it('points out anonymous volumes, which may have the real data', () => {
     deploy(hourly);
     finish();
@@ -578,18 +585,5 @@ describe('volume backups on the leader', () => {
     });
     deploy(hourly);
     expect(objections(specOf({}))).to.match(/^warning.*no longer backs up/);
-  });
-
-  it('rounds --at up to the end of the given day, minute or second', () => {
-    const limit = (text: string): string => new Date(parseLimitMs(text, Date.UTC(2026, 2, 30))).toISOString();
-    expect(
-      ['2026-03-29', '2026-03-29 14:00+01:00', '2026-03-29 14:00:05 UTC', '2h ago'].map(limit),
-    ).to.deep.equal([
-      '2026-03-29T23:59:59.999Z',
-      '2026-03-29T13:00:59.999Z',
-      '2026-03-29T14:00:05.999Z',
-      '2026-03-29T22:00:00.000Z',
-    ]);
-    for (const text of ['', 'yesterday', '2026-02-30']) expect(() => limit(text)).to.throw('invalid time');
   });
 });

@@ -22,6 +22,7 @@ import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
+import { planInspected } from '../volume-backups/replaced-data.js';
 import { hasCaughtUp, LiveCopy, NoDirectWay } from './live-copy.js';
 import { canTransfer, checkNodes, checkTarget, checkVolumes, relocate } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
@@ -105,7 +106,10 @@ export class VolumeMover extends LeaderLoop {
     const { id: volume, from, to, moveId } = move;
     while (operationAheadOfMove(this.store.view(), volume)) await sleep(pollMs, undefined, { signal });
     const isLive = canTransfer(this.store.view(), from, to);
-    const { labels, diskBytes, createdAtMs } = await this.#check(move, signal);
+    const source = await this.#check(move, signal);
+    const { labels, diskBytes, createdAtMs } = source;
+    if (planInspected(this.store.view(), volume, source).length > 0)
+      await proposeInSequence(this.store, () => planInspected(this.store.view(), volume, source));
     const start = isLive ? ({ state: 'copying', isLive } as const) : {};
     await this.#update(move, { ...start, copiedBytes: 0, totalBytes: diskBytes }, signal);
     const digest =
