@@ -10,7 +10,6 @@ import {
   type StartCondition,
   type Task,
 } from '#libs/model';
-import { isHalted } from '../job.js';
 import { isProven } from '../rollouts/record.js';
 import { ServiceBoard, type Slot } from '../service-board.js';
 import { isAssigned, isLive } from '../task-predicates.js';
@@ -73,23 +72,13 @@ export class DependencyGate {
   #firstUnmet(): string | undefined {
     const { service, input } = this.#board;
     for (const { name, condition } of dependenciesOf(service.spec)) {
+      // A proven version has had the run that it needed. A later run, which may fail or be removed, must not keep it down.
+      if (condition === 'completed' && isProven(service)) continue;
       const other = findDependency(input.view, service.spec, name);
-      if (condition === 'completed' && other !== undefined && this.#hasRunWithout(other)) continue;
       const why = other === undefined ? 'it does not exist' : this.#whyUnmet(other, condition);
       if (why !== undefined) return `${waitPrefix}${other?.spec.Name ?? name} to ${verbs[condition]}: ${why}`;
     }
     return undefined;
-  }
-
-  /**
-   * True if the service's version is proven, and no task of the job is under way. That version has had the run that it
-   * needed, so a later one that failed or was stopped must not keep it down after a crash.
-   */
-  #hasRunWithout(job: Readonly<Service>): boolean {
-    const { service, input } = this.#board;
-    if (this.#board.isJob || !isProven(service) || !isJob(job.spec)) return false;
-    const run = input.view.tasksOfService(job.id).filter(({ revisionId }) => revisionId === job.revisionId);
-    return (run.length > 0 || isHalted(job)) && !run.some((task) => isLive(task) && isAssigned(task));
   }
 
   #whyUnmet(service: Readonly<Service>, condition: StartCondition): string | undefined {

@@ -26,7 +26,8 @@ export function endPausedUpdate(
 ): Step | undefined {
   const { view, context } = transaction;
   const service = view.services.get(step.objectId ?? '');
-  if (deployment.kind !== 'deploy' || step.state !== 'failed' || !step.hasWritten) return undefined;
+  if (deployment.kind !== 'deploy' || step.state !== 'failed' || !step.hasWritten || step.isOverridden)
+    return undefined;
   if (service === undefined || isHalted(service) || willBeUndone(view, deployment, steps)) return undefined;
   const { id, stage, reason = step.text, failedTask } = latestRollout(view, service);
   if (id !== step.rolloutId || stage !== 'paused') return undefined;

@@ -18,10 +18,10 @@ import { routeFailure } from './route-outcome.js';
 import { plainly } from './service-steps.js';
 import { handsOverSite } from './site-handover.js';
 import {
-  checkAfterCrash,
   checkAgain,
   dropOldSites,
   haltJob,
+  reopened,
   startStep,
   stopAwaitedJob,
   stopIfGivenUp,
@@ -153,12 +153,12 @@ function advance(
 ): Step[] {
   const steps = [...judged];
   const arrived = countArrived(steps);
-  if (deployment.state === 'running' && steps.every(isBeforePruning))
-    for (const [index, step] of steps.entries()) {
-      const reopened = checkAfterCrash(transaction, step);
-      if (reopened !== undefined) return steps.with(index, { ...reopened, arrivedBefore: arrived });
-    }
   const areAllUp = steps.every(({ stage, state }) => stage === 'prune' || state === 'done');
+  if ((deployment.state === 'running' || areAllUp) && steps.every(isBeforePruning))
+    for (const [index, step] of steps.entries()) {
+      const open = reopened(transaction, step);
+      if (open !== undefined) return steps.with(index, { ...open, arrivedBefore: arrived });
+    }
   if (areAllUp && steps.some(({ keepsSites }) => keepsSites))
     return dropOldSites(transaction, deployment, steps);
   const isHalted = deployment.onFailure === 'rollback' && steps.some(hasFailed);

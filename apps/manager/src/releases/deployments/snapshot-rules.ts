@@ -263,7 +263,8 @@ export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>
   const wanted = older.filter(
     (row) => row === needed || unspoiled.includes(row) || (row.precedesFailure && !hasSucceeded),
   );
-  const kept = wanted.length > 0 ? wanted.slice(0, snapshotsMax - 1) : older.slice(-1);
+  const previous = snapshotFor(history, older, older.at(-1)?.dataOf ?? 0) ?? older.at(-1);
+  const kept = wanted.length > 0 ? wanted.slice(0, snapshotsMax - 1) : [previous];
   return older
     .filter((row) => !kept.includes(row))
     .map((row) => stackSnapshots.patch(row, { state: 'discarded' }));

@@ -8,7 +8,13 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
-import { findRollout, isHalted, stableVersion, usesAnonymousVolumes } from '#libs/orchestrator';
+import {
+  findRollout,
+  isHalted,
+  latestRollout,
+  stableVersion,
+  usesAnonymousVolumes,
+} from '#libs/orchestrator';
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import { userOf } from '../../objects/networks/network-users.js';
 import { abortTarget } from '../rollouts/rollout-commands.js';
@@ -206,13 +212,23 @@ export function checkAgain(transaction: Transaction, step: Step): Step {
   );
 }
 
-/** Reopens a step that is done if its service has crashed since, perhaps because of a later step. Otherwise returns undefined. */
-export function checkAfterCrash(transaction: Transaction, step: Step): Step | undefined {
+/**
+ * Reopens a step that is done if its service has since been removed or changed, or has crashed, perhaps because of a
+ * later step. Otherwise returns undefined.
+ */
+export function reopened(transaction: Transaction, step: Step): Step | undefined {
   const { view } = transaction;
+  if (step.state !== 'done' || step.isJob || step.action === 'remove') return undefined;
   const service = view.services.get(step.objectId ?? '');
-  if (step.state !== 'done' || step.isJob || service === undefined) return undefined;
+  if (service === undefined) return { ...step, state: 'running', text: 'checking' };
   const rollout = findRollout(view, step.rolloutId ?? '');
-  if (rollout?.state !== 'succeeded' || rollout.to.revisionId !== service.revisionId) return undefined;
+  if (rollout?.to.revisionId !== service.revisionId) {
+    const { id: rolloutId } = latestRollout(view, service);
+    // `dropOldSites` refuses a changed service.
+    if (step.keepsSites || rolloutId === step.rolloutId) return undefined;
+    return { ...step, state: 'running', text: 'checking', rolloutId, isOverridden: true };
+  }
+  if (rollout.state !== 'succeeded') return undefined;
   if (!hasCrashedSince(view, service, step.doneAtIndex ?? Infinity)) return undefined;
   return attempt(
     transaction,
@@ -333,8 +349,8 @@ export function withdraw(
     state,
     text: step.text + (result ? `; ${result}` : ''),
   });
-  // Never withdraw a step of an undo, because its version is the one that the user wants to keep.
-  if (service === undefined || kind === 'undo') return ended();
+  // Never withdraw a step of an undo, because its version is the one that the user wants to keep, nor somebody else's update.
+  if (service === undefined || kind === 'undo' || step.isOverridden) return ended();
   // A version that has no node yet (`no-node`) must be withdrawn too, or it would start as soon as a node accepts it.
   const isOpenJob = step.isJob && rollout?.to.revisionId === service.revisionId && mayRunAgain(view, service);
   if (rollout === undefined) return ended();
