@@ -14,6 +14,9 @@ export const clusterHealth = '/_enxame/cluster-health';
 /** The route that returns the latest activity of a manager's control loops to local clients. */
 export const managerLoops = '/_enxame/loops';
 
+/** The route on which a manager tells its own agent `NodeHealth.apiFault`. */
+export const managerApiFault = '/_enxame/api-fault';
+
 export interface NodeHealth {
   nowMs: number;
   /**
@@ -35,6 +38,8 @@ export interface NodeHealth {
   heard?: NodeId[];
   /** With `?start=1` the node starts a test container. This is the reason if that failed. */
   startFault?: string;
+  /** Why this node's manager cannot open its HTTPS port or renew that port's certificate. */
+  apiFault?: string;
   /** Absent if there are none. */
   portConflicts?: PortConflict[];
   /** The warnings of `docker info`. Absent if there are none. */

@@ -13,7 +13,7 @@ import { gateway, ignoredTraefikLabels } from './findings/gateway.js';
 import { localHealth, membership, noNode, warnings } from './findings/local-node.js';
 import { managerCount, quorum } from './findings/managers.js';
 import { blockedPorts, encryption } from './findings/network.js';
-import { clocks, nodeHealth, nodeStates, versions } from './findings/nodes.js';
+import { apiPorts, clocks, nodeHealth, nodeStates, versions } from './findings/nodes.js';
 import { portConflicts } from './findings/ports.js';
 import { waitingRollouts } from './findings/rollouts.js';
 import { replicasOnOneNode, serviceStates } from './findings/services.js';
@@ -33,6 +33,7 @@ const clusterChecks: Check[] = [
   ofCluster('managers', managerCount),
   nodeStates,
   nodeHealth,
+  apiPorts,
   clocks,
   blockedPorts,
   portConflicts,

@@ -1,5 +1,5 @@
 /** Checks that a change to one node has caused no new problems in the cluster. */
-import { nodeHealth, type NodeHealth } from '#libs/model';
+import { managerLoops, nodeHealth, type NodeHealth } from '#libs/model';
 import { clusterIn, clusterPaths, findingsOf, type ClusterFacts, type Finding } from '#libs/status';
 import { waitFor } from '../dev/engine-client.js';
 import { findingLines } from '../status/screen.js';
@@ -40,6 +40,8 @@ export class ClusterJudge {
     const build = await machine.run('enxame --version');
     const shown = build.replace('+', '.');
     await waitFor('the cluster to be healthy', wholeWaitMs, async () => {
+      // Another manager may answer for the cluster before this one has started its API and tried its HTTPS port.
+      if (this.#managers.includes(machine)) await callNode(machine, 'GET', managerLoops);
       const facts = await this.#look();
       if (facts === undefined) throw new Error('no manager responds');
       const found = wrongIn(facts).filter((finding) => !this.#known.has(keyOf(finding)));

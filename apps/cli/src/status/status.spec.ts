@@ -244,6 +244,20 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     ],
   ],
   [
+    'a manager whose HTTPS port is taken',
+    withNodes(
+      manager(1),
+      manager(2, { health: { ...health, apiFault: 'cannot open port 7443 on m2: listen EADDRINUSE' } }),
+      manager(3),
+    ),
+    [
+      [
+        '! The HTTPS API on m2 has a problem: cannot open port 7443 on m2: listen EADDRINUSE',
+        'ssh root@10.0.1.12 ss -ltnp   # shows which program has the port',
+      ],
+    ],
+  ],
+  [
     'different versions',
     withNodes(manager(1), manager(2), manager(3, { version: '0.1.0' })),
     [['+ Nodes run different versions: 0.7.0 on m1 and m2, 0.1.0 on m3.', 'enxame upgrade']],

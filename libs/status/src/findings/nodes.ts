@@ -151,6 +151,22 @@ export function diskAndCertificate(node: {
   return found;
 }
 
+/** Managers that refuse the clients with API tokens, such as CI jobs and the dashboard. */
+export function apiPorts({ nodes }: ClusterFacts): Identified[] {
+  return nodes.flatMap((node) => {
+    const fault = node.health?.apiFault;
+    if (fault === undefined) return [];
+    const next = fault.includes('EADDRINUSE')
+      ? 'ss -ltnp   # shows which program has the port'
+      : 'journalctl -u enxame';
+    return aboutNode(
+      'api',
+      node,
+      problem(`The HTTPS API on ${node.name} has a problem${because(fault)}`, onNode(node, next)),
+    );
+  });
+}
+
 export function clocks({ nodes, nowMs }: ClusterFacts): Identified[] {
   return nodes.flatMap((node) => {
     if (node.silence === 'clock') {

@@ -4,6 +4,7 @@ import {
   clusterHealth,
   describeError,
   EnxameError,
+  managerApiFault,
   managerLoops,
   nodeHealth,
   type LinkReport,
@@ -21,6 +22,8 @@ import type { ContainerHealth } from '../../node/container-health.js';
 /** Leaves time for the manager to wait for unresponsive nodes. */
 const gatheringWaitMs = 60_000;
 const loopsWaitMs = 5_000;
+/** Well below the time that a manager waits for a node's health. */
+const apiFaultWaitMs = 700;
 
 export interface LinkTrials {
   /** Returns the last report, or runs a new check if `isAnew` is set. Undefined before the first check. */
@@ -30,7 +33,7 @@ export interface LinkTrials {
 
 export function healthRoutes(options: {
   config: Pick<NodeConfig, 'stateDir'>;
-  forward: Pick<ClusterForward, 'read'>;
+  forward: Pick<ClusterForward, 'read' | 'hasManager'>;
   links: LinkTrials;
   /** Starts a minimal test container. Throws with the reason if the node cannot. */
   probeStart(): Promise<void>;
@@ -41,6 +44,13 @@ export function healthRoutes(options: {
 }): Route[] {
   const { config, forward, links, probeStart, nowMs } = options;
   const forecast = new DiskForecast();
+  let apiFault: string | undefined;
+  /** Keeps the last answer while the manager is busy or restarting, because silence does not mean that the port is open. */
+  async function askForApiFault(): Promise<void> {
+    if (!forward.hasManager()) return void (apiFault = undefined);
+    const answer = await forward.read(managerApiFault, apiFaultWaitMs).catch(() => undefined);
+    if (answer?.status === 200) ({ apiFault } = answer.body as Pick<NodeHealth, 'apiFault'>);
+  }
   return [
     {
       method: 'GET',
@@ -49,7 +59,7 @@ export function healthRoutes(options: {
         const containerId = request.query.get('listeners');
         const listeners = containerId ? await options.containers.listeners(containerId) : undefined;
         if (queryFlag(request.query, 'brief')) return response.json(200, { listeners });
-        const report = await links.look(queryFlag(request.query, 'check'));
+        const [report] = await Promise.all([links.look(queryFlag(request.query, 'check')), askForApiFault()]);
         const startFault = queryFlag(request.query, 'start')
           ? await probeStart().then(() => undefined, describeError)
           : undefined;
@@ -66,6 +76,7 @@ export function healthRoutes(options: {
           ...(report === undefined ? {} : { links: report }),
           heard: await links.heard(),
           ...(startFault === undefined ? {} : { startFault }),
+          ...(apiFault === undefined ? {} : { apiFault }),
           ...(portConflicts.length === 0 ? {} : { portConflicts }),
           nowMs: nowMs(),
         };

@@ -1,5 +1,6 @@
 /** Tests a token's lifecycle on the real HTTPS port, and the audit log. */
 import { eventually } from '#libs/concurrency/testing';
+import { managerApiFault } from '#libs/model';
 import { createRootCa, createTokenCertificate, issueApiCertificate } from '#libs/pki';
 import { expect } from 'chai';
 import { once } from 'node:events';
@@ -115,7 +116,12 @@ describe('API tokens', function () {
     const { port } = other.address() as AddressInfo;
     await restart({ port });
     const { body } = await api.local.call('POST', '/enxame/v1/tokens', { name: 'ci', role: 'viewer' });
-    other.close();
+    const fault = async (): Promise<string> =>
+      JSON.stringify((await api.local.call('GET', managerApiFault)).body);
+    const whileTaken = await fault();
+    await once(other.close(), 'close');
+    expect(whileTaken).to.include(`"apiFault":"cannot open port ${port} on node-1`);
+    expect(await fault()).to.equal('{}');
     const { warnings, token } = body as CreatedTokenDto;
     expect(warnings.join()).to.include(`cannot open port ${port} on node-1`);
     api.url = `https://127.0.0.1:${port}`;
