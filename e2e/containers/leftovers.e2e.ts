@@ -51,7 +51,7 @@ function foreignLines(): RegExp {
       `\\benx${index}(br|n\\d+)\\b`,
       `${overlayPrefix(tag)}|${containerPrefix(tag)}|enxame_${tag}\\b|enxame_dev_${index}\\b`,
       `\\b10\\.98\\.${index}\\.|\\b169\\.254\\.1\\.${index + 1}\\b`,
-      `metric (${mark}|${mark + 1})\\b|dport ${4789 + index}\\b|fwmark 0x${(mark >>> 20).toString(16)}`,
+      `metric (${mark}|${mark + 1})\\b|dport ${4810 + index}\\b|fwmark 0x${(mark >>> 20).toString(16)}`,
     );
   }
   return new RegExp(parts.join('|'));

@@ -59,8 +59,7 @@ export function printBareScreen(layout: DevLayout): void {
   console.log(`\nThe nodes of "${layout.name}" are up and not yet in a cluster.\n\nNodes`);
   printTable(layout.nodes.map(({ name, address, config }) => [name, address, `unix://${config.apiSocket}`]));
   // Node 1 of every local cluster runs in the host's network namespace, so each cluster needs its own data path port.
-  const apart = ` --data-path-port ${layout.dataPathPort}`;
-  const init = `docker swarm init${layout.index === 0 ? '' : apart}`;
+  const init = `docker swarm init --data-path-port ${layout.dataPathPort}`;
   console.log(`\nTry next\n  DOCKER_HOST=unix://${layout.nodes[0]!.config.apiSocket} ${init}`);
   console.log(`\n${readyMark} npx enxame dev down --name ${layout.name}`);
 }

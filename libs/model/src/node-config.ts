@@ -75,6 +75,8 @@ export interface NodeConfig {
   publicApi?: PublicApiConfig;
   /** Addresses on which the HTTP gateway listens. Absent: all of the machine's. */
   gatewayAddresses?: string[];
+  /** The gateway's sockets have ports this much above 80 and 443, which something else redirects to them. */
+  gatewayPortOffset?: number;
   /** `<runDir>/manager.sock`: the manager process's private HTTP socket. */
   managerSocket: string;
   /** Underlay IPv4 address the other nodes reach this one at. */

@@ -10,6 +10,8 @@ import { challengeSockets } from './haproxy-callbacks.js';
 
 export interface NodeFacts {
   listeners: readonly GatewayPort[];
+  /** See `NodeConfig.gatewayPortOffset`. */
+  portOffset?: number;
   /** The source address for connections to tasks. */
   source: string;
   connectionsMax: number;
@@ -33,7 +35,10 @@ export function configurationOf(
   const bindsOf = (wanted: number): string[] =>
     listeners
       .filter(({ port }) => port === wanted)
-      .map(({ address, port }) => `${address}:${port}${address.includes(':') ? ' v6only' : ''}`);
+      .map(
+        ({ address, port }) =>
+          `${address}:${port + (node.portOffset ?? 0)}${address.includes(':') ? ' v6only' : ''}`,
+      );
   const binds = { http: bindsOf(gatewayPorts.http), https: bindsOf(gatewayPorts.https) };
   const certificates = binds.https.length === 0 ? [] : assignment.certificates;
   const host: GatewayHost = {

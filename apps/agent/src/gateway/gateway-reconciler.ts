@@ -25,7 +25,7 @@ const watchIntervalMs = 100;
 const retryIntervalMs = 1_000;
 
 export interface GatewayReconcilerOptions {
-  config: Pick<NodeConfig, 'gatewayAddresses' | 'network'>;
+  config: Pick<NodeConfig, 'gatewayAddresses' | 'gatewayPortOffset' | 'network'>;
   folder: GatewayFolder;
   haproxy: Haproxy;
   network: Pick<NodeNetwork, 'portHolders' | 'updateFirewall'>;
@@ -68,7 +68,11 @@ export class GatewayReconciler {
     const { haproxy, folder, config, network, log } = options;
     this.#log = throttled(log);
     this.#updater = new HaproxyUpdater(haproxy, folder, log);
-    this.#ports = new ListenPorts({ addresses: config.gatewayAddresses, network });
+    this.#ports = new ListenPorts({
+      addresses: config.gatewayAddresses,
+      portOffset: config.gatewayPortOffset,
+      network,
+    });
     const streams = new StreamCloser({ haproxy, drainOf: options.drainOf });
     this.#busy = new BusyTasks({
       read: () => readRequests(haproxy),
@@ -172,6 +176,7 @@ export class GatewayReconciler {
     const { errors: refusals, ...accepted } = this.#quarantine.filter(assignment);
     const node = {
       listeners,
+      portOffset: config.gatewayPortOffset,
       source: config.network.linkLocalGateway,
       connectionsMax: connectionLimit(),
       avoided: avoided(assignment),

@@ -13,17 +13,21 @@ const freeMsMin = 4_000;
 export interface ListenPortsOptions {
   /** Absent: all addresses of both families. */
   addresses: readonly string[] | undefined;
+  /** See `NodeConfig.gatewayPortOffset`. */
+  portOffset?: number;
   network: Pick<NodeNetwork, 'portHolders'>;
 }
 
 export class ListenPorts {
   readonly #addresses: readonly string[];
+  readonly #portOffset: number;
   readonly #network: ListenPortsOptions['network'];
   /** The ports that something else uses or has just used. */
   readonly #taken = new Map<number, { holder: string; seenAtMs: number; probedAtMs: number }>();
 
   constructor(options: ListenPortsOptions) {
     this.#addresses = options.addresses ?? ['0.0.0.0', '::'];
+    this.#portOffset = options.portOffset ?? 0;
     this.#network = options.network;
   }
 
@@ -49,7 +53,7 @@ export class ListenPorts {
       const own = held.filter((each) => each.port === port);
       listeners.push(...(own.length > 0 ? own : await this.#take(port)));
       const holder = this.#taken.get(port)?.holder;
-      if (holder !== undefined) errors.push(`port ${port} is in use by ${holder}`);
+      if (holder !== undefined) errors.push(`port ${port + this.#portOffset} is in use by ${holder}`);
     }
     return { listeners, errors };
   }
@@ -59,16 +63,17 @@ export class ListenPorts {
     const nowMs = performance.now();
     const known = this.#taken.get(port);
     if (known !== undefined && nowMs - known.probedAtMs < probeIntervalMs) return [];
+    const hostPort = port + this.#portOffset;
     const free: GatewayPort[] = [];
     let isBound = false;
     for (const address of this.#addresses) {
-      const failure = await bindFailure({ protocol: 'tcp', hostAddress: address, hostPort: port });
+      const failure = await bindFailure({ protocol: 'tcp', hostAddress: address, hostPort });
       if (failure === undefined) free.push({ address, port });
       // Only "in use" counts. Any other error means that the machine has no such address, as without IPv6.
       isBound ||= failure === portInUse;
     }
     // Reuse the known holder's name, because looking it up is slow on a node with many processes.
-    const holder = isBound && known ? known.holder : await this.#holderOf(port);
+    const holder = isBound && known ? known.holder : await this.#holderOf(hostPort);
     if (isBound || holder !== undefined) {
       this.#taken.set(port, { holder: holder ?? 'another program', seenAtMs: nowMs, probedAtMs: nowMs });
       return [];

@@ -5,14 +5,11 @@ describe('the index of a new local cluster', () => {
   it('is one whose VXLAN port no local socket holds', () => {
     const sockets = [
       '   sl  local_address rem_address   st tx_queue rx_queue',
-      '  101: 00000000:12B5 00000000:0000 07 00000000:00000000',
-      '  102: 0100007F:9C40 0100007F:12B6 01 00000000:00000000',
-      '10103: 00000000000000000000000000000000:12B7 00000000000000000000000000000000:0000 07',
+      '  101: 00000000:12CA 00000000:0000 07 00000000:00000000',
+      '  102: 0100007F:9C40 0100007F:12CB 01 00000000:00000000',
+      '10103: 00000000000000000000000000000000:12CC 00000000000000000000000000000000:0000 07',
     ].join('\n');
     expect(usableIndexes(sockets).slice(0, 3)).to.deep.equal([1, 3, 4]);
     expect(usableIndexes('')).to.have.lengthOf(16);
   });
-
-  it("leaves the default port to the machine's node, also before that has opened it", () =>
-    expect(usableIndexes('', true)[0]).to.equal(1));
 });

@@ -45,14 +45,14 @@ export function listClusterRecords(): ClusterRecord[] {
  * Claims the lowest free index by creating its file exclusively, so that two clusters started at once cannot get the
  * same index. The claim lasts as long as the cluster's state.
  */
-export function claimClusterIndex(name: string, isBesideNode: boolean): number {
+export function claimClusterIndex(name: string): number {
   mkdirSync(indexFolder, { recursive: true });
   for (let index = 0; index <= devClusterIndexMax; index++) {
     if (readIfPresent(`${indexFolder}/${index}`) === name) return index;
   }
   forgetAbandonedClaims();
   const sockets = ['udp', 'udp6'].map((table) => readIfPresent(`/proc/net/${table}`) ?? '').join('\n');
-  for (const index of usableIndexes(sockets, isBesideNode)) {
+  for (const index of usableIndexes(sockets)) {
     try {
       writeFileSync(`${indexFolder}/${index}`, name, { flag: 'wx' });
       return index;
@@ -67,15 +67,11 @@ export function claimClusterIndex(name: string, isBesideNode: boolean): number {
   );
 }
 
-/**
- * Leaves out the indexes whose VXLAN port is taken, for example by this machine's own node. `sockets` is the text of
- * /proc/net/udp. That node opens the default port only once it has an overlay, so the port is left to it in any case.
- */
-export function usableIndexes(sockets: string, isBesideNode = false): number[] {
+/** Leaves out the indexes whose VXLAN port is taken. `sockets` is the text of /proc/net/udp. */
+export function usableIndexes(sockets: string): number[] {
   const taken = new Set(
     [...sockets.matchAll(/^ *\d+: [0-9A-F]+:([0-9A-F]{4}) /gm)].map(([, port]) => Number(`0x${port}`)),
   );
-  if (isBesideNode) taken.add(dataPathPortOf(0));
   const all = Array.from({ length: devClusterIndexMax + 1 }, (_, index) => index);
   return all.filter((index) => !taken.has(dataPathPortOf(index)));
 }

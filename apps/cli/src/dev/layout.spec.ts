@@ -49,6 +49,32 @@ describe('layout of a local cluster', () => {
     expect(lastId).to.be.below(2 ** 32 - 65_536);
   });
 
+  it('leaves a real node the ports that it opens on all addresses, and redirects its own', () => {
+    const listening = (isBesideNode: boolean): unknown[] =>
+      layOutDevCluster({ ...options, workers: 1, isBesideNode }, 0).nodes.map(({ config }) => [
+        config.publicApi?.port,
+        config.gatewayAddresses,
+        config.gatewayPortOffset,
+        config.metricsAddress,
+      ]);
+    const second = [undefined, undefined, undefined, '10.98.0.2:9323'];
+    expect(listening(false)).to.deep.equal([
+      [undefined, ['10.98.0.1', '127.0.0.1', '::1'], undefined, '10.98.0.1:9323'],
+      second,
+    ]);
+    expect(listening(true)).to.deep.equal([[27443, ['10.98.0.1'], 20000, '10.98.0.1:29323'], second]);
+    expect(layOutDevCluster(options, 0).redirects).to.deep.equal([]);
+    const { redirects } = layOutDevCluster({ ...options, isBesideNode: true }, 0);
+    expect(redirects.map(({ from, to }) => `${from}>${to}`).join()).to.equal(
+      '80>20080,443>20443,7443>27443,9323>29323',
+    );
+  });
+
+  it("never has a real node's VXLAN port", () => {
+    for (let index = 0; index <= devClusterIndexMax; index++)
+      expect(layOutDevCluster(options, index).dataPathPort).not.to.be.oneOf([4789, 4799]);
+  });
+
   it('keeps kernel names and socket paths within their limits', () => {
     const layout = layOutDevCluster({ ...options, name: 'a'.repeat(20), workers: 49 }, devClusterIndexMax);
     for (const node of layout.nodes) {

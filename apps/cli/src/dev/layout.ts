@@ -1,4 +1,4 @@
-import type { NodeConfig } from '#libs/model';
+import { publicApiPort, type NodeConfig } from '#libs/model';
 
 /**
  * Computes the paths, addresses and device names of a local cluster from its name and index alone. Node 1 uses the
@@ -43,7 +43,10 @@ export interface DevLayout {
    * containers of different local clusters to have the same address.
    */
   addressPool: string;
+  /** The VXLAN port for a cluster that is created now. An existing cluster keeps its own. */
   dataPathPort: number;
+  /** Ports of node 1's address that the kernel redirects to the ports on which the node really listens. */
+  redirects: { from: number; to: number }[];
   nodes: DevNode[];
 }
 
@@ -80,7 +83,18 @@ export const devNodesMax = 50;
 export const stateRoot = '/var/lib/enxame';
 export const runRoot = '/run/enxame';
 
-export const dataPathPortOf = (index: number): number => 4789 + index;
+export const underlayPrefix = '10.98';
+
+/** Above the ports that a real node may use (4789, or 4799 beside a Swarm), and those of local clusters up to 0.8.0. */
+export const dataPathPortOf = (index: number): number => 4810 + index;
+
+const metricsPort = 9323;
+/**
+ * A real node opens these ports on all addresses, which fails while any socket has one of them on a single address.
+ * Beside such a node, node 1 therefore listens `besideNodeOffset` higher.
+ */
+const wildcardPorts = [80, 443, publicApiPort, metricsPort];
+const besideNodeOffset = 20_000;
 
 const firstContainerId = 2 ** 31;
 const idsPerContainer = 65_536;
@@ -98,16 +112,17 @@ function idsOf(cluster: number, position: number, nodes: number): string {
  * cluster's index: bridge, subnets, VXLAN port, packet marks and link-local gateway.
  */
 export function layOutDevCluster(options: DevClusterOptions, index: number): DevLayout {
-  const { name } = options;
+  const { name, isBesideNode } = options;
   const stateDir = `${stateRoot}/${name}`;
   const runDir = `${runRoot}/${name}`;
   const count = options.managers + options.workers;
-  const underlay = `10.98.${index}`;
+  const underlay = `${underlayPrefix}.${index}`;
   const dataPathPort = dataPathPortOf(index);
   const nodes = Array.from({ length: count }, (_, position): DevNode => {
     const number = position + 1;
     const nodeName = `node-${number}`;
     const first = number === 1;
+    const offset = first && isBesideNode ? besideNodeOffset : 0;
     const nodeState = `${stateDir}/${nodeName}`;
     return {
       name: nodeName,
@@ -126,13 +141,23 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
         clusterPort: 2377,
         enginePort: 2378,
         // Node 1 of every local cluster shares the host's loopback address, so its port depends on the cluster's index.
-        publicApi: { address: `${underlay}.${number}`, ...(first ? { loopbackPort: 7480 + index } : {}) },
-        // For the same reason, only the cluster of `npm start` listens on localhost.
+        publicApi: {
+          address: `${underlay}.${number}`,
+          ...(offset > 0 ? { port: publicApiPort + offset } : {}),
+          ...(first ? { loopbackPort: 7480 + index } : {}),
+        },
+        // For the same reason, only the cluster of `npm start` listens on localhost, and only if no real node may.
         ...(first
-          ? { gatewayAddresses: [`${underlay}.1`, ...(name === 'dev' ? ['127.0.0.1', '::1'] : [])] }
+          ? {
+              gatewayAddresses: [
+                `${underlay}.1`,
+                ...(name === 'dev' && !isBesideNode ? ['127.0.0.1', '::1'] : []),
+              ],
+            }
           : {}),
+        ...(offset > 0 ? { gatewayPortOffset: offset } : {}),
         // The underlay is reachable from this machine alone, so metrics need no further guard.
-        metricsAddress: `${underlay}.${number}:9323`,
+        metricsAddress: `${underlay}.${number}:${metricsPort + offset}`,
         cgroupParent: `/enxame/${name}/${nodeName}`,
         network: {
           tag: `d${index}n${number}`,
@@ -141,7 +166,7 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
           // Except on node 1, the default route leads to the host, so the node's local network is only the underlay
           // subnet.
           ...(first
-            ? { guest: options.isBesideNode ? 'private' : 'public' }
+            ? { guest: isBesideNode ? 'private' : 'public' }
             : { siteNetworks: [`${underlay}.0/24`] }),
         },
         insecureRegistries: [`${underlay}.0/24`],
@@ -164,6 +189,7 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
     nftTable: `enxame_dev_${index}`,
     addressPool: `10.${index * 16}.0.0/12`,
     dataPathPort,
+    redirects: isBesideNode ? wildcardPorts.map((from) => ({ from, to: from + besideNodeOffset })) : [],
     nodes,
   };
 }

@@ -1,6 +1,7 @@
 /** Finds the machine's own node, whose network namespace the first node of a local cluster shares. */
 import { existsSync } from 'node:fs';
-import { machineNode } from '#libs/configuration';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { machineNode, nodeSocket } from '#libs/configuration';
 import { stateRoot } from './layout.js';
 
 export type OwnNode = 'none' | 'standalone' | 'member';
@@ -17,4 +18,13 @@ export function findOwnNode(): OwnNode {
   const has = (file: string): boolean => directories.some((directory) => existsSync(`${directory}/${file}`));
   if (has('certificates/node-identity.pem')) return 'member';
   return has('engine-id') ? 'standalone' : 'none';
+}
+
+const lookIntervalMs = 1_000;
+
+/** Resolves once the machine's node runs and is in one of these states. The wait does not keep the process alive. */
+export async function untilOwnNode(...states: OwnNode[]): Promise<void> {
+  // Look for the socket first, because reading the node's settings costs much more.
+  while (!existsSync(nodeSocket) || !states.includes(findOwnNode()))
+    await sleep(lookIntervalMs, undefined, { ref: false });
 }

@@ -6,7 +6,7 @@ import type { DockerNode } from '#libs/api-client';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { takeLock, type ProcessLock } from '#libs/files';
 import { join } from 'node:path';
-import { replaceDurablySync } from '#libs/files';
+import { readIfPresent, replaceDurablySync } from '#libs/files';
 import type { NodeConfig } from '#libs/model';
 import type { ClusterRecord } from './cluster-index.js';
 import { callEngine, readEngine, waitFor } from './engine-client.js';
@@ -25,11 +25,12 @@ export function lockCluster(clusterName: string): Promise<ProcessLock | undefine
 }
 
 export class Supervisor {
-  readonly #record: ClusterRecord;
+  #record: ClusterRecord;
   readonly #lock: ProcessLock;
   readonly #say: (line: string) => void;
-  readonly layout: DevLayout;
-  readonly #processes: NodeProcess[];
+  layout: DevLayout;
+  #processes: NodeProcess[];
+  #restarted: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
 
   constructor(record: ClusterRecord, lock: ProcessLock, say: (line: string) => void) {
@@ -43,18 +44,10 @@ export class Supervisor {
   /** Resolves when the manager reports every node as ready or, in a bare cluster, when every node's API responds. */
   async start(): Promise<void> {
     await sweep(this.layout);
-    mkdirSync(this.layout.runDir, { recursive: true });
-    writeFileSync(`${this.layout.runDir}/supervisor.pid`, `${process.pid}\n`);
-    createUnderlay(this.layout);
+    this.#prepare();
     if (this.#record.bare) return this.#startBare();
     const [first, ...others] = this.#processes as [NodeProcess, ...NodeProcess[]];
-    writeNodeConfig(first.node, {
-      kind: 'init',
-      addressPools: [this.layout.addressPool, '10.0.0.0/8'],
-      subnetSize: 16,
-      dataPathPort: this.layout.dataPathPort,
-      heartbeatPeriodMs: this.#record.heartbeatPeriodMs,
-    });
+    writeNodeConfig(first.node, this.#firstMembership());
     first.start();
     // Start existing members first: the managers of an existing cluster need a quorum to answer any request, including
     // that for the join tokens.
@@ -63,6 +56,38 @@ export class Supervisor {
     const fresh = others.filter((other) => !known.includes(other));
     if (fresh.length > 0) await this.#startFresh(first, fresh);
     await this.#allReady(first.node);
+  }
+
+  /** Stops the nodes of a cluster that has started, and starts them with a new record. Does not wait until they are ready. */
+  restart(record: ClusterRecord): Promise<void> {
+    this.#restarted = (async () => {
+      if (this.#stopped) return;
+      await this.#stopNodes();
+      this.#record = record;
+      this.layout = layOutDevCluster(record, record.index);
+      this.#processes = this.layout.nodes.map((node) => new NodeProcess(node, this.#say));
+      this.#prepare();
+      writeNodeConfig(this.layout.nodes[0]!, this.#firstMembership());
+      for (const process of this.#processes) process.start();
+    })();
+    return this.#restarted;
+  }
+
+  #prepare(): void {
+    mkdirSync(this.layout.runDir, { recursive: true });
+    writeFileSync(`${this.layout.runDir}/supervisor.pid`, `${process.pid}\n`);
+    createUnderlay(this.layout);
+  }
+
+  #firstMembership(): NodeConfig['membership'] {
+    if (this.#record.bare) return { kind: 'none' };
+    return {
+      kind: 'init',
+      addressPools: [this.layout.addressPool, '10.0.0.0/8'],
+      subnetSize: 16,
+      dataPathPort: dataPathPortIn(this.layout),
+      heartbeatPeriodMs: this.#record.heartbeatPeriodMs,
+    };
   }
 
   /** Starts the nodes that join for the first time. Managers come first in the layout. */
@@ -132,17 +157,31 @@ export class Supervisor {
   }
 
   /** Stops workers before managers, so that the cluster does not start to reschedule tasks during the shutdown. */
+  async #stopNodes(): Promise<void> {
+    const managers = this.#processes.slice(0, this.#record.managers);
+    await Promise.all(this.#processes.slice(managers.length).map((worker) => worker.stop()));
+    await Promise.all(managers.map((manager) => manager.stop()));
+    await sweep(this.layout);
+  }
+
   stop(): Promise<void> {
     this.#stopped ??= (async () => {
-      const managers = this.#processes.slice(0, this.#record.managers);
-      await Promise.all(this.#processes.slice(managers.length).map((worker) => worker.stop()));
-      await Promise.all(managers.map((manager) => manager.stop()));
-      await sweep(this.layout);
+      // Whoever asked for the restart reports its failure.
+      await this.#restarted?.catch(() => undefined);
+      await this.#stopNodes();
       await this.#lock.release();
       this.#say(`cluster "${this.layout.name}" has stopped; its data is kept in ${this.layout.stateDir}`);
     })();
     return this.#stopped;
   }
+}
+
+/** The VXLAN port that the cluster was or will be created with. Up to 0.8.0, the first cluster had the default port. */
+export function dataPathPortIn({ nodes, dataPathPort }: DevLayout): number {
+  const [first] = nodes as [DevNode];
+  const text = hasJoined(first) ? readIfPresent(first.configFile) : undefined;
+  const membership = text === undefined ? undefined : (JSON.parse(text) as NodeConfig).membership;
+  return membership?.kind === 'init' ? membership.dataPathPort : dataPathPort;
 }
 
 /** Whether the node has a certificate, and so can rejoin by itself from its state directory. */

@@ -30,20 +30,29 @@ export function createUnderlay(layout: DevLayout): void {
       `link set lo up\naddr add ${node.address}/24 dev eth0\nlink set eth0 up\nroute add default via ${layout.bridgeAddress}\n`,
     );
   }
-  allowOutbound(layout);
+  translateAddresses(layout);
 }
 
 /**
  * Nodes in namespaces reach registries through the host, and only that outbound traffic is masqueraded. Connections
  * from the bridge to published ports have already been through DNAT, and keep their source address.
+ *
+ * The redirects come after the balancers' rules, because a published port takes precedence over a socket.
  */
-function allowOutbound(layout: DevLayout): void {
+function translateAddresses(layout: DevLayout): void {
   writeFileSync('/proc/sys/net/ipv4/ip_forward', '1');
   const script = `${layout.stateDir}/underlay.nft`;
+  const redirects = layout.redirects.map(
+    ({ from, to }) =>
+      `    ip daddr ${layout.bridgeAddress} tcp dport ${from} dnat to ${layout.bridgeAddress}:${to}\n`,
+  );
+  const redirecting = (redirects.length === 0 ? [] : ['prerouting', 'output']).map(
+    (hook) => `  chain ${hook} {\n    type nat hook ${hook} priority -102;\n${redirects.join('')}  }\n`,
+  );
   writeFileSync(
     script,
     `table ip ${layout.nftTable} {
-  chain postrouting {
+${redirecting.join('')}  chain postrouting {
     type nat hook postrouting priority srcnat;
     ct status dnat accept
     iifname "${layout.bridge}" oifname != "${layout.bridge}" ip saddr ${layout.underlaySubnet} masquerade

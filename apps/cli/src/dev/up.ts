@@ -19,9 +19,16 @@ import {
   writeClusterRecord,
 } from './cluster-index.js';
 import { waitFor } from './engine-client.js';
-import { clusterNamePattern, devNodesMax, runRoot, stateRoot, takenFolders } from './layout.js';
-import { findOwnNode } from './own-node.js';
-import { lockCluster, Supervisor } from './supervisor.js';
+import {
+  clusterNamePattern,
+  devNodesMax,
+  layOutDevCluster,
+  runRoot,
+  stateRoot,
+  takenFolders,
+} from './layout.js';
+import { findOwnNode, untilOwnNode } from './own-node.js';
+import { dataPathPortIn, lockCluster, Supervisor } from './supervisor.js';
 import { UserError } from '../user-error.js';
 
 export interface UpOptions {
@@ -40,6 +47,7 @@ export interface UpOptions {
 
 const detachedStartTimeoutMs = 900_000;
 const managersMax = 7;
+const defaultDataPathPort = 4789;
 
 export function checkUpOptions(options: UpOptions): void {
   if (process.getuid?.() !== 0) {
@@ -72,22 +80,43 @@ export function checkUpOptions(options: UpOptions): void {
       `--workers ${options.workers}: must be between 0 and ${devNodesMax - options.managers}`,
     );
   }
-  if (findOwnNode() === 'member') requireOwnOverlayPort(options);
+  const conflict = overlayConflict(options);
+  if (conflict !== undefined && findOwnNode() === 'member') throw new UserError(conflict);
 }
 
-/** A node drops the VXLAN packets of strangers, so a local cluster on the default port would cut the machine's overlay. */
-function requireOwnOverlayPort({ name, bare }: UpOptions): void {
-  if (bare) {
-    throw new UserError(
-      '--bare: this machine is a node of a cluster, and "docker swarm init" in the local cluster could take its VXLAN port. Leave out --bare, or use another machine',
-    );
-  }
-  if (readClusterRecord(name)?.index === 0) {
-    throw new UserError(
-      `cluster "${name}" uses the default VXLAN port, which this machine's own node needs. Start a new local cluster with another --name`,
-    );
-  }
+/**
+ * Says why the cluster cannot run on a member of a real cluster. A node drops the VXLAN packets of strangers, so a local
+ * cluster on the default port would cut the machine's overlay.
+ */
+function overlayConflict({ name, bare }: Pick<UpOptions, 'name' | 'bare'>): string | undefined {
+  if (bare)
+    return '--bare: this machine is a node of a cluster, and "docker swarm init" in the local cluster could take its VXLAN port. Leave out --bare, or use another machine';
+  const record = readClusterRecord(name);
+  return record && dataPathPortIn(layOutDevCluster(record, record.index)) === defaultDataPathPort
+    ? `cluster "${name}" uses the default VXLAN port, which this machine's own node needs. Start a new local cluster with another --name`
+    : undefined;
 }
+
+/**
+ * Gives way to a node that is installed, or joins a cluster, while the local cluster runs. Rejects if the local cluster
+ * has to stop.
+ */
+async function giveWay(supervisor: Supervisor, record: ClusterRecord): Promise<void> {
+  if (!record.isBesideNode) {
+    await untilOwnNode('standalone', 'member');
+    console.log(`Restarting the local cluster. ${besideNode(supervisor)}`);
+    const beside = { ...record, isBesideNode: true };
+    writeClusterRecord(beside);
+    await supervisor.restart(beside);
+  }
+  const conflict = overlayConflict(record);
+  if (conflict === undefined) return;
+  await untilOwnNode('member');
+  throw new UserError(conflict);
+}
+
+const besideNode = ({ layout }: Supervisor): string =>
+  `This machine has a node of its own, which keeps its ports. Reach the local cluster's gateway and published ports at ${layout.bridgeAddress}.`;
 
 export async function up(options: UpOptions): Promise<void> {
   checkUpOptions(options);
@@ -98,11 +127,7 @@ export async function up(options: UpOptions): Promise<void> {
   if (process.env['ENXAME_DETACHED'] === '1') new LogLimiter(supervisorLog(options.name)).start();
   const record = prepareRecord(options);
   const supervisor = new Supervisor(record, lock, (line) => console.log(line));
-  if (record.isBesideNode) {
-    console.log(
-      `This machine has a node of its own, which keeps its ports. Reach the local cluster's published ports at ${supervisor.layout.bridgeAddress}.`,
-    );
-  }
+  if (record.isBesideNode) console.log(besideNode(supervisor));
   const stopped = new Promise<void>((resolve) => {
     const end = (): void => {
       console.log('\nStopping ...');
@@ -116,6 +141,7 @@ export async function up(options: UpOptions): Promise<void> {
   try {
     await supervisor.start();
     await options.afterReady(supervisor);
+    await Promise.race([giveWay(supervisor, record), stopped]);
   } catch (error) {
     await supervisor.stop();
     throw error;
@@ -146,7 +172,7 @@ function prepareRecord(options: UpOptions): ClusterRecord {
   const isBesideNode = findOwnNode() !== 'none';
   const record: ClusterRecord = {
     name: options.name,
-    index: claimClusterIndex(options.name, isBesideNode),
+    index: claimClusterIndex(options.name),
     ...(isBesideNode ? { isBesideNode } : {}),
     managers: options.managers,
     workers: options.workers,
