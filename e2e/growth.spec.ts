@@ -32,7 +32,8 @@ const files: Readonly<Record<string, Bound>> = {
   'engine-id': onePerNode,
   events: { limit: 'historyLimits' },
   'gateway-access.log': { limit: 'fileBytesMax' },
-  // Images pulled for tasks are removed at `defaultThreshold`, and build steps are removed with the build cache.
+  // Images pulled for tasks are removed at `defaultThreshold`, build steps with the build cache, and
+  // the builds of earlier deployments with their history (old-builds.ts).
   images: { usersData: 'docker system df' },
   'launcher.log': ownLog,
   'leases.json': { onePer: 'set of volumes that share a home' },

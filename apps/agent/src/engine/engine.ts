@@ -36,6 +36,7 @@ import {
 } from './build/index.js';
 import { buildkitRoutes } from './buildkit/index.js';
 import { bytesOverThreshold, defaultThreshold, ImageCleanup, usedPercentOf } from './images/image-cleanup.js';
+import { OldBuilds } from './images/old-builds.js';
 import { distributionRoutes, imageRoutes, loginRoute } from './images/index.js';
 import type { DatagramRelay } from '../log-drivers/datagram-relay.js';
 import { LogForwarder } from '../log-drivers/log-forwarder.js';
@@ -219,11 +220,19 @@ export function createEngine(options: EngineOptions): Engine {
     nowMs,
     log,
   });
+  const oldBuilds = new OldBuilds({
+    images,
+    inUse,
+    cluster: options.cluster,
+    nowMs: () => performance.now(),
+    log,
+  });
   const imageCleanup = new ImageCleanup({
     images,
     inUse,
     cluster: options.cluster,
     threshold,
+    removeOldBuilds: () => oldBuilds.remove(),
     trimLogs: () => history.compressAndTrim(),
     usedPercent: () => usedPercentOf(options.node.stateDir),
     log,

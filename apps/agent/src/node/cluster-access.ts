@@ -79,16 +79,15 @@ export class ClusterAccess
     return (await this.session?.askCleanup(images, []))?.removableIds ?? [];
   }
 
+  /** Returns the IDs of the images that were built for a service and have left its history. Empty if no leader answers. */
+  async oldBuilds(images: readonly Image[]): Promise<string[]> {
+    return (await this.session?.askCleanup(images.map(asUnused), []))?.oldBuildIds ?? [];
+  }
+
   /** Ids of the images that a service names in any of its revisions. Undefined when no leader answers. */
   async neededImages(images: readonly Image[]): Promise<Set<string> | undefined> {
     if (this.isAlone() || images.length === 0) return new Set();
-    // Mark every image as `isInRegistry`, so that the leader checks only whether a service names it.
-    const asked = images.map(({ id, tags, repoDigests, manifestDigest }) => ({
-      id,
-      references: [...tags, ...repoDigests, manifestDigest],
-      isInRegistry: true,
-    }));
-    const answer = await this.session?.askCleanup(asked, []);
+    const answer = await this.session?.askCleanup(images.map(asUnused), []);
     if (answer === undefined) return undefined;
     const needed = new Set<string>(images.map(({ id }) => id));
     for (const id of answer.removableIds) needed.delete(id);
@@ -105,4 +104,9 @@ export class ClusterAccess
   claimsChanged(): void {
     this.session?.claimsChanged();
   }
+}
+
+/** Marks the image as `isInRegistry`, so that the leader checks only whether a service names it. */
+function asUnused({ id, tags, repoDigests, manifestDigest }: Image): session.UnusedImage {
+  return { id, references: [...tags, ...repoDigests, manifestDigest], isInRegistry: true };
 }

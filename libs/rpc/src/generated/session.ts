@@ -425,6 +425,11 @@ export interface ImageCleanup {
   neededVolumes: string[];
   /** False for leaders before 0.7.0, whose empty needed_volumes means nothing. */
   hasCheckedVolumes: boolean;
+  /**
+   * The queried images that were built for a service, and that no rollback or undo can bring back. Empty for leaders
+   * up to 0.8.0.
+   */
+  oldBuildIds: string[];
 }
 
 function createBaseAgentMessage(): AgentMessage {
@@ -4338,7 +4343,7 @@ export const UnusedImage: MessageFns<UnusedImage> = {
 };
 
 function createBaseImageCleanup(): ImageCleanup {
-  return { queryId: 0, removableIds: [], neededVolumes: [], hasCheckedVolumes: false };
+  return { queryId: 0, removableIds: [], neededVolumes: [], hasCheckedVolumes: false, oldBuildIds: [] };
 }
 
 export const ImageCleanup: MessageFns<ImageCleanup> = {
@@ -4354,6 +4359,9 @@ export const ImageCleanup: MessageFns<ImageCleanup> = {
     }
     if (message.hasCheckedVolumes !== false) {
       writer.uint32(32).bool(message.hasCheckedVolumes);
+    }
+    for (const v of message.oldBuildIds) {
+      writer.uint32(42).string(v!);
     }
     return writer;
   },
@@ -4403,6 +4411,14 @@ export const ImageCleanup: MessageFns<ImageCleanup> = {
             message.hasCheckedVolumes = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.oldBuildIds.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4424,6 +4440,7 @@ export const ImageCleanup: MessageFns<ImageCleanup> = {
     message.removableIds = object.removableIds?.map((e) => e) || [];
     message.neededVolumes = object.neededVolumes?.map((e) => e) || [];
     message.hasCheckedVolumes = object.hasCheckedVolumes ?? false;
+    message.oldBuildIds = object.oldBuildIds?.map((e) => e) || [];
     return message;
   },
 };

@@ -35,6 +35,7 @@ describe('cleaning up images', () => {
       },
       threshold,
       trimLogs: async () => void held.delete('logs'),
+      removeOldBuilds: async () => void held.delete('old build'),
       usedPercent: () => Promise.resolve(held.size * 10),
       log: () => undefined,
     }).run();
@@ -43,6 +44,11 @@ describe('cleaning up images', () => {
 
   it('removes nothing up to the threshold', async () => {
     expect(await left(['a', 'b', 'c'], 30)).to.deep.equal(['a', 'b', 'c']);
+  });
+
+  it('removes old builds also below the threshold, unless the cleanup is off', async () => {
+    expect(await left(['old build', 'a'], 85)).to.deep.equal(['a']);
+    expect(await left(['old build', 'a'], 100)).to.deep.equal(['old build', 'a']);
   });
 
   it('removes no image if old logs make enough room', async () => {

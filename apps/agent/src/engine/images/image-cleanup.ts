@@ -14,6 +14,8 @@ export interface ImageCleanupOptions {
   usedPercent(): Promise<number>;
   /** Old logs are removed before any image is. */
   trimLogs(): Promise<void>;
+  /** Runs first, however full the disk is. */
+  removeOldBuilds(): Promise<void>;
   log: Log;
 }
 
@@ -72,6 +74,7 @@ export class ImageCleanup {
 
   async #clean(): Promise<void> {
     const { images, inUse, cluster, threshold, usedPercent, log } = this.#options;
+    if (threshold < 100) await this.#options.removeOldBuilds();
     const fetched = images.list().filter(({ isFetchedForTask }) => isFetchedForTask);
     if (fetched.length === 0 || (await usedPercent()) <= threshold) return;
     await this.#options.trimLogs();

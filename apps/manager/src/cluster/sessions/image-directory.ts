@@ -9,7 +9,7 @@ import { builtImagesOf, builtImagesOfDeployment } from './built-images.js';
 import { comparableReference, ImageLocations } from './image-locations.js';
 import { ImageTags } from './image-tags.js';
 import { neededVolumes, snapshotVolumes } from './needed-volumes.js';
-import { removableImages } from './removable-images.js';
+import { oldBuilds, removableImages } from './removable-images.js';
 
 export interface ImageDirectoryOptions {
   store: Pick<ClusterStore, 'view'>;
@@ -81,6 +81,7 @@ export class ImageDirectory {
     return {
       queryId,
       removableIds: removableImages(view, this.#locations, asker, images),
+      oldBuildIds: oldBuilds(view, images),
       neededVolumes: [...neededVolumes(view, volumes), ...snapshotVolumes(view, volumes)],
       hasCheckedVolumes: true,
     };

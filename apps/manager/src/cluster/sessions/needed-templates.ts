@@ -11,7 +11,7 @@ import {
 
 /**
  * `next` covers what a plain `undo` returns to, and `all` also what `--to` can name. Old images are what fills a
- * disk, so they are kept only for the next undo.
+ * disk, so a prune or a full disk spares them only for the next undo.
  */
 export type Reach = 'next' | 'all';
 

@@ -1,8 +1,9 @@
 import { expect } from 'chai';
-import type { NodeId, Revision } from '#libs/model';
-import { viewOf } from '#libs/store';
+import type { NodeId, Revision, Service } from '#libs/model';
+import { viewOf, withChanges } from '#libs/store';
+import { deployments, type NewDeployment } from '../../releases/deployments/deployment-table.js';
 import { ImageLocations } from './image-locations.js';
-import { removableImages } from './removable-images.js';
+import { oldBuilds, removableImages } from './removable-images.js';
 
 describe('images that a node may remove', () => {
   const digest = (digit: string): string => `sha256:${digit.repeat(64)}`;
@@ -36,5 +37,37 @@ describe('images that a node may remove', () => {
     expect(holders.filter((id) => removableImages(view, locations, id, [image]).length === 0)).to.deep.equal([
       'a',
     ]);
+  });
+
+  it("are old builds if a service builds their name, and its stack's history cannot bring them back", () => {
+    const spec = (digit: string): object => ({
+      Name: 'shop_web',
+      Labels: { 'enxame.build': `sources@${digest(digit)}`, 'com.docker.stack.namespace': 'shop' },
+      TaskTemplate: { ContainerSpec: { Image: `docker.io/library/shop_web:latest@${digest(digit)}` } },
+    });
+    const history = ['2', '3', '4', '5'].map((digit) =>
+      deployments.put({
+        id: `shop.${digit}`,
+        stack: 'shop',
+        number: Number(digit),
+        kind: 'deploy',
+        author: 'ci',
+        state: 'succeeded',
+        content: { services: [{ spec: spec(digit) }] },
+      } as unknown as NewDeployment),
+    );
+    const services = [{ id: 'web', spec: spec('5') } as Service];
+    const deployed = withChanges(viewOf({ services }), history, { index: 1, atMs: 0 });
+    const names = {
+      forgotten: [`shop_web@${digest('1')}`, digest('1')],
+      'far back in the history': [`shop_web@${digest('2')}`],
+      current: [`shop_web@${digest('5')}`],
+      'built by hand': [`tool@${digest('6')}`],
+      'once tagged by a user': [`shop_web@${digest('7')}`, `keep@${digest('7')}`],
+      tagged: ['shop_web:old', `shop_web@${digest('8')}`],
+      unnamed: [digest('9')],
+    };
+    const images = Object.entries(names).map(([id, references]) => ({ id, references, isInRegistry: false }));
+    expect(oldBuilds(deployed, images)).to.deep.equal(['forgotten']);
   });
 });

@@ -1,8 +1,9 @@
 /** Decides which of a node's unused images it may remove to free disk space. Pure. */
 import type { ClusterView, NodeId } from '#libs/model';
 import type { session } from '#libs/rpc';
+import { builtImagesOf } from './built-images.js';
 import { comparableReference, type ImageLocations } from './image-locations.js';
-import { neededTemplates } from './needed-templates.js';
+import { neededTemplates, type Reach } from './needed-templates.js';
 
 export function removableImages(
   view: ClusterView,
@@ -10,12 +11,7 @@ export function removableImages(
   asker: NodeId,
   images: readonly session.UnusedImage[],
 ): string[] {
-  const needed = new Set<string>();
-  for (const { template } of images.length > 0 ? neededTemplates(view, 'next') : []) {
-    const { Image = '', Mounts = [] } = template.ContainerSpec ?? {};
-    needed.add(comparableReference(Image));
-    for (const { Type, Source = '' } of Mounts) if (Type === 'image') needed.add(comparableReference(Source));
-  }
+  const isNeeded = neededBy(view, 'next', images);
   // A node may remove its copy only if a registry or a node earlier in this order has one. Without a registry, the
   // first holder therefore keeps its copy, even if all nodes clean up at once. Managers come first, because users build
   // images there.
@@ -23,9 +19,44 @@ export function removableImages(
   const hasOtherCopy = (id: string): boolean =>
     [...locations.allHolders(id)].some((holder) => placeOf(holder) < placeOf(asker));
   return images
-    .filter(
-      ({ id, references }) => ![id, ...references].some((name) => needed.has(comparableReference(name))),
-    )
+    .filter((image) => !isNeeded(image))
     .filter(({ id, isInRegistry }) => isInRegistry || hasOtherCopy(id))
     .map(({ id }) => id);
+}
+
+/**
+ * Returns the images that have only the names of images which `enxame deploy` builds for services, and that nothing in
+ * any history refers to. Even the last copy of such an image may go.
+ */
+export function oldBuilds(view: ClusterView, images: readonly session.UnusedImage[]): string[] {
+  if (images.length === 0) return [];
+  const built = new Set(
+    [...view.services.all()].flatMap((service) =>
+      builtImagesOf(view, service).map(({ reference }) => repositoryOf(reference)),
+    ),
+  );
+  const builds = images.filter(({ references }) => {
+    const names = references.filter((name) => !name.startsWith('sha256:'));
+    return names.length > 0 && names.every((name) => name.includes('@') && built.has(repositoryOf(name)));
+  });
+  const isNeeded = neededBy(view, 'all', builds);
+  return builds.filter((image) => !isNeeded(image)).map(({ id }) => id);
+}
+
+const repositoryOf = (reference: string): string =>
+  comparableReference(reference.replace(/@.*/, '')).replace(/:[^:]*$/, '');
+
+/** Reads the histories only if there are `images` to ask about. */
+function neededBy(
+  view: ClusterView,
+  reach: Reach,
+  images: readonly session.UnusedImage[],
+): (image: session.UnusedImage) => boolean {
+  const needed = new Set<string>();
+  for (const { template } of images.length > 0 ? neededTemplates(view, reach) : []) {
+    const { Image = '', Mounts = [] } = template.ContainerSpec ?? {};
+    needed.add(comparableReference(Image));
+    for (const { Type, Source = '' } of Mounts) if (Type === 'image') needed.add(comparableReference(Source));
+  }
+  return ({ id, references }) => [id, ...references].some((name) => needed.has(comparableReference(name)));
 }
