@@ -88,8 +88,14 @@ purge_data() {
     echo 'enxame: no data was deleted, because a node, a container or a local cluster still runs. Stop it or reboot, then purge again.' >&2
     exit 1
   fi
+  # A link may lead to a directory that other programs share, so it is followed only if that is named after Enxame.
+  data=$(readlink -m /var/lib/enxame)
+  if [ -L /var/lib/enxame ] && ! echo "$data" | grep -qx '[A-Za-z0-9_./-]*/enxame[A-Za-z0-9_.-]*'; then
+    echo "enxame: /var/lib/enxame is a link, so $data is kept, with the node's volumes and keys. Delete it yourself." >&2
+    data=
+  fi
   # Deleting through a mount could reach files that are not Enxame's, such as those of an NFS server.
-  mounts=$(grep -so ' /var/lib/enxame/[^ ]*' /proc/self/mounts || true)
+  mounts=$([ -z "$data" ] || grep -so " $data/[^ ]*" /proc/self/mounts || true)
   if [ -n "$mounts" ]; then
     echo 'enxame: no data was deleted. Unmount these directories, then purge again:' $mounts >&2
     exit 1
@@ -102,12 +108,9 @@ purge_data() {
   elif grep -qs '"data-root"' /etc/docker/daemon.json; then
     echo "enxame: if the data-root of /etc/docker/daemon.json has a directory named enxame, that is kept, with the node's volumes and keys. Delete it yourself." >&2
   fi
-  if [ -L /var/lib/enxame ]; then
-    echo "enxame: /var/lib/enxame is a link, so $(readlink -f /var/lib/enxame) is kept, with the node's volumes and keys. Delete it yourself." >&2
-  fi
   rm -rf /etc/enxame
   # The directory may be a mount point.
-  if [ -d /var/lib/enxame ]; then find /var/lib/enxame -mindepth 1 -delete; fi
+  if [ -d "$data" ]; then find "$data" -mindepth 1 -delete; fi
   rmdir /var/lib/enxame 2>/dev/null || true
 }
 

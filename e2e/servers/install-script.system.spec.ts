@@ -141,6 +141,25 @@ describe('install.sh', function () {
       expect(lines).to.deep.equal(['fails /var/lib/enxame/data.', 'succeeds /var/lib/enxame/data.']);
     });
 
+    it("follow a link to a directory of Enxame's own, and name any other", () => {
+      for (const purge of ['sh /tmp/package/debian/postrm purge', './install.sh --purge']) {
+        // The copy's /var/lib/enxame is a mount point, so the link needs another /var/lib.
+        const lines = inCopyOfMachine(`mkdir -p /tmp/var/lib; mount --bind /tmp/var /var
+          ln -s /disk/enxame /var/lib/enxame; mkdir -p /disk/enxame; ${data}; touch /disk/other
+          echo 'nas:/ /disk/enxame/volumes/a/_data nfs rw 0 0' > /proc/self/mounts; try ${purge}
+          rm /proc/self/mounts; try ${purge}; ls /disk
+          ln -sfn /disk /var/lib/enxame; touch /disk/data; try ${purge}; cut -d, -f2 /tmp/errors | grep kept`);
+        expect(lines, purge).to.deep.equal([
+          'fails /var/lib/enxame/data.',
+          'succeeds .',
+          'enxame',
+          'other',
+          'succeeds /var/lib/enxame/data.',
+          ' so /disk is kept',
+        ]);
+      }
+    });
+
     it('name a data-root that a purge keeps', () => {
       const lines = inCopyOfMachine(`${data}; echo '{"data-root": "/data"}' > /etc/enxame/config.json
         sh /tmp/package/debian/postrm purge 2>&1`);

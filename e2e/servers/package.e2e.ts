@@ -90,6 +90,28 @@ describe('package on a machine', function () {
     });
   });
 
+  it('fails, and says why, if the node does not start', async () => {
+    await machine.sh(`mkdir -p /etc/enxame; echo '{"mtu": ' > /etc/enxame/config.json`);
+    const { code, stderr } = await machine.trySh('dpkg -i /root/enxame.deb', 120_000);
+    expect(stderr).to.match(/config\.json[^]*the node did not start[^]*dpkg --configure enxame/);
+    expect(code).to.equal(1);
+    await machine.sh('rm /etc/enxame/config.json');
+    expect(await machine.sh('dpkg --configure enxame', 120_000)).to.contain('is running on machine-1');
+  });
+
+  it('is purged by "enxame machine rm" after a plain removal, which says what it has kept', async () => {
+    // The command must outlive the package.
+    await machine.sh('cp -a /usr/lib/enxame /root/client');
+    const remove = '/root/client/bin/node /root/client/dist/programs/enxame.js machine rm --yes localhost';
+    expect(await machine.sh(remove, 120_000)).to.contain('keep images and volumes in /var/lib/enxame: done');
+    await machine.sh(`mkdir -p /etc/enxame; echo '{"data-root": "/data"}' > /etc/enxame/config.json`);
+    const { code, stderr } = await machine.trySh(`${remove} --purge`, 120_000);
+    expect(stderr).to.match(/^Warning: machine-1: .*"\/data" is kept[^]*not all of its data was deleted/m);
+    expect(code).to.equal(1);
+    expect(await machine.sh('ls /var/lib/enxame/* 2> /dev/null || true')).to.equal('');
+    expect(await machine.sh(`${remove} --purge`)).to.contain('Enxame is not installed');
+  });
+
   it('does not start or wait for the node when policy-rc.d forbids it', async () => {
     machine.write('/usr/sbin/policy-rc.d', '#!/bin/sh\nexit 101\n', 0o755);
     const { code, stdout, stderr } = await machine.trySh('dpkg -i /root/enxame.deb');

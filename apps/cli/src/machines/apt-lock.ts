@@ -25,19 +25,18 @@ done`;
 const attemptsMax = 5;
 
 /** Runs `work` when the locks are free, and again if it fails because another process has taken them in between. */
-export async function whenAptIsFree(
+export async function whenAptIsFree<T>(
   machine: Machine,
-  work: () => Promise<unknown>,
+  work: () => Promise<T>,
   { locks = aptLocks, waitMsMax = 20 * 60_000, pauseMs = 2_000, say = console.error } = {},
-): Promise<void> {
+): Promise<T> {
   const deadline = performance.now() + waitMsMax;
   let announced = '';
   for (let attempt = 1; ; await delay(pauseMs)) {
     const holder = await machine.run(findHolder, locks);
     if (holder === '') {
       try {
-        await work();
-        return;
+        return await work();
       } catch (error) {
         if (attempt++ === attemptsMax || (await machine.run(findHolder, locks)) === '') throw error;
       }

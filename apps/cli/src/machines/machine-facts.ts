@@ -1,6 +1,7 @@
 /** Facts about a machine, collected before anything is changed on it. */
 import type { DockerNode } from '#libs/api-client';
 import { publicApiPort, trafficEncryptionOf, type SwarmSpec, type TrafficEncryption } from '#libs/model';
+import { underlayPrefix } from '../dev/layout.js';
 import type { Machine } from './machine.js';
 import { listFirewalls, manualFirewallIn, type ManualFirewall } from './manual-firewall.js';
 
@@ -40,6 +41,10 @@ export interface MachineFacts {
   userWithoutDocker?: string;
   /** The installed version of Enxame. Undefined if it is not installed. */
   version?: string;
+  /** Enxame is installed, but not by dpkg: it came from the tarball or from npm. */
+  isUnpackaged?: true;
+  /** What an uninstalled Enxame has left: a package that can still be purged, or only a node's data. */
+  leftover?: 'package' | 'data';
   /** The SHA-256 of the installed package, if `enxame up` or `enxame upgrade` installed it. */
   packageSum?: string;
   /** The versions whose packages the machine keeps for rollbacks. */
@@ -92,7 +97,8 @@ if [ -e /sys/module/wireguard ] || modinfo wireguard > /dev/null 2>&1; then say 
 # Asks the routing table alone.
 say address "$(ip -4 route get 198.51.100.1 2> /dev/null | sed -n 's/.* src \\([0-9.]*\\).*/\\1/p')"
 say networks "$(ip -4 route show 2> /dev/null | sed -n 's/^\\([0-9.]*\\/[0-9]*\\) .*/\\1/p' | tr '\\n' ' ')"
-say taken "$(ss -Hlntp 2> /dev/null | sed -n 's/.*:\\(2377\\|2378\\) .*users:(("\\([^"]*\\)".*/\\1 \\2/p' | tr '\\n' ,)"
+# A local cluster has these ports only on its own address, where they are not in the node's way.
+say taken "$(ss -Hlntp 2> /dev/null | grep -v ' ${underlayPrefix}\\.[0-9]*\\.1:' | sed -n 's/.*:\\(2377\\|2378\\) .*users:(("\\([^"]*\\)".*/\\1 \\2/p' | tr '\\n' ,)"
 closed=
 if has ufw && ufw status | grep -q '^Status: active'; then
   say firewall ufw
@@ -107,6 +113,8 @@ else
 fi
 say closed "$closed"
 if [ "\${SUDO_USER:-root}" != root ] && ! id -nG -- "$SUDO_USER" | tr ' ' '\\n' | grep -qx docker; then say user "$SUDO_USER"; fi
+say dpkg "$(dpkg-query -W -f '\${db:Status-Status}' enxame 2> /dev/null)"
+if [ -e /var/lib/enxame/engine-id ]; then say data yes; fi
 if has enxame; then
   say version "$(enxame --version)"
   say package "$(cat ${packageFolder}/installed 2> /dev/null)"
@@ -172,11 +180,20 @@ export function factsIn(host: string, answer: string): MachineFacts {
     takenPorts: words('taken'),
     ...(value('user') === '' ? {} : { userWithoutDocker: value('user') }),
     ...(value('version') === '' ? {} : { version: value('version') }),
+    ...installationIn(value),
     ...(packageSum === undefined || packageOf !== value('version') ? {} : { packageSum }),
     ...(kept.length === 0 ? {} : { kept }),
     ...(info === undefined ? {} : { node: nodeIn(info) }),
     ...(nodes === undefined ? {} : { nodes: nodes.map(clusterNode) }),
   };
+}
+
+function installationIn(value: (name: string) => string): Pick<MachineFacts, 'isUnpackaged' | 'leftover'> {
+  const isKnownToDpkg = !['', 'not-installed'].includes(value('dpkg'));
+  if (value('version') !== '')
+    return isKnownToDpkg && value('dpkg') !== 'config-files' ? {} : { isUnpackaged: true };
+  if (isKnownToDpkg) return { leftover: 'package' };
+  return value('data') === '' ? {} : { leftover: 'data' };
 }
 
 const debianNames: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64' };

@@ -3,7 +3,7 @@ import type { TrafficEncryption } from '#libs/model';
 import { expect } from 'chai';
 import { planGrowth, managersWanted, type GrowthRequest } from './growth-plan.js';
 import { factsIn, type ClusterNode, type MachineFacts } from './machine-facts.js';
-import { dataLeftOn, planDeadRemoval, planRemoval } from './removal-plan.js';
+import { dataLeftOn, leftToUser, planDeadRemoval, planRemoval } from './removal-plan.js';
 import { planLines, type Step } from './step.js';
 import { planUpgrade } from './upgrade-plan.js';
 
@@ -446,7 +446,7 @@ describe('plans for machines', () => {
     };
     const answer = `name=m1\nsystem=Debian GNU/Linux 12 (bookworm)\narchitecture=x86_64\nkernel=6.1.0\nlibc=2.36\ncgroups=v2
 systemd=yes\napt=yes\nwireguard=yes\naddress=10.0.1.11\nnetworks=10.0.1.0/24 172.17.0.0/16 \ntaken=2377 dockerd,2378 nc,\nfirewall=ufw\nclosed= 2377/tcp 4789/udp
-version=0.2.0\npackage=0.2.0 5feceb66\nkept=0.1.9 0.2.0 \ninfo=${JSON.stringify(info)}\nnodes=`;
+dpkg=installed\nversion=0.2.0\npackage=0.2.0 5feceb66\nkept=0.1.9 0.2.0 \ninfo=${JSON.stringify(info)}\nnodes=`;
     expect(factsIn('m1', answer)).to.deep.equal({
       host: 'm1',
       name: 'm1',
@@ -502,6 +502,31 @@ describe('the data that a removed machine would take away', () => {
       const { problems, warnings } = dataLeftOn('m2', [{ ...pinned, ...fields }]);
       expect(problems).to.deep.equal([]);
       expect(warnings).to.have.lengthOf(count);
+    });
+  }
+});
+
+describe('the removal of what apt has not installed, or has already removed', () => {
+  const cases: [answer: string, withState: boolean, steps: string, byHand?: RegExp][] = [
+    ['version=0.8.0\ndpkg=installed\ndata=yes', true, 'close-ports,uninstall'],
+    ['version=0.8.0\ndpkg=half-configured', false, 'close-ports,uninstall'],
+    ['version=0.8.0\ndpkg=', false, 'close-ports', /install\.sh --remove$/],
+    ['version=0.8.0\ndpkg=not-installed', true, 'close-ports', /install\.sh --purge$/],
+    ['version=0.8.0\ndpkg=config-files', true, 'close-ports', /install\.sh --purge$/],
+    ['dpkg=config-files\ndata=yes', true, 'uninstall'],
+    ['dpkg=config-files\ndata=yes', false, ''],
+    ['dpkg=\ndata=yes', true, '', /still in \/var\/lib\/enxame/],
+    ['dpkg=', true, ''],
+  ];
+  for (const [answer, withState, steps, byHand = /^$/] of cases) {
+    it(`plans "${steps}" for ${answer.replaceAll('\n', ' ')}${withState ? ' with --purge' : ''}`, () => {
+      const machine = factsIn('m1', answer);
+      expect(
+        planRemoval({ machine, withState })
+          .steps.map((step) => step.do)
+          .join(),
+      ).to.equal(steps);
+      expect(leftToUser(machine, withState) ?? '').to.match(byHand);
     });
   }
 });

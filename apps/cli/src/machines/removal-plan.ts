@@ -16,11 +16,9 @@ export function planRemoval(options: {
 }): RemovalPlan {
   const { machine, withState } = options;
   const { host, name, node, version } = machine;
-  if (version === undefined) return { steps: [] };
-  const away: Step[] = [
-    { do: 'close-ports', host, name },
-    { do: 'uninstall', host, name, withState },
-  ];
+  const uninstall: Step = { do: 'uninstall', host, name, withState };
+  if (version === undefined) return { steps: withState && machine.leftover === 'package' ? [uninstall] : [] };
+  const away: Step[] = [{ do: 'close-ports', host, name }, ...(machine.isUnpackaged ? [] : [uninstall])];
   if (node === undefined || node.state === 'inactive') return { steps: away };
   const leave: Step = { do: 'leave', host, name, containers: node.containers };
   const nodes = options.nodes ?? (machine.nodes?.length === 1 ? machine.nodes : undefined);
@@ -38,6 +36,18 @@ export function planRemoval(options: {
       ...away,
     ],
   };
+}
+
+/** Says what the user must do by hand, because apt can remove only what it has installed. */
+export function leftToUser(
+  { host, isUnpackaged, leftover }: MachineFacts,
+  withState: boolean,
+): string | undefined {
+  if (isUnpackaged)
+    return `Enxame on ${host} was not installed from the .deb, so it stays installed, with its data. To uninstall it, run this in its unpacked tarball: ./install.sh ${withState ? '--purge' : '--remove'}`;
+  if (withState && leftover === 'data')
+    return `Enxame is not installed on ${host}, but a node's data is still in /var/lib/enxame. Delete it yourself`;
+  return undefined;
 }
 
 /**

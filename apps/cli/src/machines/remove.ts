@@ -11,7 +11,7 @@ import { dropFromContext } from './docker-context.js';
 import { clusterEndpoint, defaultContext, hasLocalNode, inspect, loginOf } from './find-cluster.js';
 import type { MachineFacts } from './machine-facts.js';
 import { callNode, hostNameOf, machineAt, sshArgumentsOf, userPrefixOf } from './machine.js';
-import { dataLeftOn, planDeadRemoval, planRemoval, type RemovalPlan } from './removal-plan.js';
+import { dataLeftOn, leftToUser, planDeadRemoval, planRemoval, type RemovalPlan } from './removal-plan.js';
 import { confirm, refusal, runStep } from './run-steps.js';
 
 export interface RemovalOptions {
@@ -20,6 +20,9 @@ export interface RemovalOptions {
   purge: boolean;
   yes: boolean;
 }
+
+/** How the package's `postrm` names a directory that a purge has certainly kept. */
+const keptData = /(?<!that) is kept, with the node's volumes/;
 
 export async function removeMachine(host: string, options: RemovalOptions): Promise<void> {
   let machine: MachineFacts;
@@ -36,11 +39,21 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
     ...(manager?.nodes === undefined ? {} : { nodes: manager.nodes }),
     withState: options.purge,
   });
-  if (plan.problem === undefined && plan.steps.length === 0)
+  const byHand = leftToUser(machine, options.purge);
+  if (plan.problem === undefined && plan.steps.length === 0) {
+    if (byHand !== undefined) throw new UserError(byHand);
     return console.log(`Enxame is not installed on ${host}.`);
+  }
   if (manager !== undefined && plan.steps.some((step) => step.do === 'drain'))
     await checkVolumes(machine, manager);
-  await carryOutRemoval(plan, { host, manager, names: [machine.name, machine.node?.address ?? ''] }, options);
+  if (byHand !== undefined) console.error(`Warning: ${byHand}`);
+  const names = [machine.name, machine.node?.address ?? ''];
+  const warnings = await carryOutRemoval(plan, { host, manager, names }, options);
+  if (byHand !== undefined) throw new UserError(byHand);
+  if (warnings.some((warning) => keptData.test(warning)))
+    throw new UserError(
+      `Enxame was uninstalled from ${host}, but not all of its data was deleted. See the warning above`,
+    );
 }
 
 /** Throws if the removal would leave a service waiting for a volume, which could then no longer be moved. */
@@ -75,19 +88,22 @@ async function removeDeadMachine(host: string, options: RemovalOptions): Promise
   );
 }
 
+/** Returns the steps' warnings. */
 async function carryOutRemoval(
   { problem, steps }: RemovalPlan,
   { host, manager, names }: { host: string; manager: MachineFacts | undefined; names: string[] },
   options: RemovalOptions,
-): Promise<void> {
+): Promise<string[]> {
   if (problem !== undefined) throw refusal([problem]);
   await confirm(steps, options);
   const reach = { machine: machineAt, manager: () => machineAt(manager?.host ?? host) };
-  for (const step of steps) await runStep(step, reach);
+  const warnings: string[] = [];
+  for (const step of steps) warnings.push(...(await runStep(step, reach)));
   const isRemoved = (other: string): boolean => isSameLogin(other, host) || names.includes(hostNameOf(other));
   for (const name of new Set([options.name ?? defaultContext, currentContextName()])) {
     for (const line of await dropFromContext(name, isRemoved, manager?.host)) console.log(line);
   }
+  return warnings;
 }
 
 /** Another manager of the machine's cluster, even if that cluster has already removed the machine. */

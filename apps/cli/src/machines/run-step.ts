@@ -30,6 +30,9 @@ until error=$(enxame engine GET /_ping 2>&1 > /dev/null); do
   sleep 1
 done`;
 
+/** A command that prints the warnings of the package's own scripts, which apt mixes into its output. */
+const warningsInLog = `tr -d '\\r' < "$log" | sed -n 's/^enxame: //p'`;
+
 /**
  * A script that installs a package. With a version as its argument, it uses a package that is already on the machine.
  * Otherwise it reads the package from stdin. The last two packages are kept for rollbacks.
@@ -49,13 +52,14 @@ fi
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 export DEBIAN_FRONTEND=noninteractive
-# An earlier installation may have been interrupted.
-dpkg --configure -a > /dev/null
+# An earlier installation may have been interrupted. If it fails again, this package may be the repair.
+dpkg --configure -a > /dev/null 2>&1 || true
 install() { apt-get install -qq -y --allow-downgrades --reinstall -o DPkg::Lock::Timeout=120 "$file" < /dev/null; }
 install > "$log" 2>&1 || { apt-get -qq update && install; } > "$log" 2>&1 || { tail -n 20 "$log" >&2; exit 1; }
 echo "$(enxame --version) $(sha256sum "$file" | cut -d' ' -f1)" > "$folder/installed"
 ls -t "$folder"/*.deb | tail -n +3 | xargs -r rm -f
-${awaitingNode(120)}`;
+${awaitingNode(120)}
+${warningsInLog}`;
 
 const addingUser = 'PATH=$PATH:/usr/sbin:/sbin; usermod -aG docker -- "$1"';
 
@@ -78,17 +82,17 @@ rmdir /etc/enxame 2> /dev/null || true`;
 
 const removal = `set -e
 export DEBIAN_FRONTEND=noninteractive
-apt-get "$1" -qq -y -o DPkg::Lock::Timeout=120 enxame < /dev/null > /dev/null
-if systemctl is-active --quiet enxame; then
-  echo 'Enxame still runs, so apt did not install it. Uninstall it with the install.sh of its tarball.' >&2
-  exit 1
-fi`;
+log=$(mktemp)
+trap 'rm -f "$log"' EXIT
+apt-get "$1" -qq -y -o DPkg::Lock::Timeout=120 enxame < /dev/null > "$log" 2>&1 || { tail -n 20 "$log" >&2; exit 1; }
+${warningsInLog}`;
 
 interface Task {
   Status: { State: string };
 }
 
-export async function runPlanStep(step: Step, reach: Reach): Promise<void> {
+/** Returns the step's warnings, one in each line. */
+export async function runPlanStep(step: Step, reach: Reach): Promise<string | void> {
   switch (step.do) {
     case 'install': {
       const machine = reach.machine(step.host);
@@ -134,7 +138,7 @@ export async function runPlanStep(step: Step, reach: Reach): Promise<void> {
       return;
     case 'uninstall': {
       const machine = reach.machine(step.host);
-      await whenAptIsFree(machine, () => machine.run(removal, [step.withState ? 'purge' : 'remove']));
+      return whenAptIsFree(machine, () => machine.run(removal, [step.withState ? 'purge' : 'remove']));
     }
   }
 }

@@ -15,14 +15,16 @@ export async function confirm(steps: readonly Step[], options: { yes: boolean })
 
 const progressIntervalMs = 15_000;
 
-export async function runStep(step: Step, reach: Reach): Promise<void> {
+/** Returns the step's warnings, which it has printed. */
+export async function runStep(step: Step, reach: Reach): Promise<string[]> {
   const title = `${step.name}: ${describeStep(step)}`;
   const startedAtMs = performance.now();
   const progress = setInterval(() => {
     console.error(`${title}: still running after ${Math.round((performance.now() - startedAtMs) / 1000)} s`);
   }, progressIntervalMs);
+  let warnings: string[];
   try {
-    await runPlanStep(step, reach);
+    warnings = ((await runPlanStep(step, reach)) || '').split('\n').filter(Boolean);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new UserError(
@@ -34,5 +36,7 @@ export async function runStep(step: Step, reach: Reach): Promise<void> {
   } finally {
     clearInterval(progress);
   }
-  console.log(`${title}: done`);
+  for (const warning of warnings) console.error(`Warning: ${step.name}: ${warning}`);
+  console.log(`${title}: done${warnings.length === 0 ? '' : ', with warnings'}`);
+  return warnings;
 }
