@@ -69,6 +69,7 @@ export const releaseFiles = [
   'metrics',
   'migrate',
   'network-drivers',
+  'npm-tarball',
   'oci-validation',
   'on-call',
   'package',

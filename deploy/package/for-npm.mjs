@@ -1,7 +1,7 @@
 /**
  * The `prepare` script in package.json. It builds the project for `npm pack`, and for `npm install git+...`, whose
  * clone has no build. npm also runs it for a plain `npm install` and for `npx enxame` in the project. It detects those
- * cases from the environment and builds nothing.
+ * cases from the environment and builds nothing. With `--after`, this is the `postpack` script.
  */
 import {
   copyFileSync,
@@ -10,6 +10,7 @@ import {
   mkdirSync,
   readFileSync,
   realpathSync,
+  rmSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
@@ -22,6 +23,8 @@ import { provideRestic } from './restic.mjs';
 import { run } from './run.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
+const manifest = join(root, 'package.json');
+const savedManifest = join(root, 'dist/package.json.saved');
 
 function build() {
   const cwd = root;
@@ -76,10 +79,32 @@ function build() {
       `Warning: cannot download restic, so this package cannot use a backup target. It needs: apt install curl unzip zstd\n${error.message}`,
     );
   }
-  const { name, version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const { name, version } = JSON.parse(readFileSync(manifest, 'utf8'));
   writeNotices(join(root, 'dist/package'), { name, version }, components);
 }
 
+/**
+ * The programs are bundles, so an installation needs none of the dependencies. npm packs the clone's own package.json,
+ * so that is changed until `postpack`. If packing is interrupted, the clone still builds.
+ */
+function hideDependencies() {
+  const { dependencies, ...rest } = JSON.parse(readFileSync(manifest, 'utf8'));
+  if (dependencies === undefined) return;
+  copyFileSync(manifest, savedManifest);
+  const devDependencies = { ...dependencies, ...rest.devDependencies };
+  writeFileSync(manifest, `${JSON.stringify({ ...rest, devDependencies }, null, 2)}\n`);
+}
+
+function cleanUp() {
+  if (existsSync(savedManifest)) copyFileSync(savedManifest, manifest);
+  for (const path of [savedManifest, join(root, 'dist/package')])
+    rmSync(path, { recursive: true, force: true });
+}
+
 // `npx enxame` in a clone links the project into npm's cache and runs this script. That must not trigger a build.
-const { npm_package_resolved: resolved = 'null' } = process.env;
-if (resolved !== 'null') build();
+const { npm_package_resolved: resolved = 'null', npm_command: command } = process.env;
+if (process.argv.includes('--after')) cleanUp();
+else if (resolved !== 'null') {
+  build();
+  if (command === 'pack') hideDependencies();
+}
