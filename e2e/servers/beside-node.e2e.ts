@@ -76,9 +76,15 @@ describe('a machine with a node of its own', function () {
     for (const address of ['127.0.0.1', '10.98.0.1']) await gatewayServes('guest', address);
     await apiAnswers('10.98.0.1');
 
+    // Version 0.8.0 recorded the default VXLAN port for a machine's first local cluster.
+    const old = 'enxame dev up -d --name old --workers 0';
+    await sh(`${old}; sed -i s/4811/4789/ /var/lib/enxame/old/node-1/config.json`);
+
     await sh('systemctl start enxame');
     await until('docker info');
-    await cluster.form();
+    await sh('enxame up --yes localhost');
+    await until(`enxame dev ls | grep 'old.*stopped'`);
+    expect(await sh(`! ${old} 2>&1`)).to.contain('uses the default VXLAN port');
     await serve('docker', 'real');
     await sh('enxame token create ci --role viewer');
     for (const address of ['127.0.0.1', '10.0.1.11']) await gatewayServes('real', address);
