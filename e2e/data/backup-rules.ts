@@ -3,7 +3,14 @@
  * combined as the leader and the node combine them, and those of 0.6.0.
  */
 import { ownBackups, restoreCandidates, type Retention, type VolumeBackup, type Writer } from '#libs/model';
-import { collapseLimitOf, knownBackup, lossIn, referenceOf, type BackupRecord } from '#libs/orchestrator';
+import {
+  afterNewTarget,
+  collapseLimitOf,
+  knownBackup,
+  lossIn,
+  referenceOf,
+  type BackupRecord,
+} from '#libs/orchestrator';
 import { expiredBackups, expiredInLine, stateCandidates, type StateSnapshot } from '#libs/restic';
 import { chooseLineToWrite, type Situation } from '../../apps/agent/src/engine/volume-backups/choose-line.js';
 import { inheritedFrom } from '../../apps/cli/src/cluster/older-state.js';
@@ -12,7 +19,6 @@ import {
   afterBackup,
   afterInspection,
   afterListing,
-  afterNewTarget,
   afterRestore,
 } from '../../apps/manager/src/data/volume-backups/doubts.js';
 import { faultsOf, stopsRetention } from '../../apps/manager/src/data/volume-backups/protection.js';

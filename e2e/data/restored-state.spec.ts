@@ -278,7 +278,7 @@ describe('a restored state', () => {
   });
 
   it('keeps the signs of lost data, and nothing else about backups', () => {
-    const good = { id: 'a', atMs: 1, kind: 'files', sizeBytes: 3e6 } as const;
+    const good = { atMs: 1, kind: 'files', sizeBytes: 3e6 } as const;
     const doubt = { kind: 'collapsed', good } as const;
     world.commit([
       backupRecords.put({ id: 'known', target: '/old', doubt, prunedAtMs: 1 }),
@@ -291,6 +291,19 @@ describe('a restored state', () => {
     expect(
       Array.from(backupRecords.rows(state).all(), (row) => [row.id, row.target, row.doubt, row.prunedAtMs]),
     ).to.deep.equal(['known', 'late'].map((id) => [id, '/new', doubt, undefined]));
+  });
+
+  it('takes no backup at a former target for one that this target has lost', () => {
+    const latest = { atMs: 1, kind: 'files', sizeBytes: 3e6, sequence: 7 } as const;
+    const lastBackup = { ...latest, addedBytes: 0, pauseMs: 0, durationMs: 0 };
+    world.commit([
+      backupRecords.put({ id: 'data', target: '/old', lastBackup, listing: { atMs: 1, latest } }),
+    ]);
+    const older = planOlderState(world.view, { nowMs: world.nowMs, revokeTokens: false });
+    const { listing, baseline } = backupRecords
+      .rows(changed({ state: world.view } as OpenBackup, older.changes).state)
+      .get('data')!;
+    expect([listing, baseline]).to.deep.equal([undefined, { atMs: 1, kind: 'files', sizeBytes: 3e6 }]);
   });
 
   it('says how to place a service whose node is gone, with its data', () => {

@@ -1,7 +1,7 @@
 /** Backs up a real PostgreSQL while a client writes, and gets the rows back. `backup-faults.e2e.ts` has the failures. */
 import { expect } from 'chai';
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { eventually, run, TestCluster } from '../harness/cluster.js';
@@ -168,6 +168,16 @@ describe('backups of a volume', function () {
       const restored = await db.tryEnxame('volume restore notes --as emptied');
       expect(restored.code, restored.stderr).to.equal(0);
       expect(restored.stderr).to.match(new RegExp(`may lack data.* --id ${goodId}`));
+    });
+
+    it('keeps the problem when the target gets another address', async () => {
+      const keyFile = join(db.directory, 'alias.key');
+      writeFileSync(keyFile, await db.enxame('backup key'));
+      symlinkSync(db.target, `${db.target}-alias`);
+      await db.enxame(`backup target set ${db.target}-alias --key-file ${keyFile}`);
+      expect(await status()).to.contain('Volume notes may have lost data');
+      await eventually('the first backup', 120_000, async () => (await db.state('notes')).lastBackup);
+      expect(await status()).to.contain(`enxame volume restore notes --id ${goodId}`);
     });
 
     it('extracts one file from a backup, and keeps a backup permanently', async () => {

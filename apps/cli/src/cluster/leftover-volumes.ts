@@ -3,6 +3,7 @@
  * Otherwise a service whose volume is not restored would start on those files.
  */
 import { describeError, type ClusterView, type NodeConfig } from '#libs/model';
+import { fixedVolumesOf, servicesMounting } from '#libs/orchestrator';
 import { createVolumeStore, type LocalVolume } from '#libs/runtime';
 import { existsSync, readdirSync } from 'node:fs';
 import { socketClient } from '../api.js';
@@ -40,12 +41,22 @@ export async function setLeftoversAside(
       const reason = `cannot set aside the files that this machine has in volume ${name}: ${describeError(error)}`;
       throw new UserError([reason, ...notes].join('\n'));
     });
-    const undo = anonymous ? '' : ` To use them instead: enxame volume restore ${name} --undo --to ${keptAs}`;
+    // A service's volumes must come from the same instant.
+    const together = leftovers.flatMap((other) =>
+      areMountedTogether(view, name, other.name) ? other.name : [],
+    );
+    const undo = anonymous
+      ? ''
+      : ` To use them instead: enxame volume restore ${together.join(' ')} --undo --to ${together.map((each) => `${each}-replaced-${time}`).join()}`;
     notes.push(
       `This machine already had files in ${anonymous ? 'an anonymous volume' : `volume ${name}`}, from a rehearsal or an earlier cluster. They are kept as volume ${keptAs}.${undo}`,
     );
   }
   return notes;
+}
+
+function areMountedTogether(view: ClusterView, a: string, b: string): boolean {
+  return a === b || servicesMounting(view, a).some(({ spec }) => fixedVolumesOf(spec.TaskTemplate).has(b));
 }
 
 /** Finds the volumes whose names the state does not have: anonymous ones, and those that a template has named. */

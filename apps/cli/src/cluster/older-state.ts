@@ -7,12 +7,14 @@ import {
   heldServices,
   isActiveMove,
   promotions,
+  recordAt,
   volumeLocks,
   volumeMoves,
   volumeTurns,
+  type BackupRecord,
   type Knowledge,
 } from '#libs/orchestrator';
-import { repositoryRecords } from '#libs/restic';
+import { backupTargets, repositoryRecords, targetId } from '#libs/restic';
 
 /** The fields of the manager's token table that a restore needs. */
 type Token = FeatureRow & { name: string; role: string; expiresAtMs?: number; isSession?: true };
@@ -55,6 +57,14 @@ export function inheritedFrom({ listing, doubt, baseline }: Knowledge): Knowledg
   return (listing?.latest ?? doubt ?? baseline) && { listing, doubt, baseline };
 }
 
+/** A state that was backed up just after a change of target still has the records about the former one. */
+export function recordIn(view: ClusterView, volume: string): Readonly<BackupRecord> | undefined {
+  return recordAt(
+    backupRecords.rows(view).get(volume),
+    backupTargets.rows(view).get(targetId)?.address ?? '',
+  );
+}
+
 export function planOlderState(
   view: ClusterView,
   { nowMs, revokeTokens }: { nowMs: number; revokeTokens: boolean },
@@ -63,8 +73,9 @@ export function planOlderState(
   const notes: string[] = [];
   for (const table of [...tablesOfWork, repositoryRecords.name])
     for (const { id } of view.table(table).all()) changes.push({ op: 'delete', table, id });
-  for (const record of backupRecords.rows(view).all()) {
-    const [{ id, target }, inherited] = [record, inheritedFrom(record)];
+  for (const { id } of backupRecords.rows(view).all()) {
+    const { target = '', ...record } = recordIn(view, id) ?? {};
+    const inherited = inheritedFrom(record);
     changes.push(
       backupRecords.delete(id),
       ...(inherited ? [backupRecords.put({ id, target, ...inherited })] : []),

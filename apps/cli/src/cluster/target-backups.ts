@@ -1,6 +1,6 @@
 /** Finds and reads a backup of the cluster at a target, without a cluster. */
 import { formatBytes, historyOf, type Cluster, type ClusterView, type VolumeBackup } from '#libs/model';
-import { backupRecords, fixedVolumesOf, restoreWarnings, servicesMounting } from '#libs/orchestrator';
+import { fixedVolumesOf, restoreWarnings, servicesMounting } from '#libs/orchestrator';
 import {
   backupsIn,
   clusterRepository,
@@ -24,6 +24,7 @@ import { askWhichOne } from '../machines/prompts.js';
 import { printable } from '../output.js';
 import { UserError } from '../user-error.js';
 import { ageOf, readSecretFile } from './backup-target.js';
+import { recordIn } from './older-state.js';
 import { chooseForCluster } from './volume-choice.js';
 
 export interface TargetBackups {
@@ -32,6 +33,11 @@ export interface TargetBackups {
   states: StateSnapshot[];
   images: ImageSnapshot[];
   volume(name: string): Repository;
+  /**
+   * Lists each volume only once. The original cluster may still be making backups, and a service's volumes must be
+   * chosen from the same moment.
+   */
+  backupsOf(name: string): Promise<VolumeBackup[]>;
 }
 
 export async function openTarget(
@@ -48,7 +54,13 @@ export async function openTarget(
   const snapshots = clusterSnapshotsOf(await repository.snapshots());
   if (snapshots.states.length === 0)
     throw new UserError(`there is no backup of a cluster at ${target.address}`);
-  return { target, repository, ...snapshots, volume: (name) => open(`volumes/${name}`) };
+  const volume = (name: string): Repository => open(`volumes/${name}`);
+  const listed = new Map<string, VolumeBackup[]>();
+  const backupsOf = async (name: string): Promise<VolumeBackup[]> => {
+    if (!listed.has(name)) listed.set(name, backupsIn(await volume(name).snapshots()));
+    return listed.get(name)!;
+  };
+  return { target, repository, ...snapshots, volume, backupsOf };
 }
 
 export function describeState({ writer, ancestors, host, services, bytes, atMs }: StateSnapshot): string {
@@ -114,7 +126,7 @@ export async function findVolumeBackup(
   volume: string,
   wanted: Parameters<typeof chooseForCluster>[2],
 ): Promise<ReturnType<typeof chooseForCluster>> {
-  const record = backupRecords.rows(view).get(volume);
+  const record = recordIn(view, volume);
   const choice = {
     ...wanted,
     record,
@@ -124,17 +136,16 @@ export async function findVolumeBackup(
     ),
   };
   const listed = new Map<string, VolumeBackup[]>();
-  const list = async (name: string): Promise<void> => {
-    if (!listed.has(name)) listed.set(name, backupsIn(await source.volume(name).snapshots()));
-  };
-  await list(volume);
+  listed.set(volume, await source.backupsOf(volume));
   const { set } = chooseForCluster(volume, listed, choice)?.backup ?? { set: { volumes: [] } };
   const mounted = servicesMounting(view, volume).flatMap(({ spec }) => [
     ...fixedVolumesOf(spec.TaskTemplate).keys(),
   ]);
-  for (const name of set?.volumes ?? mounted) await list(name);
+  for (const name of set?.volumes ?? mounted) listed.set(name, await source.backupsOf(name));
   const chosen = chooseForCluster(volume, listed, choice);
   if (chosen?.backup.kind === 'files') chosen.warnings.push(...restoreWarnings(view, volume, chosen.backup));
+  if (chosen !== undefined && (record?.failure?.atMs ?? 0) > chosen.backup.atMs)
+    chosen.warnings.push(`a later backup of ${volume} had failed: ${record!.failure!.error.split('\n')[0]}`);
   return chosen;
 }
 

@@ -33,6 +33,12 @@ describe('the outcome of a volume in a restore of the cluster', () => {
     expect(outcomeOf({ name: 'up', chosen, restored: backup }, facts).problems).to.deep.equal([]);
   });
 
+  it('says that a rehearsal cannot tell whether a dump was loaded', () => {
+    const facts = { restoredBackupId: undefined, isAccepted: false };
+    const { notes, problems } = outcomeOf({ name: 'up', chosen, dumpFile: '/dump' }, facts, true);
+    expect([notes.join().includes('cannot tell'), problems]).to.deep.equal([true, []]);
+  });
+
   it('reports a dump until a backup shows that it was loaded', () => {
     const problems = (isAccepted: boolean): number =>
       outcomeOf({ name: 'up', chosen, dumpFile: '/dump' }, { restoredBackupId: undefined, isAccepted })

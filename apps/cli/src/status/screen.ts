@@ -75,7 +75,8 @@ function backupLine({ backup, targetBackup, nowMs }: ClusterFacts): string {
   const { lastAtMs } = targetBackup ?? {};
   if (lastAtMs !== undefined && lastAtMs >= (backup?.lastAtMs ?? 0))
     return `Last backup of the cluster's state: ${formatSpan(Math.max(nowMs - lastAtMs, 0))} ago, to the backup target.`;
-  if (backup?.lastAtMs === undefined) return 'Last backup: none.';
+  if (backup?.lastAtMs === undefined)
+    return targetBackup ? "Last backup of the cluster's state: none by this cluster." : 'Last backup: none.';
   const repeated = backup.daily ? ', repeated daily' : '';
   return `Last backup: ${formatSpan(Math.max(nowMs - backup.lastAtMs, 0))} ago, to ${backup.to}${repeated}.`;
 }

@@ -24,10 +24,14 @@ const doubtWords: Record<string, string> = {
 
 export function volumeBackupLines(states: readonly BackupState[], nowMs: number): string[] {
   const rows = states.map(
-    ({ volume, schedule = '-', lastBackup, failure, isLate, protection, lastDrill }) => [
+    ({ volume, schedule = '-', lastBackup, restorable, failure, isLate, protection, lastDrill }) => [
       volume,
       schedule,
-      (lastBackup ? age(lastBackup.at, nowMs) : 'never') +
+      (lastBackup
+        ? age(lastBackup.at, nowMs)
+        : restorable
+          ? `${age(restorable.at, nowMs)}, not by this cluster`
+          : 'never') +
         (doubtWords[protection ?? ''] ?? (failure ? ' (last attempt failed)' : isLate ? ' (late)' : '')),
       lastDrill ? `${age(lastDrill.at, nowMs)}, ${drillOutcome(lastDrill)}` : 'never',
     ],

@@ -51,7 +51,7 @@ export async function backUpVolume(name: string, options: { accept: boolean }): 
 async function warnOfDoubts(client: ApiClient, names: readonly string[]): Promise<void> {
   for (const state of await doubtedOf(client, names))
     warn(
-      `${state.doubt} Its older backups are kept.${cureOf(state)} To accept the present state: enxame volume backup ${state.volume} --accept`,
+      `${state.doubt} No backup is removed until this is settled.${cureOf(state)} To accept the present state: enxame volume backup ${state.volume} --accept`,
     );
 }
 

@@ -211,7 +211,10 @@ function stateOf(operation: Operation, is: { steady: boolean; doubted: boolean }
     return is.doubted
       ? { tone: 'warn', text: 'Backed up, but data may be missing' }
       : { tone: 'good', text: 'Backed up' };
-  if (is.steady) return { tone: 'good', text: 'Restored' };
+  if (is.steady)
+    return is.doubted
+      ? { tone: 'warn', text: 'Restored, but data may be missing' }
+      : { tone: 'good', text: 'Restored' };
   return {
     tone: needsUser || failedTasks.length > 0 ? 'bad' : 'busy',
     text: waitingTasks.length > 0 ? 'Restored, but not running yet' : 'Checking that the tasks keep running',

@@ -23,15 +23,20 @@ const faults: Record<string, string> = {
   future: 'Dated in the future',
 };
 
-function LastBackup({ lastBackup, failure, isLate, protection, running }: VolumeBackupState) {
+function LastBackup({ lastBackup, restorable, failure, isLate, protection, running }: VolumeBackupState) {
+  const last = lastBackup ?? restorable;
   const trouble =
     faults[protection ?? ''] ?? (failure ? `Failed attempt: ${failure.error}` : isLate ? 'Late' : undefined);
   return (
     <TwoLines
-      note={trouble ?? (running && operations[running]) ?? (lastBackup && bytes(lastBackup.sizeBytes))}
+      note={
+        trouble ??
+        (running && operations[running]) ??
+        (lastBackup ? bytes(lastBackup.sizeBytes) : restorable && 'Not by this cluster')
+      }
       isBad={trouble !== undefined}
     >
-      {lastBackup ? <Time at={lastBackup.at} /> : <span class="muted">Never</span>}
+      {last ? <Time at={last.at} /> : <span class="muted">Never</span>}
     </TwoLines>
   );
 }

@@ -182,3 +182,32 @@ export function hasVanished(
   const last = (isOwn ? ownBackups(backups, writer) : restoreCandidates(backups, { writer })).at(-1);
   return last === undefined || !isWrittenAfter(last, known);
 }
+
+/**
+ * Returns what stays true when the target's address changes: the doubt, and the backup to compare the next one with.
+ * IDs and numbers are dropped, because they have a meaning only in one repository.
+ */
+export function afterNewTarget(record: Knowledge): Pick<Knowledge, 'doubt' | 'baseline'> {
+  const { doubt, lastBackup, listing } = record;
+  const bare = ({ atMs, kind, sizeBytes, volumeCreatedAtMs }: KnownBackup): KnownBackup => ({
+    atMs,
+    kind,
+    sizeBytes,
+    ...(volumeCreatedAtMs && { volumeCreatedAtMs }),
+  });
+  // The latest backup in the listing may be another cluster's, which says nothing about this volume.
+  const own = listing?.latest?.atMs === lastBackup?.atMs ? listing?.latest : listing && lastBackup;
+  const baseline = record.baseline ?? (doubt ? undefined : own);
+  return { doubt: doubt && { ...doubt, good: bare(doubt.good) }, baseline: baseline && bare(baseline) };
+}
+
+/** Returns the record as it applies to the target with this address. A stored record may be about an earlier one. */
+export function recordAt(
+  record: Readonly<BackupRecord> | undefined,
+  target: string,
+): Readonly<BackupRecord> | undefined {
+  if (record === undefined || record.target === target) return record;
+  const { id, version, createdAtMs, updatedAtMs } = record;
+  const kept = afterNewTarget(record);
+  return (kept.doubt ?? kept.baseline) && { id, version, createdAtMs, updatedAtMs, target, ...kept };
+}

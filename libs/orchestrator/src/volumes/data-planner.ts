@@ -279,8 +279,10 @@ function howToRecover(view: ClusterView, volume: string): string {
     return `If the restore has failed, finish it: enxame volume restore ${volume} ${isUndo ? `--undo${backupId ? ` --to ${backupId}` : ''}` : choice}`;
   const { backup, standby } = volumeDataOf(view, volume);
   if (standby !== undefined) return `Promote its standby on ${standby.node.hostname}: ${standby.command}`;
-  const command = backup?.command ?? `enxame volume restore ${volume}`;
-  return `Restore it with "${command}", or start without the data: enxame volume forget ${volume}`;
+  const advice = backup
+    ? `Restore it with "${backup.command}"`
+    : `If it has a backup, run "enxame volume restore ${volume}"`;
+  return `${advice}, or start without the data: enxame volume forget ${volume}`;
 }
 
 function howToMove({ kind, name }: Tie, target: string): string {

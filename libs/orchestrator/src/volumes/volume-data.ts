@@ -1,5 +1,5 @@
 /** Answers "where is this volume's data?" for the scheduler's messages, the status, alerts and plans. Pure. */
-import { formatBytes, type ClusterView } from '#libs/model';
+import { formatBytes, type Change, type ClusterView } from '#libs/model';
 import { backupRecords, latestOf, type BackupRecord, type KnownBackup } from './backup-records.js';
 import { isLostVolume } from './lost-volumes.js';
 import { isPerNode } from './pins.js';
@@ -13,7 +13,7 @@ import {
   volumeMoves,
   type NodeReference,
 } from './tables.js';
-import { completeStandbysOf, promotions } from './standbys.js';
+import { completeStandbysOf, planStandbysKept, promotions, recordedLossOf } from './standbys.js';
 import { servicesMounting } from './volume-users.js';
 
 /** `stand-in`: a task ran there away from its data. `moved`: left behind by a move or a restore. `replaced`: set aside by a restore. `snapshot`: taken before a deployment. `diverged`: left behind by a promotion. */
@@ -95,6 +95,22 @@ export function volumeDataOf(
     // While there is doubt, the command names the backup, because newer backups may be made before the user runs it.
     ...(backup && { backup: { ...backup, command: restoreCommand(volume, backup, backup === doubt?.good) } }),
   };
+}
+
+/** Whether the volume was removed or created again, so that a standby may have the only recent copy of its data. */
+export function hasLostOriginal(view: ClusterView, volume: string): boolean {
+  return (
+    backupRecords.rows(view).get(volume)?.doubt?.kind === 'replaced' ||
+    dataNodesOf(view, volume).some((home) => recordedLossOf(view, [volume], home) !== undefined)
+  );
+}
+
+/**
+ * Include this in the transaction that ends a move, a restore or an import. The standby accepts a volume from any of
+ * these, and would be overwritten by it.
+ */
+export function planRescuedStandbys(view: ClusterView, volume: string): Change[] {
+  return hasLostOriginal(view, volume) ? planStandbysKept(view, volume) : [];
 }
 
 export function restoreCommand(volume: string, backup: KnownBackup, namesBackup: boolean): string {

@@ -28,7 +28,7 @@ import {
   type StandbyCopy,
 } from '#libs/orchestrator';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
-import { planInspected, planReplaced } from '../volume-backups/replaced-data.js';
+import { planReplaced } from '../volume-backups/replaced-data.js';
 import { relocate, storeMove } from '../volumes/move-rules.js';
 import type { CopyAges } from './copy-ages.js';
 import { judgeFailover, leaseToOutlast } from './failover-rules.js';
@@ -275,8 +275,7 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
   const loss = { sinceMs: ages.timeOf(standbyId, row.copy), untilMs: nowMs };
   for (const name of volumes)
     changes.push(
-      ...planReplaced(view, name, nowMs),
-      ...planInspected(view, name, { createdAtMs: row.copy.volumes[name], moveId: standbyId }),
+      ...planReplaced(view, name, nowMs, { createdAtMs: row.copy.volumes[name], moveId: standbyId }),
     );
   return [...changes, promotions.patch(promotion, { state: 'done', loss, diverged })];
 }

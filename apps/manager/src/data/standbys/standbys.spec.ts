@@ -5,6 +5,7 @@ import {
   lostSecondsOf,
   promotions,
   standbys,
+  planRescuedStandbys,
   volumeDataOf,
 } from '#libs/orchestrator';
 import { backupTargets, targetId } from '#libs/restic';
@@ -276,6 +277,16 @@ describe('the standby of a database on n1', () => {
     cluster.commit(planNewHome(view(), 'rows', { id: 'n1' as NodeId, hostname: 'n1' }));
     await cluster.runFor(60_000);
     expect([cluster.findings, copiedRows()]).to.deep.equal([[], [1]]);
+    expect([...cluster.machines.get('n2')!.volumes.keys()].join()).to.match(/^rows-standby-\d{14},/);
+  });
+
+  it('is kept as ordinary volumes if a restore replaces the new volume, but not if it replaces the original', async () => {
+    expect(planRescuedStandbys(view(), 'rows')).to.deep.equal([]);
+    cluster.removeRows();
+    createRows();
+    await cluster.runFor(100_000);
+    cluster.commit(planRescuedStandbys(view(), 'rows'));
+    await cluster.runFor(60_000);
     expect([...cluster.machines.get('n2')!.volumes.keys()].join()).to.match(/^rows-standby-\d{14},/);
   });
 

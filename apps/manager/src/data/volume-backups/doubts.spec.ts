@@ -1,7 +1,7 @@
 import type { VolumeBackup } from '#libs/model';
-import { collapseLimitOf, lossIn, type Knowledge } from '#libs/orchestrator';
+import { afterNewTarget, collapseLimitOf, lossIn, type Knowledge } from '#libs/orchestrator';
 import { expect } from 'chai';
-import { afterBackup, afterInspection, afterListing, afterNewTarget, afterRestore } from './doubts.js';
+import { afterBackup, afterInspection, afterListing, afterRestore, afterUndo } from './doubts.js';
 
 const writer = { id: 'prod', host: '', ancestors: [], sinceMs: 0 };
 const megabyte = 1_000_000;
@@ -40,6 +40,10 @@ const newTarget: Step = (record) => ({
   listing: undefined,
   ...afterNewTarget(record),
 });
+const undone =
+  (createdAtMs: number, megabytes: number): Step =>
+  (record) =>
+    afterUndo(record, { createdAtMs, diskBytes: megabytes * megabyte });
 const recorded: Step = ({ listing }) => ({
   lastBackup: { ...listing!.latest!, addedBytes: 0, pauseMs: 0, durationMs: 0 },
 });
@@ -122,6 +126,9 @@ describe('detecting suspicious backups of a volume', () => {
       found(25, 'restore'),
       last,
     ]),
+    ['an undone restore of a collapse', undefined, made(good), restored(backup(20, 0), good), undone(5, 100)],
+    ['an undo to emptied data', 'collapsed 10', made(good), restored(backup(20, 0), good), undone(5, 0)],
+    ['an undo to a new volume', 'replaced 10', made(good), found(15), restored(good), undone(15, 100)],
     ['a moved volume', undefined, made(good), found(15, 'move')],
     [
       'a new volume that is moved',

@@ -121,22 +121,15 @@ export function afterRestore(
   return { baseline: restored, doubt: loss ?? vanishedOf(record) };
 }
 
-/**
- * Returns what stays true when the target's address changes: the doubt, and the backup to compare the next one with.
- * IDs and numbers are dropped, because they have a meaning only in one repository.
- */
-export function afterNewTarget(record: Knowledge): Pick<Knowledge, 'doubt' | 'baseline'> {
-  const { doubt, lastBackup, listing } = record;
-  const bare = ({ atMs, kind, sizeBytes, volumeCreatedAtMs }: KnownBackup): KnownBackup => ({
-    atMs,
-    kind,
-    sizeBytes,
-    ...(volumeCreatedAtMs && { volumeCreatedAtMs }),
-  });
-  // The latest backup in the listing may be another cluster's, which says nothing about this volume.
-  const own = listing?.latest?.atMs === lastBackup?.atMs ? listing?.latest : listing && lastBackup;
-  const baseline = record.baseline ?? (doubt ? undefined : own);
-  return { doubt: doubt && { ...doubt, good: bare(doubt.good) }, baseline: baseline && bare(baseline) };
+/** An undo has brought back `copy`. If that is large enough, it is not the emptied data that a restore had put there. */
+export function afterUndo(
+  record: Knowledge | undefined,
+  copy: Parameters<typeof afterInspection>[1],
+): Knowledge {
+  const { doubt } = record ?? {};
+  const isBack =
+    doubt?.kind === 'collapsed' && !lossAfter(doubt, { kind: 'files', sizeBytes: copy.diskBytes ?? 0 });
+  return { ...(isBack && { doubt: undefined, baseline: doubt.good }), ...afterInspection(record, copy) };
 }
 
 const vanishedOf = (record: Knowledge | undefined): Doubt | undefined =>

@@ -12,7 +12,7 @@ import { dataNodesOf } from './backup-sources.js';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
 import { requireTarget, targetOf } from '../backup/target-table.js';
 import { operationAhead } from '../volumes/volume-queue.js';
-import { afterBackup, afterInspection, afterRestore } from './doubts.js';
+import { afterBackup, afterRestore, afterUndo } from './doubts.js';
 import { planReplaced } from './replaced-data.js';
 import {
   activeOperations,
@@ -45,7 +45,7 @@ export interface Outcome
 /** The loss in the backup that is restored, or the set-aside copy that an undo brings back. */
 export interface RestoreSource {
   loss?: Doubt | undefined;
-  copy?: Parameters<typeof afterInspection>[1];
+  copy?: Parameters<typeof afterUndo>[1];
 }
 
 export interface Attempt {
@@ -259,7 +259,7 @@ export function planRestored(
     };
     const known: Knowledge = backup
       ? afterRestore(recordOf(view, id), backup, loss)
-      : afterInspection(recordOf(view, id), copy);
+      : afterUndo(recordOf(view, id), copy);
     return [
       changeRecord(view, { id, target, lastRestore, ...known }),
       // The data of an undo comes from no backup. The empty ID makes its next backup begin a new line, so that

@@ -7,26 +7,30 @@ import { changeRepository, repositoryNameOf } from '../backup/repository-records
 import { afterInspection } from './doubts.js';
 import { changeRecord, recordOf } from './tables.js';
 
+/** The copy that the data is taken from. */
+type Source = Parameters<typeof afterInspection>[1];
+
 /**
  * Makes a backup due, because a restore would bring back the data that was just replaced. That backup begins a new line,
  * so that its retention cannot remove the last backups of the earlier data.
  */
-export function planReplaced(view: ClusterView, id: string, nowMs: number): Change[] {
+export function planReplaced(view: ClusterView, id: string, nowMs: number, source: Source = {}): Change[] {
   const record = recordOf(view, id);
   if (record === undefined) return [];
   return [
-    changeRecord(view, { id, target: record.target, replacedAtMs: nowMs }),
+    changeRecord(view, {
+      id,
+      target: record.target,
+      replacedAtMs: nowMs,
+      ...afterInspection(record, source),
+    }),
     // The empty ID matches no backup.
     ...changeRepository(view, repositoryNameOf(id), { restoredFrom: '' }),
   ];
 }
 
-/** Judges the copy that a move or a promotion takes the data from, because the new copy will not show how old that was. */
-export function planInspected(
-  view: ClusterView,
-  id: string,
-  source: Parameters<typeof afterInspection>[1],
-): Change[] {
+/** Judges the copy that a move takes the data from, because the new copy will not show how old that was. */
+export function planInspected(view: ClusterView, id: string, source: Source): Change[] {
   const record = recordOf(view, id);
   const fields = afterInspection(record, source);
   return record && 'doubt' in fields ? [changeRecord(view, { id, target: record.target, ...fields })] : [];

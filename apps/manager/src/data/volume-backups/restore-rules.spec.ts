@@ -1,6 +1,6 @@
 import type { VolumeBackup } from '#libs/model';
 import { expect } from 'chai';
-import { parseLimitMs, withIds } from './restore-rules.js';
+import { instantWarnings, parseLimitMs, withIds } from './restore-rules.js';
 
 describe('choosing the backup to restore', () => {
   it('finds a backup by the start of its ID', () => {
@@ -9,6 +9,20 @@ describe('choosing the backup to restore', () => {
     expect(() => withIds('data', backups, ['abcd'])).to.throw('several backups');
     expect(() => withIds('data', backups, ['1234'])).to.throw('no backup with the ID 1234');
     expect(() => withIds('data', backups, [''])).to.throw('not the ID of a backup');
+  });
+
+  it('names the last backups that were taken together, if the chosen ones were not', () => {
+    const warnings = (...times: number[][]): string =>
+      instantWarnings(
+        times.map((list, index) => {
+          const volume = ['data', 'log'][index]!;
+          const all = list.map((atMs) => ({ id: `${volume}${atMs}`, atMs }) as VolumeBackup);
+          return { volume, all, backup: all.at(-1)! };
+        }),
+      ).join();
+    expect(warnings([1, 2], [1, 2])).to.equal('');
+    expect(warnings([1, 2], [1, 2, 3])).to.match(/restore data log --id data2,log2$/);
+    expect(warnings([1], [3])).to.equal('these backups were not taken at the same instant');
   });
 
   it('rounds --at up to the end of the given day, minute or second', () => {

@@ -3,6 +3,7 @@ import {
   formatBytes,
   invalidArgument,
   isCommandRun,
+  lineOf,
   satisfiesConstraints,
   type ClusterView,
   type Node,
@@ -12,6 +13,7 @@ import {
 import {
   fixedVolumesOf,
   describeBackup,
+  hasLostOriginal,
   isLostVolume,
   referenceTo,
   resolveNode,
@@ -127,6 +129,8 @@ export function checkRestore(view: ClusterView, volumes: readonly string[], node
     ),
     ...volumes.flatMap((name) => {
       const { standby } = volumeDataOf(view, name);
+      if (standby !== undefined && hasLostOriginal(view, name))
+        return `the standby of ${name} on ${standby.node.hostname} may have newer data, and will be kept as ${name}-standby-TIME. To use that instead: ${standby.command}`;
       return standby === undefined || (holdersOf(view, [name]).length > 0 && !isLostVolume(view, name))
         ? []
         : `the restore overwrites the standby of ${name} on ${standby.node.hostname}, which may have newer data. To use that instead: ${standby.command}`;
@@ -171,6 +175,24 @@ export function lossWarnings(
       ? `The last good one was ${describeBackup(good)}, which this target does not have`
       : `To restore ${describeBackup(good)} instead: ${restoreCommand(volume, good, true)}`;
   return [`this backup of ${volume} (${formatBytes(backup.sizeBytes)}) may lack data. ${instead}`];
+}
+
+/** Warns if the chosen backups show different instants, and names the last ones before them that show the same. */
+export function instantWarnings(
+  chosen: readonly { volume: string; backup: VolumeBackup; all: readonly VolumeBackup[] }[],
+): string[] {
+  if (new Set(chosen.map(({ backup }) => backup.atMs)).size <= 1) return [];
+  const [first, ...others] = chosen.map(({ backup, all }) =>
+    all.slice(0, all.indexOf(backup) + 1).filter((each) => lineOf(each) === lineOf(backup)),
+  );
+  const ids = first!
+    .map((own) => [own, ...others.flatMap((list) => list.find(({ atMs }) => atMs === own.atMs) ?? [])])
+    .findLast((set) => set.length === chosen.length)
+    ?.map(({ id }) => id.slice(0, 8));
+  const command = `enxame volume restore ${chosen.map(({ volume }) => volume).join(' ')} --id ${ids?.join()}`;
+  return [
+    `these backups were not taken at the same instant${ids ? `. To restore the last ones that were: ${command}` : ''}`,
+  ];
 }
 
 /** A restore may have waited for a move, so its node is chosen and checked again when it starts. */

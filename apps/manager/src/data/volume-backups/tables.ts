@@ -13,14 +13,15 @@ import {
   type ObjectMeta,
 } from '#libs/model';
 import {
+  afterNewTarget,
   backupRecords,
   protectionFeature,
+  recordAt,
   type BackupRecord,
   type KnownBackup,
   type NodeReference,
 } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
-import { afterNewTarget } from './doubts.js';
 
 /** One for each service that has or had a schedule in the label `enxame.backup`, until the label is `off`. */
 export interface BackupSchedule extends ObjectMeta {
@@ -48,11 +49,7 @@ export const canJudge = (view: ClusterView): boolean => managersWithout(view, pr
  * volume's data still does. The record's `target` is empty while the cluster has none.
  */
 export function recordOf(view: ClusterView, volume: string): Readonly<BackupRecord> | undefined {
-  const [record, target] = [backupRecords.rows(view).get(volume), targetOf(view)?.address ?? ''];
-  if (record === undefined || record.target === target) return record;
-  const { id, version, createdAtMs, updatedAtMs } = record;
-  const kept = afterNewTarget(record);
-  return (kept.doubt ?? kept.baseline) && { id, version, createdAtMs, updatedAtMs, target, ...kept };
+  return recordAt(backupRecords.rows(view).get(volume), targetOf(view)?.address ?? '');
 }
 
 export function changeRecord(view: ClusterView, { id, ...all }: Draft<BackupRecord>): Change {

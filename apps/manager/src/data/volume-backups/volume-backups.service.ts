@@ -30,6 +30,7 @@ import { answerWaitMs, NodeJobs } from './node-jobs.js';
 import {
   checkRestore,
   chooseNode,
+  instantWarnings,
   lossWarnings,
   parseLimitMs,
   requireUsable,
@@ -146,7 +147,7 @@ export class VolumeBackupsService {
       ? requireUsable(findNode(view, request.node))
       : chooseNode(view, volumes, found);
     const warnings = checkRestore(view, into, node);
-    const backups: { volume: string; backup: VolumeBackup }[] = [];
+    const backups: { volume: string; backup: VolumeBackup; all: VolumeBackup[] }[] = [];
     for (const volume of volumes) {
       const all = await this.jobs.list(view, volume);
       const named = request.backupIds ? withIds(volume, all, request.backupIds) : all;
@@ -164,15 +165,14 @@ export class VolumeBackupsService {
         );
       warnings.push(...lossWarnings(view, volume, backup, { backups: all, writer }));
       if (as === undefined) warnings.push(...restoreWarnings(view, volume, backup));
-      backups.push({ volume, backup });
+      backups.push({ volume, backup, all });
     }
     const [{ backup: first }] = backups as [(typeof backups)[number]];
     if (as === undefined && first.set?.volumes.some((name) => !volumes.includes(name)))
       warnings.push(
         `to restore all volumes of that instant: enxame volume restore ${first.set.volumes.join(' ')} --at ${new Date(first.atMs).toISOString()}`,
       );
-    if (new Set(backups.map(({ backup }) => backup.atMs)).size > 1)
-      warnings.push('these backups were not taken at the same instant');
+    warnings.push(...instantWarnings(backups));
     const plan: RestorePlan = {
       node: referenceTo(node),
       ...(!request.node && { followsData: true }),

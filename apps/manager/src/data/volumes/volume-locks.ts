@@ -19,6 +19,7 @@ import {
   lockHolding,
   operationOn,
   planFound,
+  planRescuedStandbys,
   transfersFeature,
   urgentPromotionOf,
   volumeLocks,
@@ -272,6 +273,7 @@ export class VolumeLocks {
       return [
         ...relocate(view, move),
         ...planFound(view, volume),
+        ...planRescuedStandbys(view, volume),
         ...(from.id === node.id ? [] : [storeMove(view, done)]),
         ...(alongside?.(view, this.clock.nowMs()) ?? []),
       ];

@@ -11,6 +11,7 @@ import {
   isHeldBy,
   operationAheadOfMove,
   operationOn,
+  planRescuedStandbys,
   servicesMounting,
   volumeMoves,
   type VolumeMove,
@@ -247,7 +248,9 @@ export class VolumeMover extends LeaderLoop {
       signal.throwIfAborted();
       const view = this.store.view();
       const patch = volumeMoves.patch(volumeMoves.rows(view).get(move.id)!, fields);
-      return fields.state === 'done' ? [patch, ...relocate(view, move)] : [patch];
+      return fields.state === 'done'
+        ? [patch, ...relocate(view, move), ...planRescuedStandbys(view, move.id)]
+        : [patch];
     });
   }
 }
