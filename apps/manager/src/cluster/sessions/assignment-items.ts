@@ -121,7 +121,7 @@ export function balanceItem(
   const endpoints: EndpointItem[] = [];
   const tasks = view.tasksOfService(service.id);
   for (const task of tasks) {
-    if (task.nodeId === undefined) continue;
+    if (task.nodeId === undefined || task.networks.length === 0) continue;
     if (!isEndpoint(task, view.nodes.get(task.nodeId)) && !kept?.has(task.id)) continue;
     const { id, nodeId, slot, networks } = task;
     const endpoint: EndpointItem = { taskId: id, nodeId, slot, hostnames: hostnamesOf(view, task), networks };

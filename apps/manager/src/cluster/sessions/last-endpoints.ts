@@ -1,13 +1,14 @@
 /**
  * Keeps a service reachable when its only running tasks are on nodes that count as down because their agents are slow
  * to restart. Those containers still serve, so they stay endpoints until another task runs, and are not stopped before
- * that, also if their agent returns first. Tasks that write data are left out, because their successors may already
- * work on another copy.
+ * that, also if their agent returns first. A task that its successor cannot run beside is kept only while its node is
+ * down, and one that writes data only while no other copy of that data can come into use.
  */
 import {
   heartbeatFailure,
   isTerminal,
   isWanted,
+  settingsOf,
   type ClusterView,
   type Node,
   type NodeId,
@@ -16,7 +17,7 @@ import {
   type TaskId,
 } from '#libs/model';
 import { isWriter } from '#libs/orchestrator';
-import { isEndpoint, mayBalanceTo } from './assignment-items.js';
+import { mayBalanceTo } from './assignment-items.js';
 
 /** The longest time that a task is kept, counted from when this leader first saw its node down. */
 export const keptMsMax = 60_000;
@@ -66,8 +67,7 @@ export class LastEndpoints {
   #addTasksOf(view: ClusterView, nodeId: NodeId, isInherited: boolean): void {
     const { nowMs, mayBeStopping } = this.#options;
     for (const task of view.tasksOfNode(nodeId)) {
-      if (task.status.state !== 'running' || task.networks.length === 0 || mayBeStopping(task.id)) continue;
-      if (isWriter(view, task) || task.status.container?.hasAnonymousVolumes) continue;
+      if (task.status.state !== 'running' || mayBeStopping(task.id)) continue;
       const candidates = this.#candidates.get(task.serviceId) ?? new Map<TaskId, Candidate>();
       candidates.set(task.id, { sinceMs: nowMs(), downAtMs: nowMs(), isInherited });
       this.#candidates.set(task.serviceId, candidates);
@@ -88,27 +88,39 @@ export class LastEndpoints {
     const candidates = this.#candidates.get(serviceId);
     if (candidates === undefined) return;
     const nowMs = this.#options.nowMs();
-    const tasks = view.services.get(serviceId) === undefined ? [] : view.tasksOfService(serviceId);
-    const isServed = tasks.some((task) => isEndpoint(task, view.nodes.get(task.nodeId ?? '')));
+    const spec = view.services.get(serviceId)?.spec;
+    const tasks = spec === undefined ? [] : view.tasksOfService(serviceId);
+    const isServed = tasks.some(
+      (task) =>
+        isWanted(task) && task.status.state === 'running' && mayBalanceTo(view.nodes.get(task.nodeId ?? '')),
+    );
     // Leave out successors that wait for another task to stop, because that task might be a kept one.
     const coming = tasks.filter(
       (task) => isWanted(task) && !isTerminal(task.status.state) && task.startGate?.afterTask === undefined,
     );
     // If no successor has a node, keep tasks only for `placingMs`: a successor may need a kept task's port or memory.
     const isPlaced = coming.some(({ status }) => status.state !== 'pending');
+    // A global service gets its next task only when the node is back.
+    const isComing = coming.length > 0 || spec?.Mode?.Global !== undefined;
+    const hasStandby = spec !== undefined && settingsOf(spec).standby.intervalMs !== undefined;
     const kept = new Set<TaskId>();
     for (const [id, candidate] of candidates) {
       const task = view.tasks.get(id);
       const isDown = !mayBalanceTo(view.nodes.get(task?.nodeId ?? ''));
       if (isDown) candidate.downAtMs = nowMs;
+      const writes = task && (isWriter(view, task) || task.status.container?.hasAnonymousVolumes);
+      const isElsewhere = ({ nodeId, status }: Readonly<Task>): boolean =>
+        nodeId !== undefined && nodeId !== task?.nodeId && !isTerminal(status.state);
       if (
         task === undefined ||
+        (writes && (hasStandby || tasks.some(isElsewhere))) ||
+        // On the host network, the successor needs the same ports.
+        (!isDown && (writes || task.networks.length === 0)) ||
         nowMs - candidate.sinceMs >= keptMsMax ||
         !this.#serves(task, candidate, isDown)
       )
         candidates.delete(id);
-      else if (!isServed && coming.length > 0 && (isPlaced || nowMs - candidate.downAtMs < placingMs))
-        kept.add(id);
+      else if (!isServed && isComing && (isPlaced || nowMs - candidate.downAtMs < placingMs)) kept.add(id);
     }
     if (candidates.size === 0) this.#candidates.delete(serviceId);
     if (kept.size === 0) this.#kept.delete(serviceId);

@@ -34,10 +34,10 @@ function old(state: TaskState, node = 'a', hasRun = true): Change {
   if (hasRun && state !== 'running') task.status.container!.exitCode = 0;
   return { op: 'put', table: 'tasks', object: task };
 }
-function next(cause: Task['cause'], state: TaskState = 'ready'): Change {
+function next(cause: Task['cause'], state: TaskState = 'ready', slot = 1): Change {
   const task = plainTask(`t${count++}`, state === 'pending' ? undefined : 'a', state, 'ready');
   if (state === 'pending') task.status.error = 'no suitable node';
-  return { op: 'put', table: 'tasks', object: { ...task, cause } };
+  return { op: 'put', table: 'tasks', object: { ...task, cause, slot } };
 }
 const home = (node: VolumeMove['from']) =>
   volumeHomes.put({ id: 'data', pinnedBy: ['web'], node, hasData: true });
@@ -66,6 +66,7 @@ describe('a service without endpoints', () => {
     ['the new version starts', true, old('shutdown'), next('update', 'starting')],
     ['an update waits for the port of the old task', true, next('update', 'pending'), old('running')],
     ['it is updated long after a crash', true, old('failed'), next('update'), old('running')],
+    ['it is global and its node is back', true, next('scale', 'ready', 0), old('running')],
     ['its node is drained', true, next('drain'), old('shutdown')],
     ['its volume moves', true, home(a), move('stopping'), next('drain', 'pending'), old('shutdown')],
     ['its volume has just moved', true, home(b), next('drain', 'pending'), old('shutdown'), move('done')],

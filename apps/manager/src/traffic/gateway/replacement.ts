@@ -41,9 +41,10 @@ export function oldTaskGraceMs(view: ClusterView, serviceId: ServiceId): number 
 }
 
 function isSuccessor(task: Readonly<Task>): boolean {
-  return (
-    isWanted(task) && !isTerminal(task.status.state) && ['update', 'drain', 'rebalance'].includes(task.cause)
-  );
+  // A global service has no slot numbers. Its task is created anew, not replaced, when its node comes back.
+  const isOfReturnedNode = task.cause === 'scale' && task.slot === 0;
+  const isPlanned = isOfReturnedNode || ['update', 'drain', 'rebalance'].includes(task.cause);
+  return isWanted(task) && !isTerminal(task.status.state) && isPlanned;
 }
 
 function canStart(view: ClusterView, task: Readonly<Task>): boolean {
