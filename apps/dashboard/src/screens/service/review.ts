@@ -1,6 +1,7 @@
 /** The dialog that shows the server's plan for a change to a service, and then makes the change. */
 import { api } from '../../api/session.js';
 import { updateService, type ServiceSpec } from '../../api/updates.js';
+import { withCurrentPlan } from '../../components/current-plan.js';
 import type { Question } from '../../components/dialog.js';
 import { shownPlan } from '../../components/plan.js';
 
@@ -12,9 +13,14 @@ interface Review extends Pick<Question, 'title' | 'confirm' | 'isDestructive'> {
 }
 
 /** Throws if the cluster would refuse the change. */
-export async function reviewUpdate(id: string, { change, done, ...question }: Review): Promise<Question> {
-  const { Spec: spec } = await api.json<{ Spec: ServiceSpec }>('GET', `/services/${id}`);
-  change(spec);
-  const plan = await api.call('planServiceUpdate', { params: { service: id }, body: { spec: { ...spec } } });
-  return { ...question, ...shownPlan(plan), run: () => updateService(id, change).then(() => done) };
+export function reviewUpdate(id: string, { change, done, ...question }: Review): Promise<Question> {
+  return withCurrentPlan({
+    async read() {
+      const { Spec: spec } = await api.json<{ Spec: ServiceSpec }>('GET', `/services/${id}`);
+      change(spec);
+      return api.call('planServiceUpdate', { params: { service: id }, body: { spec: { ...spec } } });
+    },
+    show: (plan) => ({ ...question, ...shownPlan(plan) }),
+    act: () => updateService(id, change).then(() => done),
+  });
 }
