@@ -87,9 +87,7 @@ function hostPortLines(change: ServiceChange): (string | false)[] {
   const staysOnItsNodes =
     after.Mode?.Global !== undefined ||
     after.TaskTemplate.Placement?.Constraints?.some((each) => /^\s*node\.(id|hostname)\s*==/.test(each)) ||
-    after.TaskTemplate.ContainerSpec?.Mounts?.some(
-      ({ Type, Source, ReadOnly }) => Type === 'volume' && Source && !ReadOnly,
-    );
+    settingsOf(after).volumes.policy === 'pinned';
   const mayMove =
     before.Mode?.Global && after.Mode?.Global
       ? false
