@@ -1,5 +1,8 @@
 /** Standalone containers on overlay networks, alongside services. */
+import { send } from '#libs/http';
 import { expect } from 'chai';
+import { Agent } from 'node:http';
+import { text } from 'node:stream/consumers';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { eventually, TestCluster } from '../harness/cluster.js';
 
@@ -112,6 +115,31 @@ describe('docker run on overlay networks', function () {
     await create('shop', 'app', '--init', '--network', 'shared', '--network', 'closed', ...sleeper);
     expect([await answering('db.closed'), await answering('db')]).to.deep.equal(['blog', 'shop']);
     await on(1, 'service', 'rm', 'shop_app', 'shop_db', 'blog_db');
+  });
+
+  it('starts the tasks of "docker stack deploy" only when the command has ended', async () => {
+    const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+    const headers = { 'user-agent': 'Docker-Client/28.0.0 (linux)', 'content-type': 'application/json' };
+    const asCommand = (method: string, path: string, body?: string) =>
+      send({ socketPath: cluster.socket, agent, method, path, headers, body }).then(text);
+    const filters = JSON.stringify({ label: { 'com.docker.stack.namespace=slow': true } });
+    const spec = {
+      Name: 'slow_app',
+      Labels: { 'com.docker.stack.namespace': 'slow' },
+      TaskTemplate: { ContainerSpec: { Image: busyboxImage, Args: ['sleep', '9999'], Init: true } },
+    };
+    try {
+      await asCommand('GET', `/services?filters=${encodeURIComponent(filters)}`);
+      await asCommand('POST', '/services/create', JSON.stringify(spec));
+      // A service that is created later has had time to start.
+      await on(1, 'service', 'create', '-d', '--no-resolve-image', '--init', '--name', 'later', ...sleeper);
+      await cluster.allRunning('later', 1);
+      expect(await on(1, 'service', 'ps', 'slow_app', '--format', '{{.CurrentState}}')).not.to.match(/^R/);
+    } finally {
+      agent.destroy();
+    }
+    await cluster.allRunning('slow_app', 1);
+    await on(1, 'service', 'rm', 'slow_app', 'later');
   });
 
   it('reaches services and containers over IPv6 as well', async () => {
