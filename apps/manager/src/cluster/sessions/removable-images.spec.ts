@@ -15,12 +15,13 @@ describe('images that a node may remove', () => {
         Image: 'docker.io/library/shop:3',
         Mounts: [{ Type: 'image', Source: 'assets' }],
       }),
+      revision('by-id', { Image: '999999999999' }),
       revision('previous', { Image: `shop:2@${digest('2')}` }),
     ],
   });
 
   it('are those that no kept revision names', () => {
-    const names = [['shop:1'], [`shop@${digest('2')}`], ['shop:3'], ['assets:latest']];
+    const names = [['shop:1'], [`shop@${digest('2')}`], ['shop:3'], ['assets:latest'], []];
     const images = names.map((references, at) => ({
       id: digest(String(at + 5)),
       references,

@@ -58,5 +58,11 @@ function neededBy(
     needed.add(comparableReference(Image));
     for (const { Type, Source = '' } of Mounts) if (Type === 'image') needed.add(comparableReference(Source));
   }
-  return ({ id, references }) => [id, ...references].some((name) => needed.has(comparableReference(name)));
+  // A service can also name its image by the beginning of its ID.
+  const idStarts = [...needed].flatMap(
+    (name) => /^(?:sha256:)?([0-9a-f]{4,64})(?::latest)?$/.exec(name)?.[1] ?? [],
+  );
+  return ({ id, references }) =>
+    [id, ...references].some((name) => needed.has(comparableReference(name))) ||
+    idStarts.some((start) => id.startsWith(`sha256:${start}`));
 }
