@@ -44,6 +44,13 @@ export function isLost(view: ClusterView, task: Readonly<Task>): boolean {
   return availability === 'gone' || availability === 'down';
 }
 
+/** True if the task's node is down, and may have started the task. */
+export function mayRunUnseen(view: ClusterView, { nodeId, desiredState, status }: Readonly<Task>): boolean {
+  const mayHaveStarted =
+    status.state === 'ready' ? desiredState !== 'ready' : ['starting', 'running'].includes(status.state);
+  return mayHaveStarted && nodeId !== undefined && nodeAvailability(view, nodeId) === 'down';
+}
+
 /** True if the task can no longer be running, as far as the cluster can know. */
 export function isPast(view: ClusterView, task: Readonly<Task>): boolean {
   return !isWanted(task) && (hasEnded(task) || !isAssigned(task) || isLost(view, task));

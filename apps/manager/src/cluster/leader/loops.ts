@@ -29,7 +29,7 @@ import {
 } from '#libs/orchestrator';
 import { fitsInPlaceOf, schedule, type NodeLoads } from '#libs/scheduler';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
-import { comingSpecs } from '../../releases/deployments/deployment-table.js';
+import { comingSpecs, isDeployedJob } from '../../releases/deployments/deployment-table.js';
 
 export interface LoopInput {
   view: ClusterView;
@@ -75,6 +75,7 @@ export const leaderLoops: readonly Planner[] = [
           fitsInPlaceOf: mayTakePlaceOf,
           planRollback: (service, failure) => planAutomaticRollback(input, service, failure),
           stoppingWriters,
+          isDeployedJob,
         },
         services,
       );

@@ -229,6 +229,14 @@ const comingIn = memoized((rows: ReturnType<typeof deployments.rows>) =>
   }),
 );
 
+/** True while a deployment waits for the job's run to end. */
+export function isDeployedJob(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
+  const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
+  return steps.some(
+    ({ isJob, objectId, state }) => isJob && objectId === id && ['running', 'failing'].includes(state),
+  );
+}
+
 /** True if an undo of the job's stack has succeeded since the job was written. An undo leaves a failed job as it is. */
 export function isUndoneJob(view: ClusterView, { spec, revisionId }: Readonly<Service>): boolean {
   const writtenAt = view.revisions.get(revisionId)?.version ?? Infinity;

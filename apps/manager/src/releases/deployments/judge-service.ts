@@ -19,6 +19,7 @@ import {
   isHalted,
   isScheduled,
   latestRollout,
+  mayRunUnseen,
   nodesMeantFor,
   rolloutWaitOf,
   stableVersion,
@@ -40,6 +41,15 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
   const service = view.services.get(step.objectId ?? '');
   if (service === undefined) return { state: 'failed', text: 'removed by somebody else', isOverridden: true };
   const rollout = findRollout(view, step.rolloutId ?? '');
+  const unseen = step.isJob ? liveTasks(view, service).find((task) => mayRunUnseen(view, task)) : undefined;
+  if (unseen !== undefined && rollout?.to.revisionId === service.revisionId) {
+    const { hostname } = view.nodes.get(unseen.nodeId!)!.description;
+    return {
+      state: 'running',
+      text: `waiting for ${hostname}, which is down and may still run it`,
+      isBlocked: true,
+    };
+  }
   // No node accepts the changed service, as after a typo in a constraint. All its tasks have stopped, so the step must
   // not count as a success.
   if (rollout?.code === 'no-node' && step.hasWritten && !isScheduled(view, service))

@@ -2,9 +2,9 @@
  * Plans the leader's next action in a deployment. Each write shares a transaction with the record of its step, so a new
  * leader neither repeats nor skips a write. Pure.
  */
-import { isEnxameError, isJob, type Change, type ClusterView, type IdSource } from '#libs/model';
+import { isEnxameError, isJob, isWanted, type Change, type ClusterView, type IdSource } from '#libs/model';
 import { findPortConflict } from '#libs/network';
-import { isScheduled } from '#libs/orchestrator';
+import { isScheduled, mayRunUnseen } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { rootAccess } from '../../api/routing/index.js';
 import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
@@ -346,19 +346,22 @@ function withRerunWarning(view: ClusterView, step: Step): Step {
   return hasCompletedTask(view, service) ? { ...step, warnings: [...(step.warnings ?? []), warning] } : step;
 }
 
-/** A drain or a lost node stops a job in the middle, and its next task begins again. */
+/** A drain stops a job in the middle, and its next task begins again. A job on a node that is down may run on. */
 function withInterruptionWarning(view: ClusterView, step: Step): Step {
   const job = step.isJob && step.hasWritten ? view.services.get(step.objectId ?? '') : undefined;
   const cut = (job ? view.tasksOfService(job.id) : []).find(
     (task) =>
       task.revisionId === job?.revisionId &&
-      task.status.state === 'shutdown' &&
-      task.status.upMs !== undefined,
+      ((task.status.state === 'shutdown' && task.status.upMs !== undefined) ||
+        (!isWanted(task) && mayRunUnseen(view, task))),
   );
   if (cut === undefined) return step;
   const node = view.nodes.get(cut.nodeId ?? '');
   const why = node?.spec.Availability === 'drain' ? ' by a drain' : '';
-  const warning = `it was stopped in the middle of its run on ${node?.description.hostname ?? 'its node'}${why}. What it had changed by then stays`;
-  const isKnown = step.warnings?.some((each) => each.startsWith('it was stopped in the middle'));
+  const place = node?.description.hostname ?? 'its node';
+  const warning = mayRunUnseen(view, cut)
+    ? `it may still be running on ${place}, which is down. It is stopped when that node returns. Until then, another deployment could run it twice at once`
+    : `it was stopped in the middle of its run on ${place}${why}. What it had changed by then stays`;
+  const isKnown = step.warnings?.some((each) => each.slice(0, 20) === warning.slice(0, 20));
   return isKnown ? step : { ...step, warnings: [...(step.warnings ?? []), warning] };
 }

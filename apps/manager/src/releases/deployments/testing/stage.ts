@@ -221,6 +221,10 @@ export class Stage {
         return this.#commit([]);
       case 'pause':
         return world.patchNode(first as NodeId, { spec: { Role: 'worker', Availability: 'pause' } });
+      case 'silence':
+        return world.declareDown(first as NodeId);
+      case 'revive':
+        return world.reviveNode(first as NodeId);
       case 'drop':
         return this.#commit([{ op: 'delete', table: 'nodes', id: first as NodeId }]);
       case 'node': {
