@@ -88,6 +88,12 @@ for (const version of ['0.6', '0.7'])
         const record = { doubt: { kind: 'replaced', good: large } };
         expect(chooseWith([large, fresh], record).loss).to.match(/created again.*--id 2"$/);
         expect(chooseWith([large], record).loss).to.equal(undefined);
+        const [first, kept] = ['2', 'kept'].map((id) => ({ ...large, id, parent: '1' })) as [
+          VolumeBackup,
+          VolumeBackup,
+        ];
+        const twice = [{ ...large, id: '1', atMs: 1 }, first, kept, fresh];
+        expect(chooseWith(twice, record).loss, 'listed twice').to.contain('created again');
         expect(chooseWith([large, { ...fresh, isAccepted: true }], record).loss).to.equal(undefined);
       });
     });

@@ -30,7 +30,7 @@ export function volumeBackupLines(states: readonly BackupState[], nowMs: number)
       (lastBackup
         ? age(lastBackup.at, nowMs)
         : restorable
-          ? `${age(restorable.at, nowMs)}, not by this cluster`
+          ? `${age(restorable.at, nowMs)}, found at the target`
           : 'never') +
         (doubtWords[protection ?? ''] ?? (failure ? ' (last attempt failed)' : isLate ? ' (late)' : '')),
       lastDrill ? `${age(lastDrill.at, nowMs)}, ${drillOutcome(lastDrill)}` : 'never',

@@ -32,7 +32,7 @@ function LastBackup({ lastBackup, restorable, failure, isLate, protection, runni
       note={
         trouble ??
         (running && operations[running]) ??
-        (lastBackup ? bytes(lastBackup.sizeBytes) : restorable && 'Not by this cluster')
+        (lastBackup ? bytes(lastBackup.sizeBytes) : restorable && 'Found at the target')
       }
       isBad={trouble !== undefined}
     >

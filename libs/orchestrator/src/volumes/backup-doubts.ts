@@ -114,12 +114,12 @@ export function lossIn(
     const later = (record?.doubt ?? record?.baseline) ? history.filter((each) => follows(each, good)) : [];
     return later.length > 0 ? replay(later, start) : replay(history);
   }
-  const reference = backups[place]!;
-  if (history.includes(reference) || backups.indexOf(history[0]!) > place)
-    return replay(history.slice(history.indexOf(reference) + 1), start);
+  // Compare times, because a target that refuses to delete lists a backup twice once it has been kept.
+  const passed = history.findLastIndex(({ atMs }) => atMs === good.atMs);
+  if (passed >= 0 || backups.indexOf(history[0]!) > place) return replay(history.slice(passed + 1), start);
   // The backup does not descend from the reference. A collapse that both have in their past has been settled.
   const loss = replay(history);
-  return loss?.good.atMs === replay(historyOf(reference, listing))?.good.atMs ? undefined : loss;
+  return loss?.good.atMs === replay(historyOf(backups[place]!, listing))?.good.atMs ? undefined : loss;
 }
 
 /** For a backup that the target lacks. Its number may be from before the repository was emptied. */

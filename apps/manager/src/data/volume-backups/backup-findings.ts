@@ -168,7 +168,7 @@ export function describeDoubt(
 }
 
 /** A doubt is about the volume's data, so it is reported also without a schedule or a writable target. */
-function* ofDoubt(view: ClusterView, { volume, record }: BackupState): Iterable<Check> {
+function* ofDoubt(view: ClusterView, { volume, record, schedule }: BackupState): Iterable<Check> {
   if (record?.doubt === undefined) return;
   const { kind, good } = record.doubt;
   const { backup } = volumeDataOf(view, volume);
@@ -187,9 +187,11 @@ function* ofDoubt(view: ClusterView, { volume, record }: BackupState): Iterable<
         ]
       : []),
   ];
+  // A user who has given up backups altogether has no way to settle the doubt.
+  const report = (schedule ?? targetOf(view)) ? problem : advice;
   yield [
     `backup-${kind}`,
-    { ...problem(describeDoubt(volume, record)!, ...(targetOf(view) ? commands : [setTarget])), details },
+    { ...report(describeDoubt(volume, record)!, ...(targetOf(view) ? commands : [setTarget])), details },
   ];
 }
 

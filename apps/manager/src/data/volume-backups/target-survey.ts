@@ -4,7 +4,7 @@
  */
 import type { Log } from '#libs/log';
 import { describeError, writerOf, type ClusterStore, type ClusterView, type VolumeBackup } from '#libs/model';
-import type { Listing } from '#libs/orchestrator';
+import { hasVanished, latestOf, type Listing } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
@@ -53,7 +53,7 @@ export function storeListing(
 
 /**
  * Returns true if `backups`, which the caller listed for another purpose, lacks a backup that the cluster has on
- * record. Also stores that finding, so that the status agrees with the list without waiting for the next survey.
+ * record. Also stores any change of doubt, so that the status agrees with the list without waiting for the next survey.
  */
 export async function noticeVanished(
   store: ClusterStore,
@@ -61,9 +61,14 @@ export async function noticeVanished(
   { volume, backups, nowMs }: { volume: string; backups: readonly VolumeBackup[]; nowMs: number },
 ): Promise<boolean> {
   const [record, listed] = [recordOf(before, volume), listedOf(before, backups)];
-  if (afterListing(record, listed, nowMs).doubt?.kind !== 'vanished') return false;
-  if (record?.doubt?.kind !== 'vanished') await storeListing(store, before, volume, listed, nowMs);
-  return true;
+  if (record === undefined) return false;
+  const [was, { doubt }, known] = [record.doubt, afterListing(record, listed, nowMs), latestOf(record)];
+  if (doubt?.kind !== was?.kind || doubt?.good.id !== was?.good.id)
+    await storeListing(store, before, volume, listed, nowMs);
+  const hasLostGood = Boolean(was?.good.id) && doubt?.good.id === '';
+  return (
+    doubt?.kind === 'vanished' || hasLostGood || (known !== undefined && hasVanished(known, listed, record))
+  );
 }
 
 @Injectable()

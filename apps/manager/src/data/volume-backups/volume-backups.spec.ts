@@ -358,6 +358,7 @@ describe('volume backups on the leader', () => {
     world.updateService(db, specOf({ 'enxame.backup': 'off' }));
     pass(1_000);
     expect([findings(), protection()]).to.deep.equal([[loss], 'collapsed']);
+    expect(after(backupTargets.delete(targetId))).to.deep.equal(['advice backup-collapsed/volume/data']);
   });
 
   it('forgets the records of a volume long after it has gone, and never those of one that exists', () => {
