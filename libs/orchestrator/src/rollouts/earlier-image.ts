@@ -47,12 +47,13 @@ export function withImage(spec: ServiceSpec, { digest }: TaskImage): ServiceSpec
   };
 }
 
-/** True if a task of the service shows that the spec's tag has meant another image than `image`. */
+/** True if a task of the service shows that the spec's tag has meant another image since it meant `image`. */
 export function hasTagMoved(view: ClusterView, spec: ServiceSpec, image: TaskImage): boolean {
-  const tasks = tasksOf(view, spec);
+  const all = tasksOf(view, spec).toSorted((a, b) => a.createdAtMs - b.createdAtMs);
+  const tasks = all.slice(all.findIndex(({ status }) => status.container?.image?.id === image.id) + 1);
   // Nodes of different architectures run different images for one tag, so compare only where that cannot be the reason.
   const architectures = new Set(
-    tasks.flatMap(({ nodeId = '' }) => view.nodes.get(nodeId)?.description.platform.architecture ?? []),
+    all.flatMap(({ nodeId = '' }) => view.nodes.get(nodeId)?.description.platform.architecture ?? []),
   );
   return (
     architectures.size === 1 &&
@@ -76,7 +77,7 @@ export function withEarlierImage(view: ClusterView, spec: ServiceSpec): ServiceS
   const updatedAtMs = view.revisions.get(live.revisionId)?.createdAtMs ?? Infinity;
   const earlier = tasks.filter(({ createdAtMs }) => createdAtMs <= updatedAtMs);
   const witness =
-    earlier.findLast(({ status }) => ['running', 'shutdown'].includes(status.state)) ?? tasks[0];
+    earlier.findLast(({ status }) => ['running', 'shutdown', 'complete'].includes(status.state)) ?? tasks[0];
   const image = witness?.status.container?.image;
   return image && hasTagMoved(view, spec, image) ? withImage(spec, image) : spec;
 }
