@@ -114,6 +114,30 @@ describe('the retention of volumes that are backed up together', () => {
     expect(expiredWith({}, { isKept: true })).to.deep.equal([[2], [2]]);
   });
 
+  it('never separates backups that were taken together, whichever services share the volumes', () => {
+    const sets = [['db', 'files'], ['files', 'index'], ['files'], ['db', 'files', 'index']];
+    const job = fc.tuple(fc.constantFrom(...sets), fc.integer({ min: 1, max: 3 }));
+    fc.assert(
+      fc.property(fc.array(job, { maxLength: 30, size: 'max' }), (jobs) => {
+        const stored = new Map<string, VolumeBackup[]>();
+        for (const [atMs, [volumes, last]] of jobs.entries()) {
+          const members = volumes.map((name, index) => {
+            const made = backupAt(atMs, { set: { id: `${atMs}`, volumes } });
+            return { backups: [...(stored.get(name) ?? []), made], made, keep: [{ last: last + index }] };
+          });
+          for (const [index, expired] of expiredInSet(members).entries())
+            stored.set(volumes[index]!, members[index]!.backups.filter((each) => !expired.includes(each)));
+        }
+        const all = [...stored.values()].flat();
+        for (const { set } of all)
+          expect(all.filter((other) => other.set!.id === set!.id)).to.have.length(set!.volumes.length);
+        for (const volumes of sets)
+          expect(all.filter(({ set }) => set!.volumes === volumes).length / volumes.length).to.be.at.most(12);
+      }),
+      { seed: 1 },
+    );
+  });
+
   it('keeps both parts of a permanent backup from version 0.6.0, which recorded no sets', () => {
     const members = [{ isKept: true as const }, {}].map((more) => {
       const backups = [backupAt(1, more), backupAt(2), backupAt(3)];

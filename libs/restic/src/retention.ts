@@ -24,23 +24,26 @@ export interface SetMember {
 }
 
 /**
- * Returns the expired backups of each volume. A database and its log can only be restored together, so if one volume
- * keeps all its backups, they all do, and a backup marked as kept keeps its whole set.
+ * Returns the expired backups of each volume. A database and its log can only be restored together, so backups that
+ * were taken together expire together or not at all. Those that were taken with a volume outside this set, as for
+ * another service that shares a volume, are left to that set's next backup.
  */
 export function expiredInSet(members: readonly SetMember[]): VolumeBackup[][] {
   const keepsAll = members.some(
     ({ made, keep, keepsAllBelowBytes = 0 }) => keep.length === 0 || made.sizeBytes < keepsAllBelowBytes,
   );
+  if (keepsAll) return members.map(() => []);
   // Version 0.6.0 recorded no sets, but gave their backups the same time.
   const setOf = ({ set, atMs }: VolumeBackup): string => set?.id ?? String(atMs);
-  const keptSets = members.flatMap(({ backups }) => backups.filter(({ isKept }) => isKept).map(setOf));
-  return members.map((member) =>
-    keepsAll
-      ? []
-      : expiredInLine(member.backups, member.made, member).filter(
-          (backup) => !keptSets.includes(setOf(backup)),
-        ),
+  const expired = members.map((member) => {
+    const isWithin = (name: string): boolean => member.made.set?.volumes.includes(name) ?? true;
+    const backups = member.backups.filter(({ set }) => set?.volumes.every(isWithin) ?? true);
+    return new Set(expiredInLine(backups, member.made, member));
+  });
+  const staying = new Set(
+    members.flatMap(({ backups }, index) => backups.filter((each) => !expired[index]!.has(each)).map(setOf)),
   );
+  return expired.map((backups) => [...backups].filter((backup) => !staying.has(setOf(backup))));
 }
 
 /** Returns the backups that expire because of the new backup `made`. Retention applies to each line separately. */

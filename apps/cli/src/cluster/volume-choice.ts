@@ -12,6 +12,7 @@ import {
 import {
   describeBackup,
   hasVanished,
+  knownBackup,
   latestOf,
   lossIn,
   restoreCommand,
@@ -75,7 +76,7 @@ export function chooseForCluster(
   const doubt = lossIn(backup, { backups: all, writer }, record);
   return {
     backup,
-    warnings: warningsAbout(volume, backup, all, writer),
+    warnings: [...warningsAbout(volume, backup, all, writer), ...partedWarnings(volume, backup, histories)],
     files: ofSameWriter(backup)!.findLast(({ kind }) => kind === 'files'),
     gap: vanished ?? describeMismatch(volume, backup, histories) ?? describeFallback(volume, backup, latest),
     loss: doubt && describeLoss(volume, backup, doubt),
@@ -112,6 +113,19 @@ function describeMismatch(volume: string, backup: VolumeBackup, histories: Histo
       return `Volumes ${volume} and ${name} may not match: the target lacks one of the backups that were taken together, so ${volume} gets ${describeBackup(backup)} and ${name} gets ${describeBackup(theirs)}.`;
   }
   return undefined;
+}
+
+/** Warns of a volume that was backed up together with this one, and later without it, as for another service. */
+function partedWarnings(volume: string, backup: VolumeBackup, histories: Histories): string[] {
+  const { id, volumes = [] } = backup.set ?? {};
+  return volumes.flatMap((name) => {
+    const history = histories.get(name) ?? [];
+    const partner = history.findLast(({ set }) => set?.id === id);
+    if (name === volume || partner === undefined) return [];
+    const theirs = matchingBackup(name, history.at(-1)!, histories);
+    if (theirs.set?.volumes.includes(volume) !== false) return [];
+    return `volume ${name} gets a later backup than the one that was taken with ${volume}. If the two must match, run "${restoreCommand(name, knownBackup(partner), true)}"`;
+  });
 }
 
 /** Reports a latest backup that is passed over, because the target lacks another one that was taken with it. */
