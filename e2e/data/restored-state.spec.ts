@@ -13,6 +13,7 @@ import { expect } from 'chai';
 import { planLoss, type Loss } from '../../apps/cli/src/cluster/lost-machines.js';
 import { planOlderState } from '../../apps/cli/src/cluster/older-state.js';
 import { planRehearsal } from '../../apps/cli/src/cluster/rehearsal.js';
+import { execCommandFor } from '../../apps/cli/src/cluster/restore-summary.js';
 import { planDoubts } from '../../apps/cli/src/cluster/surviving-losses.js';
 import { changed, type OpenBackup } from '../../apps/cli/src/cluster/restore.js';
 import { mutedUntilMs } from '../../apps/manager/src/problems/alerts/alert-tables.js';
@@ -304,6 +305,22 @@ describe('a restored state', () => {
       .rows(changed({ state: world.view } as OpenBackup, older.changes).state)
       .get('data')!;
     expect([listing, baseline]).to.deep.equal([undefined, { atMs: 1, kind: 'files', sizeBytes: 3e6 }]);
+  });
+
+  it('loads a dump into the replica that has its volume', () => {
+    for (const [Name, Source] of [
+      ['reader', 'rows'],
+      ['single', 'rows'],
+      ['shards', 'rows-{{.Task.Slot}}'],
+    ] as const)
+      world.createService({
+        Name,
+        Mode: { Replicated: { Replicas: Name === 'shards' ? 2 : 1 } },
+        TaskTemplate: { ContainerSpec: { Image: 'db', Mounts: [{ Type: 'volume', Source, Target: '/d' }] } },
+      });
+    world.runFor(30_000);
+    expect(execCommandFor(world.view, 'rows', { service: 'single' })).to.equal('enxame exec single --');
+    expect(execCommandFor(world.view, 'rows-2', { service: 'shards' })).to.match(/volume=rows-2 .*=shards/);
   });
 
   it('says how to place a service whose node is gone, with its data', () => {

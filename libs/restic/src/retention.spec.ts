@@ -87,7 +87,7 @@ describe('the retention of volumes that are backed up together', () => {
             atMs,
             kind: 'files',
             sizeBytes: 10,
-            set: { id: `${atMs}` },
+            set: { id: `${atMs}`, volumes: ['data', 'log'] },
             ...(atMs === 1 && more),
           }) as VolumeBackup,
       );
@@ -126,7 +126,10 @@ describe('the retention of volumes that are backed up together', () => {
             return { backups: [...(stored.get(name) ?? []), made], made, keep: [{ last: last + index }] };
           });
           for (const [index, expired] of expiredInSet(members).entries())
-            stored.set(volumes[index]!, members[index]!.backups.filter((each) => !expired.includes(each)));
+            stored.set(
+              volumes[index]!,
+              members[index]!.backups.filter((each) => !expired.includes(each)),
+            );
         }
         const all = [...stored.values()].flat();
         for (const { set } of all)

@@ -50,7 +50,7 @@ import {
   restoreVolume,
   waitForServices,
 } from './restore-data.js';
-import { summaryOf, type Recovery } from './restore-summary.js';
+import { execCommandFor, summaryOf, type Recovery } from './restore-summary.js';
 import {
   adjustToPresent,
   changed,
@@ -366,7 +366,7 @@ async function restoreLostVolume(
       ? ''
       : `Scheduled backups wait until you have done so, and run "enxame volume backup ${name}". `) +
     `Stop the database's clients, start it empty with "enxame volume forget ${name}", and run a client such as psql: ` +
-    `enxame exec ${servicesMounting(state, name)[0]?.spec.Name} -- CLIENT < ${dumpFile}`
+    `${execCommandFor(state, name, backup)} CLIENT < ${dumpFile}`
   );
 }
 

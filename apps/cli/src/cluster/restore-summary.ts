@@ -1,6 +1,6 @@
 /** The progress of `enxame restore --from`, and its final summary. */
-import { isJob, stackLabel, type ClusterView } from '#libs/model';
-import { servicesMounting } from '#libs/orchestrator';
+import { isJob, serviceLabels, stackLabel, type ClusterView, type VolumeBackup } from '#libs/model';
+import { fixedVolumesOf, servicesMounting } from '#libs/orchestrator';
 import type { StateSnapshot } from '#libs/restic';
 import { columns, printable } from '../output.js';
 import { ageOf } from './backup-target.js';
@@ -64,6 +64,22 @@ export function summaryOf(
     ...section('Notes:', notes),
     ...section('Problems:', problems),
   ].join('\n');
+}
+
+/** Returns the start of a command that runs in the task whose dump this is. `enxame exec` picks any replica. */
+export function execCommandFor(
+  view: ClusterView,
+  volume: string,
+  dump: Pick<VolumeBackup, 'service'>,
+): string {
+  const specs = servicesMounting(view, volume).map(({ spec }) => spec);
+  const spec =
+    specs.find(({ Name }) => Name === dump.service) ??
+    specs.find((each) => serviceLabels.backup.command.isSetOn(each)) ??
+    specs[0];
+  if (spec === undefined || fixedVolumesOf(spec.TaskTemplate).has(volume))
+    return `enxame exec ${spec?.Name ?? 'SERVICE'} --`;
+  return `docker exec -i "$(docker ps -q -f volume=${volume} -f label=com.docker.swarm.service.name=${spec.Name})"`;
 }
 
 /**

@@ -127,8 +127,12 @@ export async function findVolumeBackup(
   wanted: Parameters<typeof chooseForCluster>[2],
 ): Promise<ReturnType<typeof chooseForCluster>> {
   const record = recordIn(view, volume);
+  const companions = servicesMounting(view, volume).flatMap(({ spec }) => [
+    ...fixedVolumesOf(spec.TaskTemplate).keys(),
+  ]);
   const choice = {
     ...wanted,
+    companions,
     record,
     recordedAtMs: record?.lastBackup?.atMs,
     isTargetShared: source.states.some(
@@ -138,10 +142,7 @@ export async function findVolumeBackup(
   const listed = new Map<string, VolumeBackup[]>();
   listed.set(volume, await source.backupsOf(volume));
   const { set } = chooseForCluster(volume, listed, choice)?.backup ?? { set: { volumes: [] } };
-  const mounted = servicesMounting(view, volume).flatMap(({ spec }) => [
-    ...fixedVolumesOf(spec.TaskTemplate).keys(),
-  ]);
-  for (const name of set?.volumes ?? mounted) listed.set(name, await source.backupsOf(name));
+  for (const name of set?.volumes ?? companions) listed.set(name, await source.backupsOf(name));
   const chosen = chooseForCluster(volume, listed, choice);
   if (chosen?.backup.kind === 'files') chosen.warnings.push(...restoreWarnings(view, volume, chosen.backup));
   if (chosen !== undefined && (record?.failure?.atMs ?? 0) > chosen.backup.atMs)

@@ -173,10 +173,9 @@ describe('two volumes that a cluster and its restored copy back up together', ()
       ).to.deep.equal(expected);
     });
 
-  it('get a warning if one has a later backup of its own', () => {
-    const [data] = both([made(2)], [made(2), made(6, ['log'])]);
-    expect(data!.warnings.join()).to.match(/log gets a later backup.*restore log --id 2"$/);
-    expect(both([made(2)], [made(2)])[0]!.warnings).to.deep.equal([]);
+  it('are reported if another service has a later backup of one, while a service mounts both', () => {
+    const [data] = both([made(2)], [made(2), made(6, ['log'])], { companions: ['data', 'log'] });
+    expect(data!.gap).to.match(/log was also backed up without data.*restore log --id 2"$/);
   });
 
   it('are reported if the target has lost the latest backup on record', () => {

@@ -23,6 +23,8 @@ import {
 interface ClusterChoice extends Omit<BackupChoice, 'line'> {
   /** Another cluster with services has written to the target. */
   isTargetShared?: boolean;
+  /** The volumes that a service mounts together with this one. */
+  companions?: readonly string[];
   /** What the cluster knew of the volume's backups when its state was backed up. */
   record?: Knowledge | undefined;
 }
@@ -37,7 +39,7 @@ interface ClusterChoice extends Omit<BackupChoice, 'line'> {
 export function chooseForCluster(
   volume: string,
   listed: ReadonlyMap<string, readonly VolumeBackup[]>,
-  { writer, limitMs = Infinity, recordedAtMs, isTargetShared, record }: ClusterChoice,
+  { writer, limitMs = Infinity, recordedAtMs, isTargetShared, record, companions = [] }: ClusterChoice,
 ):
   | {
       backup: VolumeBackup;
@@ -76,9 +78,12 @@ export function chooseForCluster(
   const doubt = lossIn(backup, { backups: all, writer }, record);
   return {
     backup,
-    warnings: [...warningsAbout(volume, backup, all, writer), ...partedWarnings(volume, backup, histories)],
+    warnings: warningsAbout(volume, backup, all, writer),
     files: ofSameWriter(backup)!.findLast(({ kind }) => kind === 'files'),
-    gap: vanished ?? describeMismatch(volume, backup, histories) ?? describeFallback(volume, backup, latest),
+    gap:
+      vanished ??
+      describeMismatch(volume, backup, histories, companions) ??
+      describeFallback(volume, backup, latest),
     loss: doubt && describeLoss(volume, backup, doubt),
     doubt,
   };
@@ -102,30 +107,27 @@ function matchingBackup(volume: string, latest: VolumeBackup, histories: Histori
 }
 
 /** Reports a volume that was backed up together with this one, but is restored to another instant. */
-function describeMismatch(volume: string, backup: VolumeBackup, histories: Histories): string | undefined {
+function describeMismatch(
+  volume: string,
+  backup: VolumeBackup,
+  histories: Histories,
+  companions: readonly string[],
+): string | undefined {
   for (const name of backup.set?.volumes ?? []) {
-    const latest = histories.get(name)?.at(-1);
-    if (name === volume || latest === undefined) continue;
-    const theirs = matchingBackup(name, latest, histories);
-    // A later backup without this volume means that the two are no longer backed up together.
-    const hasParted = theirs.atMs > backup.atMs && !theirs.set?.volumes.includes(volume);
-    if (theirs.set?.id !== backup.set?.id && !hasParted)
-      return `Volumes ${volume} and ${name} may not match: the target lacks one of the backups that were taken together, so ${volume} gets ${describeBackup(backup)} and ${name} gets ${describeBackup(theirs)}.`;
+    const history = histories.get(name) ?? [];
+    if (name === volume || history.length === 0) continue;
+    const theirs = matchingBackup(name, history.at(-1)!, histories);
+    if (theirs.set?.id === backup.set?.id) continue;
+    // A later backup without this volume is another service's, or means that the two no longer belong together.
+    const isApart = theirs.atMs > backup.atMs && !theirs.set?.volumes.includes(volume);
+    if (isApart && (!companions.includes(name) || theirs.kind === 'command')) continue;
+    const partner = history.findLast(({ set }) => set?.id === backup.set?.id);
+    const choice = `${volume} gets ${describeBackup(backup)} and ${name} gets ${describeBackup(theirs)}`;
+    return partner === undefined
+      ? `Volumes ${volume} and ${name} may not match: the target lacks one of the backups that were taken together, so ${choice}.`
+      : `Volumes ${volume} and ${name} may not match: ${name} was also backed up without ${volume}, so ${choice}. To make them match, run "${restoreCommand(name, knownBackup(partner), true)}"`;
   }
   return undefined;
-}
-
-/** Warns of a volume that was backed up together with this one, and later without it, as for another service. */
-function partedWarnings(volume: string, backup: VolumeBackup, histories: Histories): string[] {
-  const { id, volumes = [] } = backup.set ?? {};
-  return volumes.flatMap((name) => {
-    const history = histories.get(name) ?? [];
-    const partner = history.findLast(({ set }) => set?.id === id);
-    if (name === volume || partner === undefined) return [];
-    const theirs = matchingBackup(name, history.at(-1)!, histories);
-    if (theirs.set?.volumes.includes(volume) !== false) return [];
-    return `volume ${name} gets a later backup than the one that was taken with ${volume}. If the two must match, run "${restoreCommand(name, knownBackup(partner), true)}"`;
-  });
 }
 
 /** Reports a latest backup that is passed over, because the target lacks another one that was taken with it. */

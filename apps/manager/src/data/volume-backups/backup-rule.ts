@@ -7,6 +7,7 @@ import {
   isPerNode,
   isScheduled,
   needsSeveralNodes,
+  servicesMounting,
 } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
 import { locate } from './exclusions.js';
@@ -54,6 +55,7 @@ export function* backupRule({ view, spec, before }: RuleInput): Objections {
     if (fixed.length > 1)
       yield `the output of ${labels.command.name} is stored as the backup of volume ${holder}. The files in ${fixed.filter((name) => name !== holder).join(', ')} are not backed up`;
   }
+  yield* overlapWarnings(view, spec);
   for (const path of settingsOf(spec).backup.exclude ?? []) {
     if (labels.command.isSetOn(spec))
       yield `${labels.exclude.name} has no effect on the output of ${labels.command.name}`;
@@ -68,4 +70,17 @@ export function* backupRule({ view, spec, before }: RuleInput): Objections {
   }
   if (targetOf(view) === undefined)
     yield `nothing is backed up until the cluster has a backup target: enxame backup target set TARGET`;
+}
+
+/** Each service backs up its own volumes at its own instant, so a shared volume's latest backup can match only one. */
+function* overlapWarnings(view: RuleInput['view'], spec: RuleInput['spec']): Iterable<string> {
+  const copiedBy = (each: typeof spec): string[] => {
+    const { schedule, command } = settingsOf(each).backup;
+    return schedule && command === undefined ? [...fixedVolumesOf(each.TaskTemplate).keys()].sort() : [];
+  };
+  const own = copiedBy(spec);
+  for (const volume of own)
+    for (const { spec: other } of servicesMounting(view, volume))
+      if (other.Name !== spec.Name && ![own.join(), ''].includes(copiedBy(other).join()))
+        yield `service ${other.Name} also backs up volume ${volume}, at other instants, so a restore of the cluster will report volumes that do not match. Keep the label ${labels.schedule.name} on only one service that mounts all of the volumes`;
 }

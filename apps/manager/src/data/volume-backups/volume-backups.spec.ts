@@ -586,5 +586,7 @@ describe('volume backups on the leader', () => {
     });
     deploy(hourly);
     expect(objections(specOf({}))).to.match(/^warning.*no longer backs up/);
+    expect(objections({ ...specOf(hourly), Name: 'web' })).to.equal('');
+    expect(objections({ ...specOf(hourly, ['data', 'index']), Name: 'web' })).to.match(/db also backs up/);
   });
 });
