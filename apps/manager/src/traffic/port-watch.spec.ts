@@ -11,6 +11,7 @@ import {
 } from '#libs/model';
 import { expect } from 'chai';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { awaitsPorts } from '../../../../libs/orchestrator/src/rollouts/status.js';
 import { World } from '../cluster/leader/testing/world.js';
 import { PortAdviser } from './awaited-ports.js';
 import { PortWatch } from './port-watch.js';
@@ -36,6 +37,8 @@ class Cluster {
   downS = 0;
   refusingS = 0;
   tookS = 0;
+  /** The seconds in which the autoscaler may not scale down for the sake of a closed port. */
+  awakeS = 0;
 
   constructor(options: Options) {
     this.#options = options;
@@ -157,6 +160,7 @@ class Cluster {
       const running = this.#alive().filter((task) => isWanted(task) && task.status.state === 'running');
       if (!running.some((task) => this.#serves(task))) this.downS++;
       if (!running.every((task) => this.#serves(task))) this.refusingS++;
+      if (awaitsPorts(world.service(web))) this.awakeS++;
       world.runFor(1_000);
     }
     const { state, reason } = world.service(web).rollouts!.find((rollout) => rollout.id === id)!;
@@ -209,6 +213,18 @@ describe("the ports in a rollout's proof", () => {
         else if ('order' in options) expect(cluster.downS).to.be.at.most(tag === 'hung' ? 35 : 0);
       });
   }
+
+  it('keep old tasks serving if all new ones hang at once', async () => {
+    const cluster = await running('good', { replicas: 3, parallelism: 3, order: 'start-first' });
+    expect(await cluster.release('hung')).to.match(/^rolled-back/);
+    expect(cluster.downS).to.equal(0);
+  });
+
+  it('keep a new service awake until its port is judged', async () => {
+    const cluster = new Cluster({});
+    await cluster.release('local');
+    expect(cluster.awakeS).to.be.within(20, 30);
+  });
 
   it('fail a change of the label alone', async () => {
     const cluster = await running('good');

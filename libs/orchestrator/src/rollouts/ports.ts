@@ -73,10 +73,13 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
     Infinity,
   );
   const waiting: PortVerdict[] = moment === 'end' || servedBy === 'every' ? [{ is: 'waiting' }] : [];
+  // Silent tasks get their chance one at a time, so that the other replicas' old tasks keep serving.
+  const [, ...queued] = found.filter(({ task, finding }) => isWaiting(task) && finding?.is === 'silent');
+  const isQueued = new Set(queued.map(({ task }) => task));
   return found.flatMap(({ task, finding }): PortVerdict[] => {
     const blocks = isWaiting(task) ? [] : waiting;
     if (finding === undefined) return blocks;
-    if (finding.is === 'open') return [];
+    if (finding.is === 'open' || isQueued.has(task)) return [];
     if (finding.is === 'unanswered') {
       if (moment === 'during') return [];
       return isPast(board, finding.sinceMs + unansweredMsMax) ? [unanswered(board, task)] : blocks;

@@ -21,7 +21,7 @@ import {
   type TaskLoad,
   type TrafficReport,
 } from '#libs/model';
-import { isRolloutActive } from '../rollouts/status.js';
+import { awaitsPorts, isRolloutActive } from '../rollouts/status.js';
 import { withDecision } from './replica-count.js';
 import { ServiceScaler, type Verdict } from './service-scaler.js';
 import { scaleSettingsOf, type ScaleSettings } from './settings.js';
@@ -104,7 +104,7 @@ export class Autoscaler {
         replicas,
         loads: running.map((task) => this.#loadOf(task, warmUpMs, nowMs)),
         scaledAtMs: last?.atMs ?? 0,
-        isRollingOut: isRolloutActive(service),
+        isRollingOut: isRolloutActive(service) || awaitsPorts(service),
         olderNode: isCallable ? olderNode : undefined,
         openRequests: open.get(id) ?? 0,
         // A cluster without routes runs no gateway, so missing reports are normal for a service that containers call.
