@@ -58,7 +58,7 @@ export interface AwaitedPorts {
   entryPorts: number[];
   /** The ports that only other containers may use. A new version may have dropped them. */
   otherPorts: number[];
-  /** The routed ports. */
+  /** All entry ports. A leader of 0.8.0 sends only the routed ones. */
   requiredPorts: number[];
   /**
    * For a task of an update: it fails after this time if a required port is closed, or it has entry ports and all

@@ -54,7 +54,20 @@ export interface NodeHealth {
 
 export interface ListeningPort {
   port: number;
+  /** Clients cannot reach it. */
   isLoopback: boolean;
+  /** Set if it is bound to one IPv4 address other than localhost. */
+  address?: string;
+}
+
+/** Routes and published ports lead to a task's address on its first network, so they miss a listener on another one. */
+export function seenByClients(
+  listeners: readonly ListeningPort[],
+  { networks: [first] }: { networks: readonly { address: string }[] },
+): ListeningPort[] {
+  return listeners.map((each) =>
+    first && each.address && each.address !== first.address ? { ...each, isLoopback: true } : each,
+  );
 }
 
 /** A program that lets the kernel choose a port gets one from here upwards, and another one at each start. */

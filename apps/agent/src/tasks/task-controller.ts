@@ -14,6 +14,7 @@ import {
   isTerminal,
   mayFollow,
   reachablePorts,
+  seenByClients,
   stackLabel,
   taskStateOrder,
   type ContainerId,
@@ -364,7 +365,7 @@ export class TaskController {
       return 'again';
     }
     // The process may have exited, which the next step sees.
-    const listeners = await this.#deps.listenersOf(container).catch(() => []);
+    const listeners = seenByClients(await this.#deps.listenersOf(container).catch(() => []), this.#task);
     const isTrusted = container.health.status === 'healthy' && !this.#portWait.isMisplaced(listeners);
     const verdict: PortVerdict = isTrusted
       ? { is: 'ready' }

@@ -83,7 +83,7 @@ describe('the ports that a starting task waits for', () => {
       expect(await answer()).to.deep.equal({
         entryPorts,
         otherPorts,
-        requiredPorts: entryPorts.filter((port) => port !== 5432),
+        requiredPorts: entryPorts,
         failsAfterMs: mayFail ? 900_000 : 0,
       }),
     );

@@ -48,23 +48,24 @@ export class PortAdviser {
     const isSole = !view.tasksOfService(service.id).some((other) => other.id !== task.id && isWanted(other));
     const old =
       task.cause === 'update' && (peer || !isSole) ? this.#options.oldVersionOf(service) : undefined;
-    const model = old ?? (peer && (await this.#modelOf(peer)));
+    const model = old ?? (peer && (await this.#modelOf(peer, service)));
     if (model === undefined || model.open?.length === 0) return none;
     const { routed, published, others } = portsLike(view, service, model, query.exposedPort);
     // A replica of the same version shows nothing, because it may be the elected one.
     const isUpdate = task.cause !== 'drain' && model.task.revisionId !== task.revisionId;
     const mayFail = isUpdate && peer !== undefined && isWanted(peer) && model.open !== undefined;
+    const entryPorts = [...new Set([...routed, ...published])];
     return {
-      entryPorts: [...new Set([...routed, ...published])],
+      entryPorts,
       otherPorts: others,
-      requiredPorts: routed,
+      requiredPorts: entryPorts,
       failsAfterMs: mayFail ? failsAfterMs[isWriter(view, task) ? 'writer' : 'usual'] : 0,
     };
   }
 
-  async #modelOf(task: Readonly<Task>): Promise<Model> {
+  async #modelOf(task: Readonly<Task>, { revisionId }: Readonly<Service>): Promise<Model> {
     const listeners = await this.#listenersOf(task);
-    return { task, open: listeners && reachablePorts(listeners) };
+    return { task, open: listeners && reachablePorts(listeners), isEarlier: task.revisionId !== revisionId };
   }
 
   #listenersOf(task: Readonly<Task>): Promise<readonly ListeningPort[] | undefined> {

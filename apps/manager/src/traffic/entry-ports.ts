@@ -1,7 +1,14 @@
 /** The TCP ports on which clients reach a service's tasks: those that routes and published ports lead to. Pure. */
-import { isOwnRoute, targetFor, type Route, type Target } from '#libs/gateway';
+import {
+  changedListeners,
+  declarationOf,
+  isOwnRoute,
+  targetFor,
+  type Route,
+  type Target,
+} from '#libs/gateway';
 import { chosenPortMin, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
-import { routesIn } from './gateway/cluster-routes.js';
+import { readingOf, routesIn } from './gateway/cluster-routes.js';
 import { changedListenersOf } from './gateway/gateway-endpoints.js';
 import { isLeftToTraefik } from './gateway/route-list.js';
 
@@ -25,16 +32,37 @@ function redirects({ middlewares, schemes }: Route): boolean {
 }
 
 /** A task of an earlier version keeps the port of its own labels. Undefined if neither a label nor the image names one. */
-export function routedPortOf(view: ClusterView, target: Target, task: Readonly<Task>): number | undefined {
+export function routedPortOf(
+  view: ClusterView,
+  target: Target,
+  task: Readonly<Task>,
+  listeners = changedListenersOf(view, task),
+): number | undefined {
   const [exposedPort, another] = task.status.container?.exposedPorts ?? [];
-  const { port } = targetFor(target, { listeners: changedListenersOf(view, task) });
-  return port ?? (another === undefined ? exposedPort : undefined);
+  return targetFor(target, { listeners }).port ?? (another === undefined ? exposedPort : undefined);
 }
 
-export function publishedTargetsOf(spec: ServiceSpec | undefined): number[] {
-  return (spec?.EndpointSpec?.Ports ?? []).flatMap(({ Protocol = 'tcp', TargetPort }) =>
-    Protocol === 'tcp' && TargetPort ? TargetPort : [],
+function tcpPortsOf(spec: ServiceSpec): { target: number; published: number }[] {
+  return (spec.EndpointSpec?.Ports ?? []).flatMap(({ Protocol = 'tcp', TargetPort, PublishedPort = 0 }) =>
+    Protocol === 'tcp' && TargetPort ? { target: TargetPort, published: PublishedPort } : [],
   );
+}
+
+export function publishedTargetsOf(spec: ServiceSpec): number[] {
+  return [...new Set(tcpPortsOf(spec).map(({ target }) => target))];
+}
+
+function previousListenersOf(view: ClusterView, { spec, previousSpec = spec }: Readonly<Service>) {
+  const reading = readingOf(view);
+  return changedListeners(declarationOf(spec, reading), declarationOf(previousSpec, reading));
+}
+
+/** True if the last change of the spec kept the tasks, but sends their clients to other ports. */
+export function movesOnlyPorts(view: ClusterView, service: Readonly<Service>): boolean {
+  const { spec, previousSpec = spec, revisionId, previousRevisionId } = service;
+  if (previousRevisionId !== revisionId) return false;
+  const isRepublished = JSON.stringify(tcpPortsOf(spec)) !== JSON.stringify(tcpPortsOf(previousSpec));
+  return isRepublished || previousListenersOf(view, service) !== undefined;
 }
 
 /** A running task, and the ports on which other machines can reach it. */
@@ -42,36 +70,48 @@ export interface Model {
   task: Readonly<Task>;
   /** If they are unknown, the task is assumed to serve all routes and published ports. */
   open: readonly number[] | undefined;
+  /** It stands for the service as it was before the last change. */
+  isEarlier: boolean;
+}
+
+/** The port on which `model` served a route, if it did. */
+export function formerPortOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  target: Target,
+  { task, open, isEarlier }: Model,
+): number | undefined {
+  const isPrevious = isEarlier && task.revisionId === service.previousRevisionId;
+  const port = routedPortOf(view, target, task, isPrevious ? previousListenersOf(view, service) : undefined);
+  return port !== undefined && (open?.includes(port) ?? true) ? port : undefined;
 }
 
 /** Returns the ports that a task of the current version must open to serve what `model` does. */
 export function portsLike(
   view: ClusterView,
   service: Readonly<Service>,
-  { task, open }: Model,
+  model: Model,
   exposedPort = 0,
 ): Record<'routed' | 'published' | 'others', number[]> {
-  const isOpen = (port: number | undefined): boolean => port !== undefined && (open?.includes(port) ?? true);
-  // An update may move a route to another port, so each route has its port before and after.
-  const routes = routedTargets(view, service)
-    .map((target) => ({ before: routedPortOf(view, target, task), after: target.port ?? exposedPort }))
-    .filter(({ before }) => isOpen(before));
-  const routed = routes.flatMap(({ after }) => after || []);
+  const { task, open, isEarlier } = model;
+  // An update may move a route or a published port to another port of the program, so each has one before and after.
+  const routes = routedTargets(view, service).flatMap((target) => {
+    const before = formerPortOf(view, service, target, model);
+    return before === undefined ? [] : { before, after: target.port ?? exposedPort };
+  });
   const { spec, previousSpec = spec } = service;
-  const [now, earlier] = [publishedTargetsOf(spec), publishedTargetsOf(previousSpec)];
-  // An update may also move a published port to another port of the program.
-  const left =
-    task.revisionId === service.revisionId
-      ? []
-      : earlier.filter((port) => !now.includes(port) && isOpen(port));
-  const moved = left.length === 0 ? [] : now.filter((port) => !earlier.includes(port));
-  const published = [...now.filter(isOpen), ...moved];
-  const known = new Set([
-    ...routed,
-    ...published,
-    ...routes.map(({ before }) => before),
-    ...(moved.length > 0 ? left : []),
-  ]);
+  const [now, earlier] = [tcpPortsOf(spec), tcpPortsOf(isEarlier ? previousSpec : spec)];
+  const added = now.filter((port) => !earlier.some(({ target }) => target === port.target));
+  const left = earlier.filter((port) => !now.some(({ target }) => target === port.target));
+  const ports = now.flatMap((port) => {
+    const same = earlier.filter(({ published }) => published > 0 && published === port.published);
+    // A port whose two numbers have both changed is recognized only if it is the one new port.
+    const former = same.length === 0 && added.length === 1 && added[0] === port ? left : same;
+    const before = [port, ...former].find(({ target }) => open?.includes(target) ?? true)?.target;
+    return before === undefined ? [] : { before, after: port.target };
+  });
+  const [routed, published] = [routes, ports].map((each) => each.flatMap(({ after }) => after || []));
+  const known = new Set([...routes, ...ports].flatMap(({ before, after }) => [before, after]));
   // For a task on the host's network, nodes up to 0.8.0 list the ports of the whole machine.
   const others = task.networks.length === 0 ? [] : (open ?? []);
   return {

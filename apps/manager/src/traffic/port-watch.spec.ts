@@ -24,6 +24,7 @@ interface Options {
   parallelism?: number;
   port?: number;
   isPublished?: true;
+  alsoPublishes?: number;
   hasVolume?: true;
 }
 
@@ -76,6 +77,8 @@ class Cluster {
         return [{ port: 80, isLoopback: true }];
       case 'moved':
         return [{ port: 8080, isLoopback: false }];
+      case 'both':
+        return [...at80(true), { port: 8080, isLoopback: false }];
       case 'hung':
         return [];
       case 'mute':
@@ -136,7 +139,11 @@ class Cluster {
       Labels: isPublished ? {} : { 'enxame.http': `a.test:${port}` },
       Mode: { Replicated: { Replicas: replicas } },
       UpdateConfig: { Order: order, Parallelism: parallelism },
-      EndpointSpec: { Ports: isPublished ? [{ TargetPort: port }] : [] },
+      EndpointSpec: {
+        Ports: isPublished
+          ? [port, this.#options.alsoPublishes ?? []].flat().map((TargetPort) => ({ TargetPort }))
+          : [],
+      },
       TaskTemplate: {
         ContainerSpec: {
           Image: `demo:${tag}`,
@@ -226,12 +233,22 @@ describe("the ports in a rollout's proof", () => {
     expect(cluster.awakeS).to.be.within(20, 30);
   });
 
-  it('fail a change of the label alone', async () => {
-    const cluster = await running('good');
-    expect(await cluster.release('good', { port: 81 })).to.match(
-      /^failed: .* listens on 80, but not on port 81/,
-    );
-    expect(await cluster.release('good')).to.equal('succeeded');
+  for (const options of [{}, { isPublished: true, replicas: 2, hasVolume: true }] as const)
+    it(`roll back a change of the port alone, with ${JSON.stringify(options)}`, async () => {
+      const cluster = await running('good', options);
+      for (const _ of ['first', 'again']) {
+        expect(await cluster.release('good', { port: 81 })).to.match(
+          /^rolled-back: .* on 80, but not on port 81/,
+        );
+        expect(cluster.tookS).to.be.below(10);
+      }
+      expect(await cluster.release('good')).to.equal('succeeded');
+    });
+
+  it('roll back an update that closes one of two published ports', async () => {
+    const cluster = await running('both', { isPublished: true, alsoPublishes: 8080, replicas: 2 });
+    expect(await cluster.release('moved')).to.match(/^rolled-back: a closed published port: .* port 80 /);
+    expect(cluster.downS).to.equal(0);
   });
 
   it('keep an update whose route was closed before, and call it failed', async () => {

@@ -2,7 +2,6 @@
  * Asks the nodes where the tasks of a rollout listen, for the orchestrator's verdict (`rollouts/ports.ts`). The answers
  * are kept only in memory, so a new leader asks again.
  */
-import type { Target } from '#libs/gateway';
 import {
   chosenPortMin,
   isWanted,
@@ -15,7 +14,15 @@ import {
   type Task,
 } from '#libs/model';
 import { closedPublishedPort, type Entrance, type PortFinding } from '#libs/orchestrator';
-import { portsLike, publishedTargetsOf, routedPortOf, routedTargets, type Model } from './entry-ports.js';
+import {
+  formerPortOf,
+  movesOnlyPorts,
+  portsLike,
+  publishedTargetsOf,
+  routedPortOf,
+  routedTargets,
+  type Model,
+} from './entry-ports.js';
 import { takesRequests } from './gateway/takes-requests.js';
 
 /** The limit on open questions about one service. It is also how many old tasks stand for their version. */
@@ -44,7 +51,7 @@ interface Look {
 interface Watch {
   rolloutId: string;
   revisionId: string;
-  /** The tasks of earlier versions that ran when the rollout began. Undefined until their nodes have answered. */
+  /** The tasks that served the earlier spec when the rollout began. Undefined until their nodes have answered. */
   old?: Model[];
   looks: Map<string, Look>;
   asked: Set<string>;
@@ -73,29 +80,36 @@ export class PortWatch {
       return count < answered.length ? 'some' : old.length > 1 ? 'every' : 'one';
     };
     const [targets, published] = [routedTargets(view, service), publishedTargetsOf(service.spec)];
-    const routedOf = (task: Readonly<Task>, some: readonly Target[]): number[] =>
-      some.flatMap((target) => routedPortOf(view, target, task) ?? []);
     const entrance = (
       facts: Omit<Entrance, 'findingOf'>,
-      portsOf: (task: Readonly<Task>) => number[],
+      portOf: (task: Readonly<Task>) => number | undefined,
     ): Entrance => {
       const usual = facts.servedBy === 'none' ? [] : answered.flatMap(({ like }) => like.others);
-      const findingOf = (task: Readonly<Task>): PortFinding | undefined =>
-        this.#findingOf(service, watch, task, {
-          anyOf: portsOf(task),
-          explained: [...usual, ...published, ...routedOf(task, targets)],
+      const findingOf = (task: Readonly<Task>): PortFinding | undefined => {
+        const routed = targets.flatMap((target) => routedPortOf(view, target, task) ?? []);
+        const port = portOf(task);
+        // The deployment reports a route that has no port.
+        if (port === undefined) return { is: 'open', sinceMs: 0 };
+        return this.#findingOf(service, watch, task, {
+          port,
+          explained: [...usual, ...published, ...routed],
         });
+      };
       return { ...facts, findingOf };
     };
     const routes = targets.map((target) => {
-      const serves = ({ task, open }: Model): boolean =>
-        open!.includes(routedPortOf(view, target, task) ?? 0);
-      return entrance({ isRoute: true, servedBy: servedBy(serves) }, (task) => routedOf(task, [target]));
+      const serves = (model: Model): boolean => formerPortOf(view, service, target, model) !== undefined;
+      return entrance({ isRoute: true, servedBy: servedBy(serves) }, (task) =>
+        routedPortOf(view, target, task),
+      );
     });
     // A program may publish a port that it never opens, so a published port counts only if it was served before.
-    const wasServed = servedBy(({ like }) => like.published.length > 0);
-    const counts = wasServed === 'unknown' ? hasClosedPublishedPort(service) : wasServed !== 'none';
-    return counts ? [...routes, entrance({ isRoute: false, servedBy: wasServed }, () => published)] : routes;
+    const ports = published.flatMap((port) => {
+      const before = servedBy(({ like }) => like.published.includes(port));
+      const counts = (before !== 'unknown' && before !== 'none') || hasFailedFor(service, port);
+      return counts ? entrance({ isRoute: false, servedBy: before }, () => port) : [];
+    });
+    return [...routes, ...ports];
   }
 
   /** An old task with the ports that all old tasks had open when the rollout began. Undefined if none had any. */
@@ -113,7 +127,8 @@ export class PortWatch {
     );
   }
 
-  #watchOf(view: ClusterView, { id, revisionId, rollouts }: Readonly<Service>): Watch {
+  #watchOf(view: ClusterView, service: Readonly<Service>): Watch {
+    const { id, revisionId, rollouts } = service;
     const rolloutId = rollouts!.at(-1)!.id;
     const known = this.#watches.get(id);
     if (known?.rolloutId === rolloutId) return known;
@@ -121,14 +136,18 @@ export class PortWatch {
       if (!isJudged(view.services.get(other))) this.#watches.delete(other);
     const watch: Watch = { rolloutId, revisionId, looks: new Map(), asked: new Set() };
     this.#watches.set(id, watch);
+    const keepsTasks = movesOnlyPorts(view, service);
     const old = view
       .tasksOfService(id)
-      .filter((task) => task.revisionId !== revisionId && isWanted(task) && task.status.state === 'running')
+      .filter(
+        (task) =>
+          (keepsTasks || task.revisionId !== revisionId) && isWanted(task) && task.status.state === 'running',
+      )
       .filter(({ nodeId = '' }) => view.nodes.get(nodeId)?.status.state !== 'down')
       .slice(0, questionsMax);
     const modelOf = async (task: Readonly<Task>): Promise<Model> => {
       const answer = await this.#ask(task);
-      return { task, open: typeof answer === 'string' ? undefined : reachablePorts(answer) };
+      return { task, open: typeof answer === 'string' ? undefined : reachablePorts(answer), isEarlier: true };
     };
     if (old.length === 0) watch.old = [];
     else
@@ -145,7 +164,6 @@ export class PortWatch {
     task: Readonly<Task>,
     ports: Ports,
   ): PortFinding | undefined {
-    if (ports.anyOf.length === 0) return { is: 'open', sinceMs: 0 };
     const look = watch.looks.get(task.id);
     // An open port is asked about again when the task has outlived its monitor time.
     const finding = look?.status === statusOf(task) ? findingIn(look, ports) : undefined;
@@ -178,20 +196,20 @@ export class PortWatch {
 }
 
 interface Ports {
-  anyOf: readonly number[];
+  port: number;
   /** A task that listens on one of these has not mistaken its port. */
   explained: readonly number[];
 }
 
-function findingIn({ answer, sinceMs }: Look, { anyOf, explained }: Ports): PortFinding {
+function findingIn({ answer, sinceMs }: Look, { port, explained }: Ports): PortFinding {
   if (answer === 'unanswered') return { is: answer, sinceMs };
   // Nothing could ever prove such a task's ports, so its uptime has to do.
   if (answer === 'hidden') return { is: 'open', sinceMs };
-  if (reachablePorts(answer).some((port) => anyOf.includes(port))) return { is: 'open', sinceMs };
-  const local = answer.find(({ port }) => anyOf.includes(port));
+  if (reachablePorts(answer).includes(port)) return { is: 'open', sinceMs };
+  const local = answer.find((each) => each.port === port);
   const others = strayPorts(answer, explained);
   const is = local ? 'loopback' : others.length > 0 ? 'elsewhere' : 'silent';
-  return { is, port: local?.port ?? anyOf[0]!, others, sinceMs };
+  return { is, port, others, address: local?.address, sinceMs };
 }
 
 const statusOf = ({ status }: Readonly<Task>): string => `${status.state} ${status.upMs}`;
@@ -207,9 +225,8 @@ function isJudged(service: Readonly<Service> | undefined): boolean {
   return service.stableRevisionId !== service.revisionId || service.rollouts?.at(-1)?.state === 'running';
 }
 
-/** A retry has no old tasks to compare with, and must not succeed where the first try failed. */
-function hasClosedPublishedPort({ rollouts = [], revisionId }: Readonly<Service>): boolean {
-  return rollouts
-    .slice(-2)
-    .some(({ to, reason }) => to.revisionId === revisionId && reason?.startsWith(closedPublishedPort));
+/** The tasks that served a published port may be gone, but the next try must not succeed where the last one failed. */
+function hasFailedFor({ rollouts = [] }: Readonly<Service>, port: number): boolean {
+  const names = new RegExp(`^${closedPublishedPort}: .* port ${port}\\b`);
+  return rollouts.slice(-2).some(({ reason = '' }) => names.test(reason));
 }

@@ -26,9 +26,15 @@ export async function listeningPorts(pid: number, owners?: readonly number[]): P
   const held = owners && new Set((await Promise.all(owners.map(openFilesOf))).flat());
   return [...tables.join('\n').matchAll(socketLine)].flatMap(([, address = '', port = '', state, inode]) =>
     state === states.listening && (held?.has(`socket:[${inode}]`) ?? true)
-      ? { port: Number.parseInt(port, 16), isLoopback: loopback.test(address) }
+      ? { port: Number.parseInt(port, 16), isLoopback: loopback.test(address), ...boundAddress(address) }
       : [],
   );
+}
+
+function boundAddress(hex: string): Pick<ListeningPort, 'address'> {
+  const word = /^(?:0{16}FFFF0000)?(\w{8})$/.exec(hex)?.[1];
+  if (word === undefined || word === '00000000' || loopback.test(hex)) return {};
+  return { address: [...Buffer.from(word, 'hex')].reverse().join('.') };
 }
 
 /** A process may exit, or close a file, at any moment. */

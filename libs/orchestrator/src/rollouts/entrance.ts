@@ -1,7 +1,7 @@
 /** What the leader knows about the ports of a rollout's tasks. `ports.ts` judges it. */
 import type { Task } from '#libs/model';
 
-/** A route, or all published TCP ports together. */
+/** A route, or a published TCP port. */
 export interface Entrance {
   isRoute: boolean;
   /** Which tasks of the earlier version listened there when the rollout began. `every` needs at least two. */
@@ -17,5 +17,7 @@ export interface ClosedPort {
   /** `elsewhere`: the task listens on `others`, which nothing explains. */
   is: 'loopback' | 'elsewhere' | 'silent';
   port: number;
+  /** For `loopback`: the address that the task listens on, if that is not localhost. */
+  address?: string;
   others: readonly number[];
 }

@@ -120,8 +120,8 @@ function endingWithoutReplicas({ kind }: Readonly<Rollout>): Partial<Rollout> {
 }
 
 /**
- * Plans a rollout that has no old tasks to replace. There is nothing to go back to, so a failure changes only the
- * rollout's record.
+ * Plans a rollout that has no old tasks to replace. A failure changes only the rollout's record, unless the change has
+ * sent clients to a closed port.
  */
 function planWatching(board: ServiceBoard): void {
   const { service } = board;
@@ -135,8 +135,9 @@ function planWatching(board: ServiceBoard): void {
     end(board, { state: 'failed', reason: 'the job could not go on, and its deployment stopped it' });
   else if (isComplete(evidence)) {
     const ports = judgePorts(board, 'end');
-    if (ports.is === 'failed') end(board, { state: 'failed', ...ports.failure });
-    else if (ports.is === 'open') end(board, { state: 'succeeded' });
+    if (ports.is !== 'failed') return ports.is === 'open' ? end(board, { state: 'succeeded' }) : undefined;
+    if (ports.action === 'rollback') failUpdate(board, ports.failure, true);
+    else end(board, { state: 'failed', ...ports.failure });
   } else if (evidence.waiting === 0 && hasNoNode(board)) end(board, endingWithoutNode(service));
 }
 

@@ -91,7 +91,11 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
       return isSettled || isPast(board, openSinceMs + followMs) ? [] : blocks;
     }
     if (moment === 'end') announce(board, finding);
-    if (!isOverdue(board, task, finding)) return blocks;
+    // A task that served before the change has finished starting, and its clients are being refused now.
+    const wasServing =
+      hasServed(entrance) && keepsTasks(board) && task.rolloutId !== latestOf(board.service).id;
+    const isDue = wasServing ? isPast(board, finding.sinceMs + noticeMs) : isOverdue(board, task, finding);
+    if (!isDue) return blocks;
     const action = actionFor(board, entrance, task);
     if (action === 'record' && moment === 'during') return [];
     return [{ is: 'failed', action, failure: { reason: reasonOf(board, entrance, task, finding) } }];
@@ -128,11 +132,21 @@ function isOverdue(board: ServiceBoard, task: Readonly<Task>, closed: ClosedPort
   return left.length === 0 && isPast(board, goneAtMs + followMs);
 }
 
-function actionFor(board: ServiceBoard, { servedBy }: Entrance, task: Readonly<Task>) {
+const hasServed = ({ servedBy }: Entrance): boolean => servedBy !== 'none' && servedBy !== 'unknown';
+
+/** True if the rollout is for a change that replaces no task, such as that of a label. */
+function keepsTasks({ service }: ServiceBoard): boolean {
+  const { kind, from, to } = latestOf(service);
+  return kind === 'check' && from?.number !== to.number && service.previousRevisionId === service.revisionId;
+}
+
+function actionFor(board: ServiceBoard, entrance: Entrance, task: Readonly<Task>) {
   const { stableRevisionId, revisionId } = board.service;
-  const hasServed =
-    servedBy === 'unknown' ? (stableRevisionId ?? revisionId) !== revisionId : servedBy !== 'none';
-  if (!hasServed || rolloutRules(board.service).failureAction === 'continue') return 'record';
+  if (rolloutRules(board.service).failureAction === 'continue') return 'record';
+  if (latestOf(board.service).stage === 'watching')
+    return hasServed(entrance) && keepsTasks(board) ? 'rollback' : 'record';
+  const mayHaveServed = entrance.servedBy === 'unknown' && (stableRevisionId ?? revisionId) !== revisionId;
+  if (!hasServed(entrance) && !mayHaveServed) return 'record';
   // The new version may have converted the data.
   return isSoleWriter(board, task) ? 'stop' : 'rollback';
 }
@@ -155,9 +169,9 @@ function reasonOf(
   task: Readonly<Task>,
   closed: ClosedPort,
 ): string {
-  const { is, port, others } = closed;
+  const { is, port, others, address = 'localhost' } = closed;
   const texts = {
-    loopback: `listens on port ${port} only on localhost. Make the program listen on 0.0.0.0`,
+    loopback: `listens on port ${port} only on ${address}. Make the program listen on 0.0.0.0`,
     elsewhere: `listens on ${others.slice(0, 3).join(', ')}, but not on port ${port}. Correct the port, or give a slow program a health check`,
     silent: `did not listen on port ${port} within ${formatDuration(limitMsOf(board, task, closed))}. If the program needs longer, give it a health check`,
   };

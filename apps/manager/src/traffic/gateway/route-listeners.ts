@@ -3,6 +3,7 @@ import {
   EnxameError,
   nodeHealth,
   reachablePorts,
+  seenByClients,
   type ClusterView,
   type ListeningPort,
   type NodeHealth,
@@ -21,7 +22,7 @@ const askedTasksMax = 8;
 /** Undefined if the task's runtime hides its sockets. Rejects if the task's node does not answer. */
 export async function askListeners(
   client: Pick<EngineClient, 'call'>,
-  { id, nodeId, status: { container } }: Readonly<Task>,
+  { id, nodeId, networks, status: { container } }: Readonly<Task>,
 ): Promise<readonly ListeningPort[] | undefined> {
   if (nodeId === undefined || container === undefined) return [];
   const path = `${nodeHealth}?listeners=${encodeURIComponent(container.id)}&brief=1`;
@@ -34,7 +35,8 @@ export async function askListeners(
   );
   if (status >= 400)
     throw new EnxameError('unavailable', `node ${nodeId} cannot list the ports of task ${id}`);
-  return (body as NodeHealth | undefined)?.listeners;
+  const listeners = (body as NodeHealth | undefined)?.listeners;
+  return listeners && seenByClients(listeners, { networks });
 }
 
 /**

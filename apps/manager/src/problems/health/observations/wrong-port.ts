@@ -21,8 +21,12 @@ export function wrongPort(
   );
   if (open.includes(port)) return undefined;
   const start = `The gateway connects to port ${port}, but the task listens`;
-  if (listeners.some((each) => each.port === port))
-    return { text: `${start} there only on localhost. Make the program listen on 0.0.0.0.`, commands: [] };
+  const local = listeners.find((each) => each.port === port);
+  if (local !== undefined)
+    return {
+      text: `${start} there only on ${local.address ?? 'localhost'}. Make the program listen on 0.0.0.0.`,
+      commands: [],
+    };
   if (open.length === 0) return { text: `${start} on no port that the gateway can reach.`, commands: [] };
   const shown = open.slice(0, portsShownMax);
   const names = Object.keys(Labels);
