@@ -8,7 +8,7 @@ import { writes } from './data.js';
 import { lostGuards } from './label-consequences.js';
 
 export { mountedDataOf };
-export { consequencesOfChange } from './consequences.js';
+export { consequencesOfChange, hostPortLines } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
 export { differences, type Difference } from './differences.js';
 

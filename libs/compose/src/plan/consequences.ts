@@ -40,6 +40,7 @@ export function consequencesOfChange(change: ServiceChange): string[] {
   const from = scaleRangeOf(before) === undefined ? before.Mode?.Replicated?.Replicas : tasks;
   const range = scaleRangeOf(after);
   const to = range === undefined ? after.Mode?.Replicated?.Replicas : withinRange(range, from ?? 0);
+  const replacesTasks = tasks > 0 && (change.isRecreated || change.differences.some(replacesAllTasks));
   const isFewer = from !== undefined && to !== undefined && to < from;
   return [
     isFewer && (to === 0 ? 'stops, because it has 0 replicas' : `goes from ${from} replicas to ${to}`),
@@ -48,7 +49,7 @@ export function consequencesOfChange(change: ServiceChange): string[] {
       hasNewConstraint(change) &&
       'stops on the nodes that do not meet its new constraints',
     to !== 0 && downtimeOf(change, to ?? tasks),
-    ...(to === 0 ? [] : [...hostPortLines(change), ...lostNames(change)]),
+    ...(to === 0 ? [] : [...hostPortLines(before, after, replacesTasks), ...lostNames(change)]),
     ...labelConsequences(before, after),
   ].filter((each) => typeof each === 'string');
 }
@@ -57,7 +58,7 @@ export function isBackedUp(spec: ServiceSpec): boolean {
   return settingsOf(spec).backup.schedule !== undefined;
 }
 
-function hasNewConstraint({ before, after }: ServiceChange): boolean {
+function hasNewConstraint({ before, after }: Pick<ServiceChange, 'before' | 'after'>): boolean {
   const [old = [], next = []] = [before, after].map(
     ({ TaskTemplate }) => TaskTemplate.Placement?.Constraints,
   );
@@ -80,8 +81,7 @@ function hostPortsOf({ EndpointSpec }: ServiceSpec, isHost = true): string[] {
 }
 
 /** Clients reach a port in host mode at its task's node, so they lose it if the task runs elsewhere. */
-function hostPortLines(change: ServiceChange): (string | false)[] {
-  const { before, after, differences, tasks, isRecreated } = change;
+export function hostPortLines(before: ServiceSpec, after: ServiceSpec, replacesTasks: boolean): string[] {
   const among = (earlier: string[]) => hostPortsOf(after).filter((port) => earlier.includes(port));
   const [narrowed, kept] = [among(hostPortsOf(before, false)), among(hostPortsOf(before))];
   const staysOnItsNodes =
@@ -91,11 +91,11 @@ function hostPortLines(change: ServiceChange): (string | false)[] {
   const mayMove =
     before.Mode?.Global && after.Mode?.Global
       ? false
-      : hasNewConstraint(change) || (!staysOnItsNodes && (isRecreated || differences.some(replacesAllTasks)));
+      : hasNewConstraint({ before, after }) || (!staysOnItsNodes && replacesTasks);
   return [
     narrowed.length > 0 && `publishes ${narrowed.join(', ')} only on the nodes that run its tasks`,
-    tasks > 0 && mayMove && kept.length > 0 && `its host port ${kept.join(', ')} may move to another node`,
-  ];
+    mayMove && kept.length > 0 && `its host port ${kept.join(', ')} may move to another node`,
+  ].filter((each) => typeof each === 'string');
 }
 
 /** The DNS names under which other services no longer find this one. */

@@ -1,5 +1,5 @@
 /** Describes what an update or a rollback would do, from the same write that the real request proposes. Pure. */
-import { labelConsequences } from '#libs/compose/changes';
+import { hostPortLines, labelConsequences } from '#libs/compose/changes';
 import {
   isJob,
   isWanted,
@@ -47,9 +47,10 @@ export function describeUpdate(
       `the next deployment of ${stack ? `stack ${stack}` : 'this service from a file'} overwrites this change. To keep it, also make it in the Compose file`,
     runsAlways && replacesTasks && downtimeOf(after, next),
     unplaced && `the tasks would not fit on the nodes: ${unplaced.reason}`,
-    ...labelConsequences(service.spec, next.spec).map((text) =>
-      text.startsWith('its ') ? text : `the service ${text}`,
-    ),
+    ...[
+      ...hostPortLines(service.spec, next.spec, runsAlways && replacesTasks),
+      ...labelConsequences(service.spec, next.spec),
+    ].map((text) => (text.startsWith('its ') ? text : `the service ${text}`)),
     ...write.warnings,
     ...routeWarnings(next.spec, after),
   ];
