@@ -79,6 +79,8 @@ export interface StackNamesItem extends FeatureItem {
   revisions?: RevisionId[];
   /** Set while `docker stack deploy` runs, which may yet add names. */
   isDeploying?: true;
+  /** The IDs of the stack's last deployment that succeeded and its last `docker stack deploy`, as far as this leader knows them. */
+  deployedBy?: string[];
 }
 
 /** Tells the leader that a `docker stack deploy` runs or has ended. */

@@ -397,7 +397,10 @@ export interface NodeNetwork {
   answersIpv6(): boolean;
 }
 
-export type StackNames = { names: readonly string[] } & Pick<StackNamesItem, 'revisions' | 'isDeploying'>;
+export type StackNames = { names: readonly string[] } & Pick<
+  StackNamesItem,
+  'revisions' | 'isDeploying' | 'deployedBy'
+>;
 
 /** What the DNS server must know of a container's task. */
 export interface NamedTask {

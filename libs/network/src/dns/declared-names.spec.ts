@@ -64,17 +64,36 @@ describe("a name that the caller's stack declares", () => {
       expect(await early).to.deep.equal(answer);
     });
 
-  it("stays its own for a service's later tasks, until the service is updated", async () => {
+  it('stays its own for later tasks too, until the stack is deployed without it', async () => {
     const declared = new DeclaredNames();
-    const follow = (names: string[], ...revisions: string[]) =>
-      declared.follow(new Map([['shop', { names, revisions: revisions as RevisionId[] }]]));
-    follow(['db', 'web'], 'db1', 'web1');
-    follow(['web'], 'web1');
-    declared.join('restarted', 'shop', false, 'web1');
-    follow(['web'], 'web2');
-    declared.join('updated', 'shop', false, 'web2');
-    expect(await lookUp(declared, 'restarted', 'db')).to.deep.equal([]);
-    expect(await lookUp(declared, 'updated', 'db')).to.deep.equal(['10.0.0.2']);
+    const answers: unknown[] = [];
+    for (const [names, deployedBy] of [
+      [['db', 'web'], ['first']],
+      [['web'], ['first']],
+      // A new leader does not know the command.
+      [['web'], []],
+      [['web'], ['second']],
+    ]) {
+      declared.follow(new Map([['shop', { names: names!, deployedBy: deployedBy! }]]));
+      declared.join(`task ${answers.length}`, 'shop', false);
+      answers.push(await lookUp(declared, `task ${answers.length}`, 'db'));
+    }
+    expect(answers).to.deep.equal([[], [], [], ['10.0.0.2']]);
+  });
+
+  it('leads to the other stack again after a deployment that added it is undone', async () => {
+    const declared = new DeclaredNames();
+    const follow = (id: string, ...names: string[]) =>
+      declared.follow(new Map([['shop', { names, deployedBy: [id] }]]));
+    follow('first', 'web');
+    for (const id of ['user', 'other']) declared.join(id, 'shop', false);
+    const answers = [await lookUp(declared, 'user', 'db')];
+    follow('second', 'db', 'web');
+    answers.push(await lookUp(declared, 'user', 'db'));
+    follow('undo', 'web');
+    declared.join('restarted', 'shop', false);
+    for (const id of ['user', 'restarted', 'other']) answers.push(await lookUp(declared, id, 'db'));
+    expect(answers).to.deep.equal([['10.0.0.2'], [], ['10.0.0.2'], ['10.0.0.2'], []]);
   });
 
   it('is awaited by the tasks that a running "docker stack deploy" has made, and by no others', () => {

@@ -1,10 +1,11 @@
 /**
- * The names that belong to each container's own stack. A service keeps a name until it is updated, so that neither
- * its containers nor their replacements turn to another stack's `db` when their own is removed.
+ * The names that belong to each container's own stack. A stack keeps a name until it is deployed without it, and a
+ * container for as long as it lives, so that no task turns to another stack's `db` when its own is removed.
  */
 import type { StackNames } from '../contract.js';
 
 const containersMax = 10_000;
+const borrowedMax = 100;
 /** A script creates one service after another, so a stack that gained a name this recently may gain more. */
 const formingMs = 3_000;
 /** Only a container that joined this recently can be ahead of its stack. */
@@ -13,15 +14,16 @@ const youngMs = 30_000;
 interface Member {
   stack: string;
   revisionId: string;
-  /** The names that the stack has given up since the container's revision was made. */
-  dropped: readonly string[];
+  /** The names that the stack has had since the container joined. */
+  earlier: readonly string[];
+  borrowed?: Set<string>;
   joinedAtMs: number;
 }
 
 export class DeclaredNames {
   #byStack: ReadonlyMap<string, StackNames> = new Map();
-  /** For each current revision, the names that its stack has given up since it was made. */
-  #dropped = new Map<string, readonly string[]>();
+  /** The names that each stack has had since it was last deployed. */
+  #kept = new Map<string, readonly string[]>();
   /** The revisions made by a `docker stack deploy` that is still running. */
   #early = new Set<string>();
   readonly #containers = new Map<string, Member>();
@@ -41,7 +43,7 @@ export class DeclaredNames {
       known ?? {
         stack,
         revisionId,
-        dropped: this.#dropped.get(revisionId) ?? [],
+        earlier: [],
         joinedAtMs: isNew ? this.#nowMs() : -Infinity,
       },
     );
@@ -52,21 +54,30 @@ export class DeclaredNames {
     const before = this.#byStack;
     this.#byStack = new Map(byStack);
     for (const stack of before.keys()) if (!byStack.has(stack)) this.#changedAtMs.delete(stack);
-    const withLost = (dropped: readonly string[], stack: string): readonly string[] => {
-      const [was = [], is = []] = [before.get(stack)?.names, byStack.get(stack)?.names];
-      return was === is ? dropped : [...new Set([...dropped, ...was.filter((name) => !is.includes(name))])];
-    };
-    const [dropped, early] = [new Map<string, readonly string[]>(), new Set<string>()];
-    for (const [stack, { names, revisions = [], isDeploying }] of byStack) {
-      if (names.length > (before.get(stack)?.names.length ?? 0)) this.#changedAtMs.set(stack, this.#nowMs());
-      for (const id of revisions) {
-        const known = this.#dropped.get(id);
-        dropped.set(id, known ? withLost(known, stack) : []);
-        if (isDeploying && (!known || this.#early.has(id))) early.add(id);
-      }
+    const [keptBefore, early] = [this.#kept, new Set<string>()];
+    this.#kept = new Map();
+    for (const [stack, { names, revisions = [], isDeploying, deployedBy }] of byStack) {
+      const was = before.get(stack);
+      if (names.length > (was?.names.length ?? 0)) this.#changedAtMs.set(stack, this.#nowMs());
+      // A leader of 0.8.0 does not report deployments, so a name that was kept would never be given up.
+      const isDeployed = deployedBy?.some((id) => !was?.deployedBy?.includes(id)) ?? true;
+      this.#kept.set(stack, isDeployed ? names : union(keptBefore.get(stack), names));
+      for (const id of isDeploying ? revisions : [])
+        if (this.#early.has(id) || !was?.revisions?.includes(id)) early.add(id);
     }
-    [this.#dropped, this.#early] = [dropped, early];
-    for (const each of this.#containers.values()) each.dropped = withLost(each.dropped, each.stack);
+    this.#early = early;
+    for (const container of this.#containers.values()) {
+      const [was, is] = [before.get(container.stack)?.names, byStack.get(container.stack)?.names];
+      if (was === undefined || was === is) continue;
+      container.earlier = union(container.earlier, is ? was : keptBefore.get(container.stack));
+    }
+  }
+
+  /** Records that the name has led the container outside its stack. It does so again if the stack has the name only for a while. */
+  noteBorrowed(containerId: string, name: string): void {
+    const container = this.#containers.get(containerId);
+    if (container !== undefined && (container.borrowed ??= new Set()).size < borrowedMax)
+      container.borrowed.add(name);
   }
 
   /** True if the container must not start yet, because the rest of its stack is still being written. */
@@ -85,8 +96,12 @@ export class DeclaredNames {
   has(containerId: string, name: string): boolean {
     const container = this.#containers.get(containerId);
     if (container === undefined) return false;
-    return (
-      container.dropped.includes(name) || (this.#byStack.get(container.stack)?.names.includes(name) ?? false)
-    );
+    if (this.#byStack.get(container.stack)?.names.includes(name)) return true;
+    if (container.borrowed?.has(name)) return false;
+    return container.earlier.includes(name) || this.#kept.get(container.stack)?.includes(name) === true;
   }
+}
+
+function union(ones: readonly string[] = [], others: readonly string[] = []): string[] {
+  return [...new Set([...ones, ...others])];
 }

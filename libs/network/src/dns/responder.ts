@@ -24,7 +24,7 @@ export interface ResponderOptions {
   serviceOf?(containerId: string): ServiceId | undefined;
   /** The stack of a task's container on this node, known before the cluster lists it as an endpoint. */
   stackOf?(containerId: string): string | undefined;
-  declared?: Pick<DeclaredNames, 'has' | 'isForming'>;
+  declared?: Pick<DeclaredNames, 'has' | 'isForming' | 'noteBorrowed'>;
   /** The node's own addresses, from which names on all networks can be resolved. */
   nodeAddresses: readonly string[];
   /** Waits a short time for a service that may be asleep. Resolves to whether it has an endpoint. */
@@ -135,8 +135,10 @@ export class Responder {
       declared?.isForming(container) === true && this.#currentZone().isForeignAlias(name, networkIds, stack);
     for (const untilMs = performance.now() + formingWaitMsMax; mayBecomeOwn(); await sleep(formingPollMs))
       if (performance.now() > untilMs) return 'serverFailure';
-    const isLost = declared?.has(container, own) && this.#currentZone().isForeign(name, networkIds, stack);
-    return isLost ? 'noError' : undefined;
+    if (!this.#currentZone().isForeign(name, networkIds, stack)) return undefined;
+    if (declared?.has(container, own)) return 'noError';
+    declared?.noteBorrowed(container, own);
+    return undefined;
   }
 
   #currentZone(): Zone {

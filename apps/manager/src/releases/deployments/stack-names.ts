@@ -41,9 +41,10 @@ function declaredNames(view: ClusterView, stack: string, services: readonly Read
   return [...new Set(names.map((name) => name.toLowerCase()))].sort();
 }
 
-/** The `docker stack deploy` commands that run now. */
+/** The `docker stack deploy` commands that run now, and each stack's last one. */
 class RunningDeploys {
   readonly #byId = new Map<string, { stack: string; expiry: NodeJS.Timeout }>();
+  readonly lastEnded = new Map<string, string>();
 
   has(stack: string): boolean {
     return [...this.#byId.values()].some((each) => each.stack === stack);
@@ -55,6 +56,7 @@ class RunningDeploys {
       if (known === undefined) return;
       clearTimeout(known.expiry);
       this.#byId.delete(id);
+      this.lastEnded.set(known.stack, id);
       changed(known.stack);
     };
     const unsubscribe = reports.subscribe(stackDeployReportKind, (_nodeId, body) => {
@@ -69,6 +71,7 @@ class RunningDeploys {
       unsubscribe();
       for (const { expiry } of this.#byId.values()) clearTimeout(expiry);
       this.#byId.clear();
+      this.lastEnded.clear();
     };
   }
 }
@@ -86,9 +89,21 @@ export const stackNames = (
   build(view, id): StackNamesItem | undefined {
     const services = [...view.services.all()].filter((service) => stackOf(service) === id);
     const names = declaredNames(view, id, services);
-    if (names.length + services.length === 0) return undefined;
+    if (names.length + services.length === 0) {
+      deploys.lastEnded.delete(id);
+      return undefined;
+    }
+    const succeeded = historyOf(view, id).findLast(({ state }) => state === 'succeeded');
+    const deployedBy = [succeeded?.id, deploys.lastEnded.get(id)].filter((each) => each !== undefined);
     const revisions = services.map(({ revisionId }) => revisionId).sort();
-    return { kind: 'stack-names/names', id, names, revisions, ...(deploys.has(id) && { isDeploying: true }) };
+    return {
+      kind: 'stack-names/names',
+      id,
+      names,
+      revisions,
+      deployedBy,
+      ...(deploys.has(id) && { isDeploying: true }),
+    };
   },
   watch: (rebuild) => deploys.watch(reports, rebuild),
   onChange(change, _view, rebuild) {
