@@ -92,7 +92,7 @@ async function reviewPromotion(name: string): Promise<Question> {
     field: (
       <>
         <Warnings
-          of={[services.length > 0 && `${services.join(', ')} will restart on ${to}.`, ...warnings]}
+          of={[services.length > 0 && `Then ${services.join(', ')} will restart on ${to}.`, ...warnings]}
         />
         {needsOldNodeOff && (
           <label class="field">

@@ -161,7 +161,7 @@ async function reviewUndo(volume: string): Promise<Question> {
             <strong>{each.volume}</strong> as it was before {new Date(each.restoredAt).toLocaleString()}
           </p>
         ))}
-        <Warnings of={[services.length > 0 && `${services.join(', ')} will restart.`, ...warnings]} />
+        <Warnings of={[services.length > 0 && `Then ${services.join(', ')} will restart.`, ...warnings]} />
       </>
     ),
     confirm: 'Undo the restore',

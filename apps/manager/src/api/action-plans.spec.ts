@@ -96,6 +96,16 @@ describe("the plans that the dashboard's dialogs show", function () {
     expect(JSON.parse(text).differences).to.deep.equal([{ field: 'Image', before: 'web:1', after: 'web:2' }]);
   });
 
+  it('warn of a second replica that writes to the same volume', async () => {
+    const Mounts = [{ Type: 'volume' as const, Source: 'shop_data', Target: '/d' }];
+    const spec = await running(1, { TaskTemplate: { ContainerSpec: { Image: 'web:1', Mounts } } });
+    const warns = async (Replicas: number) =>
+      JSON.stringify(await update({ ...spec, Mode: { Replicated: { Replicas } } })).includes(
+        'several replicas will write to volume shop_data',
+      );
+    expect([await warns(2), await warns(0)]).to.deep.equal([true, false]);
+  });
+
   it('warn of downtime only if no task is left', async () => {
     const cases: [boolean, number, Partial<ServiceSpec>?][] = [
       [true, 1],
