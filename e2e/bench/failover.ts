@@ -15,6 +15,8 @@ export async function benchFailover(isQuick: boolean): Promise<void> {
     await database.start(`${intervalSeconds}s`);
     for (let round = 0; round < rounds; round++) {
       const fault = faults[round % faults.length]!;
+      // Every fifth round loses the leader, so that each kind of fault does in turn.
+      if (round % 5 === 1) await database.makeHomeLead();
       // The faults come at different ages of the copy.
       await sleep(((round * 7) % intervalSeconds) * 1_000);
       const role = (await database.cluster.leader([1])) === database.home ? 'the leader' : 'a follower';

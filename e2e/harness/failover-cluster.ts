@@ -112,6 +112,20 @@ export class FailoverCluster {
     for (const repair of this.#repairs.splice(0)) repair();
   }
 
+  /** Causes elections until the home wins one, so that a fault takes the leader and the database at once. */
+  async makeHomeLead(): Promise<void> {
+    const { cluster } = this;
+    for (;;) {
+      const leader = await eventually('a leader', waitMs, () => cluster.leader([1]));
+      if (leader === this.home) return;
+      const others = [1, 2, 3].filter((node) => node !== leader);
+      this.freeze([cluster.managerPid(leader)]);
+      await eventually('another leader', waitMs, async () => (await cluster.leader(others)) !== leader);
+      this.repair();
+      await this.untilProtected();
+    }
+  }
+
   /** Causes the fault, and checks the failover. The old node stays as it is until `repair`. */
   async failOver(fault: (typeof faults)[number]): Promise<Outcome> {
     const { cluster, home, writer } = this;
