@@ -150,6 +150,7 @@ describe('a new leader of a large cluster', () => {
       clock,
       log: () => undefined,
       isAgentAway: () => false,
+      isUnheard: () => false,
       gateWaitMsMax: () => 0,
     });
     const { signal, runs } = observedLeadership(store);

@@ -159,7 +159,7 @@ async function newCluster(topicEntriesMax: number, featureKinds = [notes], gateW
   await store.propose(firstChanges);
   for (const index of nodes.keys()) await store.propose(step(store.view(), [0, index, 0, 0]));
   let term = 0;
-  const awayAgents = new Set<NodeId>();
+  const [awayAgents, unheard] = [new Set<NodeId>(), new Set<NodeId>()];
   const time = { nowMs: 1 };
   const lead = async (): Promise<Dispatcher> => {
     const options = {
@@ -167,13 +167,14 @@ async function newCluster(topicEntriesMax: number, featureKinds = [notes], gateW
       clock: { nowMs: () => time.nowMs },
       log: () => undefined,
       isAgentAway: (id: NodeId) => awayAgents.has(id),
+      isUnheard: (id: NodeId) => unheard.has(id),
     };
     const limits = { reach, topicEntriesMax };
     const leader = new Dispatcher({ ...options, gateWaitMsMax: () => gateWaitMsMax, limits, featureKinds });
     await leader.start(++term, new AbortController().signal);
     return leader;
   };
-  return { store, lead, awayAgents, time };
+  return { store, lead, awayAgents, unheard, time };
 }
 
 describe('the dispatcher', () => {
@@ -262,39 +263,41 @@ describe('the dispatcher', () => {
     }
   });
 
-  it('holds a stop for a node that is down while its agent is expected back', async () => {
-    const { store, lead, awayAgents } = await newCluster(1_000);
-    const leader = await lead();
-    const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
-    const [host, away] = [followers[0]!, followers[2]!];
-    const told = () => host.items.find((item) => item.kind === 'task');
-    try {
-      for (const follower of followers) follower.connect();
-      await store.propose(step(store.view(), [1, 0, 0, 0]));
-      for (const index of [0, 1, 2]) {
-        const task = plainTask(`t${index}`, `n${index}`, 'running', 'running');
-        const networks = [{ networkId: 'front' as never, address: `10.0.0.${index + 1}` }];
-        const object = { ...task, serviceId: 'web' as never, networks };
-        await store.propose([{ op: 'put', table: 'tasks', object }]);
+  for (const why of ['its agent is expected back', 'a new leader has not heard from it'])
+    it(`holds a stop for a node that is down while ${why}`, async () => {
+      const { store, lead, awayAgents, unheard } = await newCluster(1_000);
+      const missing = why.includes('agent') ? awayAgents : unheard;
+      const leader = await lead();
+      const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
+      const [host, away] = [followers[0]!, followers[2]!];
+      const told = () => host.items.find((item) => item.kind === 'task');
+      try {
+        for (const follower of followers) follower.connect();
+        await store.propose(step(store.view(), [1, 0, 0, 0]));
+        for (const index of [0, 1, 2]) {
+          const task = plainTask(`t${index}`, `n${index}`, 'running', 'running');
+          const networks = [{ networkId: 'front' as never, address: `10.0.0.${index + 1}` }];
+          const object = { ...task, serviceId: 'web' as never, networks };
+          await store.propose([{ op: 'put', table: 'tasks', object }]);
+        }
+        await settled(store, followers);
+        away.disconnect();
+        missing.add(away.nodeId);
+        const status = { ...store.view().nodes.get(away.nodeId)!.status, state: 'down' as const };
+        await store.propose([{ op: 'patch', table: 'nodes', id: away.nodeId, fields: { status } }]);
+        await store.propose(stopped(store, 't0'));
+        await eventually(() =>
+          host.items.some((item) => item.kind === 'balance' && item.endpoints.length === 1),
+        );
+        await delay(20 * roundMs);
+        expect(told()).to.include({ desiredState: 'running' });
+        missing.clear();
+        leader.checkGates();
+        await eventually(() => told()?.desiredState === 'shutdown');
+      } finally {
+        leader.stop();
       }
-      await settled(store, followers);
-      away.disconnect();
-      awayAgents.add(away.nodeId);
-      const status = { ...store.view().nodes.get(away.nodeId)!.status, state: 'down' as const };
-      await store.propose([{ op: 'patch', table: 'nodes', id: away.nodeId, fields: { status } }]);
-      await store.propose(stopped(store, 't0'));
-      await eventually(() =>
-        host.items.some((item) => item.kind === 'balance' && item.endpoints.length === 1),
-      );
-      await delay(20 * roundMs);
-      expect(told()).to.include({ desiredState: 'running' });
-      awayAgents.clear();
-      leader.checkGates();
-      await eventually(() => told()?.desiredState === 'shutdown');
-    } finally {
-      leader.stop();
-    }
-  });
+    });
 
   for (const end of ['its successor runs', 'the time is up', 'its agent is given up'] as const)
     it(`keeps a service's last task on a node that is down with its agent away, until ${end}`, async () => {

@@ -90,6 +90,8 @@ export interface DispatcherOptions {
   gateWaitMsMax: () => number;
   /** True while the node's machine is up and its agent is expected back. */
   isAgentAway(nodeId: NodeId): boolean;
+  /** True while a new leader cannot tell whether the node's machine or only its agent is gone. */
+  isUnheard(nodeId: NodeId): boolean;
   /** The item kinds of features. Read each time this manager becomes the leader. */
   featureKinds?: readonly ItemKind[];
   /** Overrides for tests, which use smaller limits. */
@@ -106,6 +108,7 @@ export class Dispatcher {
   readonly #log: Log;
   readonly #gate: RemovalGate;
   readonly #isAgentAway: (nodeId: NodeId) => boolean;
+  readonly #isUnheard: (nodeId: NodeId) => boolean;
   readonly #limits: NonNullable<DispatcherOptions['limits']>;
   readonly #feeds = new Map<NodeId, NodeFeed>();
   /** The feeds to update in the next round. */
@@ -145,6 +148,7 @@ export class Dispatcher {
     this.#log = options.log;
     this.#gate = new RemovalGate({ waitMsMax: options.gateWaitMsMax });
     this.#isAgentAway = options.isAgentAway;
+    this.#isUnheard = options.isUnheard;
     this.#limits = options.limits ?? {};
     this.#featureKinds = options.featureKinds ?? [];
     this.#sources = this.#newSources();
@@ -338,6 +342,7 @@ export class Dispatcher {
 
   /** True if stopping the task must wait until this node's agent is back. */
   #isAwaited(nodeId: NodeId, task: Readonly<Task> | undefined, view: ClusterView): boolean {
+    if (this.#isUnheard(nodeId) && this.#hasEndpoints(task)) return true;
     const node = view.nodes.get(nodeId);
     if (node?.status.state !== 'disconnected' && !this.#isAgentAway(nodeId)) return false;
     if (this.#hasEndpoints(task)) return true;

@@ -3,6 +3,7 @@ import type { Log } from '#libs/log';
 import type { ClusterStore, NodeId } from '#libs/model';
 import type { Clock } from '../../timing/clock.js';
 import {
+  announcedRestartGraceMs,
   nextLinkKeyChange,
   planNodeStates,
   type NodeObservation,
@@ -25,6 +26,8 @@ export class NodeObserver {
    * Set when all nodes must be checked: at the start of a term, when a link key may change, or after a failed write.
    */
   #isLookDue = false;
+  /** The nodes that were up when this manager became the leader, and have not connected to it since. */
+  readonly #unheard = new Set<NodeId>();
   #leading = false;
   #startedAtMs = 0;
   #writing = false;
@@ -38,6 +41,8 @@ export class NodeObserver {
   start(): void {
     this.#startedAtMs = this.#options.clock.nowMs();
     this.#linkKeyChangedAtMs = this.#startedAtMs;
+    for (const { id, status } of this.#options.store.view().nodes.all())
+      if (status.state !== 'down' && status.stopping === undefined) this.#unheard.add(id);
     this.#leading = true;
     this.#isLookDue = true;
   }
@@ -45,11 +50,13 @@ export class NodeObserver {
   stop(): void {
     this.#leading = false;
     this.#observations.clear();
+    this.#unheard.clear();
     this.#changed.clear();
   }
 
   registered(nodeId: NodeId, registration: NodeRegistration): void {
     const lastHeardMs = this.#options.clock.nowMs();
+    this.#unheard.delete(nodeId);
     this.#observations.set(nodeId, { connected: true, hungUp: false, lastHeardMs, registration });
   }
 
@@ -58,7 +65,17 @@ export class NodeObserver {
     return this.#observations.get(nodeId);
   }
 
+  /**
+   * True in this leader's first minute for a node that has not connected to it. Only the previous leader could have
+   * seen the node's agent end, so the machine may be up and forwarding connections, even once it counts as down.
+   */
+  isUnheard(nodeId: NodeId): boolean {
+    const ledMs = this.#options.clock.nowMs() - this.#startedAtMs;
+    return ledMs < announcedRestartGraceMs && this.#unheard.has(nodeId);
+  }
+
   forget(nodeId: NodeId): void {
+    this.#unheard.delete(nodeId);
     this.#observations.delete(nodeId);
   }
 

@@ -121,6 +121,7 @@ export class SessionServer {
       log,
       gateWaitMsMax: () => missedPeriodsMax * heartbeatPeriodMs(),
       isAgentAway: (nodeId) => isAgentAway(this.#nodes.of(nodeId), clock.nowMs()),
+      isUnheard: (nodeId) => this.#nodes.isUnheard(nodeId),
       featureKinds: [...(options.featureKinds ?? []), builtImageItems()],
     });
     this.#attachments = new AttachmentWriter({ store, clock, log });
