@@ -279,7 +279,7 @@ describe('a restored state', () => {
   });
 
   it('keeps the signs of lost data, and nothing else about backups', () => {
-    const good = { atMs: 1, kind: 'files', sizeBytes: 3e6 } as const;
+    const good = { id: '', atMs: 1, kind: 'files', sizeBytes: 3e6 } as const;
     const doubt = { kind: 'collapsed', good } as const;
     world.commit([
       backupRecords.put({ id: 'known', target: '/old', doubt, prunedAtMs: 1 }),

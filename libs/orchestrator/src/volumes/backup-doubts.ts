@@ -185,7 +185,8 @@ export function hasVanished(
 
 /**
  * Returns what stays true when the target's address changes: the doubt, and the backup to compare the next one with.
- * IDs and numbers are dropped, because they have a meaning only in one repository.
+ * IDs and numbers are dropped, because they have a meaning only in one repository. The good backup counts as
+ * absent until a listing finds it.
  */
 export function afterNewTarget(record: Knowledge): Pick<Knowledge, 'doubt' | 'baseline'> {
   const { doubt, lastBackup, listing } = record;
@@ -198,7 +199,10 @@ export function afterNewTarget(record: Knowledge): Pick<Knowledge, 'doubt' | 'ba
   // The latest backup in the listing may be another cluster's, which says nothing about this volume.
   const own = listing?.latest?.atMs === lastBackup?.atMs ? listing?.latest : listing && lastBackup;
   const baseline = record.baseline ?? (doubt ? undefined : own);
-  return { doubt: doubt && { ...doubt, good: bare(doubt.good) }, baseline: baseline && bare(baseline) };
+  return {
+    doubt: doubt && { ...doubt, good: { ...bare(doubt.good), id: '' } },
+    baseline: baseline && bare(baseline),
+  };
 }
 
 /** Returns the record as it applies to the target with this address. A stored record may be about an earlier one. */

@@ -164,7 +164,7 @@ export function describeDoubt(
     kind === 'replaced'
       ? `Volume ${volume} was created after ${good}, or is another copy, so it may lack that data.`
       : `Volume ${volume} may have lost data: ${size} than ${good}.`;
-  return backup.id === '' ? `${what} The target does not have that backup.` : what;
+  return backup.id === '' ? `${what} That backup has not been found at this target.` : what;
 }
 
 /** A doubt is about the volume's data, so it is reported also without a schedule or a writable target. */

@@ -353,6 +353,9 @@ describe('volume backups on the leader', () => {
     pass(hourMs);
     finish(undefined, 0);
     expect(after(backupTargets.patch(targetOf(world.view)!, { address: '/other' }))).to.deep.equal([loss]);
+    expect(backupFindings(world.view, world.nowMs)[0]!.commands).to.deep.equal([
+      'enxame volume backups data',
+    ]);
     expect(after(backupTargets.delete(targetId))).to.deep.equal([loss, 'wrong backup-failed/volume/data']);
     expect(after(putTarget())).to.deep.equal([loss]);
     world.updateService(db, specOf({ 'enxame.backup': 'off' }));
