@@ -134,15 +134,20 @@ export function recordSpecChange(
 
 /**
  * Returns the target of `undo`: the newest spec that succeeded and differs from the current one by more than a restart.
+ * A restart after its tag has moved is a release, which `ranOtherImage` tells.
  * After a rollback the search starts below the restored spec, so that repeating `undo` goes further back. If no spec
  * succeeded, falls back to one that never failed.
  */
-export function lastGoodEntry(history: readonly HistoryEntry[]): HistoryEntry | undefined {
+export function lastGoodEntry(
+  history: readonly HistoryEntry[],
+  ranOtherImage: (spec: ServiceSpec) => boolean = () => false,
+): HistoryEntry | undefined {
   const current = history.at(-1)!;
   const essence = essenceOf(current.spec, { ForceUpdate: 0 });
   const earlier = history.filter(
     ({ number, spec }) =>
-      number < (current.restores ?? current.number) && essenceOf(spec, { ForceUpdate: 0 }) !== essence,
+      number < (current.restores ?? current.number) &&
+      (essenceOf(spec, { ForceUpdate: 0 }) !== essence || ranOtherImage(spec)),
   );
   const lastWith = (...wanted: Outcome[]) => earlier.findLast(({ outcome }) => wanted.includes(outcome));
   // The specs of a scheduled service are all untried.

@@ -52,7 +52,12 @@ export function abortTarget(view: ClusterView, service: Readonly<Service>): Rest
     );
   }
   const earlier = previousRevisionId === revisionId ? undefined : previousSpec;
-  return goingBack(view, service, earlier ?? lastGood(spec.Name, specHistory(view, service)).spec, 'aborted');
+  return goingBack(
+    view,
+    service,
+    earlier ?? lastGood(view, spec.Name, specHistory(view, service)).spec,
+    'aborted',
+  );
 }
 
 function goingBack(
@@ -73,7 +78,8 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
   if (to === undefined && stable !== undefined && isUnproven)
     return goingBack(view, service, stable.spec, 'undone');
   const history = specHistory(view, service);
-  const entry = to === undefined ? lastGood(name, history) : history.find(({ number }) => number === to);
+  const entry =
+    to === undefined ? lastGood(view, name, history) : history.find(({ number }) => number === to);
   if (entry === undefined) {
     const numbers = history.map(({ number }) => number).join(', ');
     throw new EnxameError(
@@ -90,8 +96,8 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
   return goingBack(view, service, entry.spec, 'undone');
 }
 
-function lastGood(name: string, history: readonly HistoryEntry[]): HistoryEntry {
-  const entry = lastGoodEntry(history);
+function lastGood(view: ClusterView, name: string, history: readonly HistoryEntry[]): HistoryEntry {
+  const entry = lastGoodEntry(history, (spec) => withEarlierImage(view, spec) !== spec);
   if (entry !== undefined) return entry;
   throw refusal(
     `service ${name} has no earlier revision that succeeded. See "enxame rollout history ${name}"`,
