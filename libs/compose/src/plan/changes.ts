@@ -5,7 +5,7 @@
 import { settingsOf, type ServiceSpec } from '#libs/model';
 import { mountedDataOf } from '../convert/service-data.js';
 import { writes } from './data.js';
-import { lostGuards } from './label-consequences.js';
+import { lostGuards, lostPortGuards } from './label-consequences.js';
 
 export { mountedDataOf };
 export { consequencesOfChange, hostPortLines } from './consequences.js';
@@ -51,13 +51,22 @@ export function takesSite(taker: SpecChange, giver: SpecChange): boolean {
   );
 }
 
-/** What it means for a service's visitors that it takes routes from other services. */
+function takesPort(taker: SpecChange, giver: SpecChange): boolean {
+  return publishedPortsOf(giver.before).some(
+    (port) => !publishedPortsOf(giver.after).includes(port) && publishedPortsOf(taker.after).includes(port),
+  );
+}
+
+/** What it means for a service's visitors that it takes routes or published ports from other services. */
 export function takeoverConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
-  return all
-    .filter((giver) => takesSite(change, giver))
-    .flatMap(({ before }) =>
-      lostGuards(before!, change.after!).map((text) => `takes a route from ${before!.Name}, and ${text}`),
-    );
+  return all.flatMap((giver) => {
+    const lines = (what: string, guards: typeof lostGuards): string[] =>
+      guards(giver.before!, change.after!).map((text) => `takes ${what} from ${giver.before!.Name}, and ${text}`);
+    return [
+      ...(takesSite(change, giver) ? lines('a route', lostGuards) : []),
+      ...(takesPort(change, giver) ? lines('a port', lostPortGuards) : []),
+    ];
+  });
 }
 
 /** What it means for a service's visitors that it is removed, unless another service gets the same routes. */

@@ -99,6 +99,12 @@ function traefikGuardLines(before: ServiceSpec, after: ServiceSpec): Line[] {
   ];
 }
 
+/** The limits on who may reach the ports of `before` that no longer hold when `after`, another service, publishes them. */
+export function lostPortGuards(before: ServiceSpec, after: ServiceSpec): string[] {
+  const [_closed, ...guards] = portLines(before, after);
+  return guards.filter((each) => typeof each === 'string');
+}
+
 function portLines(before: ServiceSpec, after: ServiceSpec): Line[] {
   const portsOf = ({ EndpointSpec }: ServiceSpec): string[] =>
     (EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort, Protocol }) =>

@@ -193,6 +193,16 @@ describe('the consequences of a plan', () => {
     expect(removalConsequences(guarded!, []).join()).to.match(/^no longer answers at .* without its guards$/);
   });
 
+  it('include the guard that a port leaves behind when it goes to another service', () => {
+    const [guarded, open] = ['enxame.ports.allow: 10.0.0.0/8', ''].map(
+      (labels) => stackOf(withWeb(`ports: [8205:80]\n${labelled(labels)}`)).services[0]!.spec,
+    );
+    expect([open, guarded].map((after) => takeoverConsequences({ after }, [{ before: guarded }]))).to.deep.equal([
+      [`takes a port from ${guarded!.Name}, and its published ports open to every address`],
+      [],
+    ]);
+  });
+
   it('include routes that pass between Traefik labels and enxame.http', () => {
     const specOf = (labels: string) => stackOf(withWeb(`labels: {${labels}}`)).services[0]!.spec;
     const giver = { before: specOf('traefik.http.routers.r.rule: "Host(`a.test`)"'), after: specOf('') };
