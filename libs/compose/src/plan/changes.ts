@@ -61,7 +61,9 @@ function takesPort(taker: SpecChange, giver: SpecChange): boolean {
 export function takeoverConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
   return all.flatMap((giver) => {
     const lines = (what: string, guards: typeof lostGuards): string[] =>
-      guards(giver.before!, change.after!).map((text) => `takes ${what} from ${giver.before!.Name}, and ${text}`);
+      guards(giver.before!, change.after!).map(
+        (text) => `takes ${what} from ${giver.before!.Name}, and ${text}`,
+      );
     return [
       ...(takesSite(change, giver) ? lines('a route', lostGuards) : []),
       ...(takesPort(change, giver) ? lines('a port', lostPortGuards) : []),

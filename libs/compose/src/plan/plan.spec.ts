@@ -197,7 +197,9 @@ describe('the consequences of a plan', () => {
     const [guarded, open] = ['enxame.ports.allow: 10.0.0.0/8', ''].map(
       (labels) => stackOf(withWeb(`ports: [8205:80]\n${labelled(labels)}`)).services[0]!.spec,
     );
-    expect([open, guarded].map((after) => takeoverConsequences({ after }, [{ before: guarded }]))).to.deep.equal([
+    expect(
+      [open, guarded].map((after) => takeoverConsequences({ after }, [{ before: guarded }])),
+    ).to.deep.equal([
       [`takes a port from ${guarded!.Name}, and its published ports open to every address`],
       [],
     ]);

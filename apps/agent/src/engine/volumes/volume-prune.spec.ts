@@ -5,7 +5,7 @@ import { expect } from 'chai';
 import { volumeRoutes, type VolumeRouteDependencies } from './volume-routes.js';
 
 /** Resolves with the names that were removed, followed by the error if there was one. */
-async function pruneAll(needed: string[] | undefined): Promise<string[]> {
+async function pruneAll(needed: string[] | undefined, filters = '{"all":["true"]}'): Promise<string[]> {
   const base = { source: '', labels: {}, createdAtMs: -1, anonymous: false };
   const all: LocalVolume[] = [
     { ...base, name: 'plain' },
@@ -33,7 +33,7 @@ async function pruneAll(needed: string[] | undefined): Promise<string[]> {
     },
     notify: () => undefined,
   } as unknown as VolumeRouteDependencies;
-  const request = { query: new URLSearchParams({ filters: '{"all":["true"]}' }), version: [1, 52] };
+  const request = { query: new URLSearchParams({ filters }), version: [1, 52] };
   try {
     await volumeRoutes(deps)
       .find(({ path }) => path === '/volumes/prune')
@@ -53,5 +53,6 @@ describe('docker volume prune --all', () => {
     const outcome = await pruneAll(undefined);
     expect(outcome).to.have.length(1);
     expect(outcome[0]).to.include('no leader answers');
+    expect(await pruneAll(undefined, '{}'), 'without --all').to.deep.equal(outcome);
   });
 });

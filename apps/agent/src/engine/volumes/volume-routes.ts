@@ -195,18 +195,18 @@ async function prune(
     .filter(({ driver, options = {} }) => driver === undefined && Object.keys(options).length === 0)
     .filter((volume) => (all || volume.anonymous) && isUnused(volume) && !isKeptCopy(volume))
     .filter((volume) => isPrunable({ labels: volumeLabels(volume), createdAtMs: volume.createdAtMs }));
-  // A service can also mount an anonymous volume by its name. That is rare, so these are pruned even without a leader.
+  // A service can also mount an anonymous volume by its name.
   const names = candidates.map(({ name }) => name);
   const needed = deps.cluster === undefined ? [] : await deps.cluster.neededVolumes(names);
-  if (needed === undefined && candidates.some(({ anonymous }) => !anonymous))
+  if (needed === undefined)
     throw new EnxameError(
       'unavailable',
-      'cannot prune named volumes: no leader answers which of them services need, or the leader is older than 0.7.0. Try again later, or use "docker volume rm"',
+      'cannot prune volumes: no leader answers which of them services need, or the leader is older than 0.7.0. Try again later, or use "docker volume rm"',
     );
   const deleted: string[] = [];
   let reclaimed = 0;
   for (const volume of candidates) {
-    if (needed?.includes(volume.name) || !isUnused(volumes.get(volume.name))) continue;
+    if (needed.includes(volume.name) || !isUnused(volumes.get(volume.name))) continue;
     const bytes = await volumes.sizeOf(volume.name);
     // It may have come into use while it was measured.
     if (!isUnused(volumes.get(volume.name))) continue;
