@@ -74,6 +74,23 @@ export function referenceOf(record: Knowledge | undefined): KnownBackup | undefi
   return lossOf(record)?.good ?? baseline ?? vanished ?? latestOf(record);
 }
 
+/**
+ * Returns the backup of this kind that last preceded `good` in its line, or else `good`. The size of a dump says nothing
+ * about that of the files, and a volume may get backups of both kinds in turn.
+ */
+export function referenceOfKind(
+  kind: KnownBackup['kind'],
+  good: KnownBackup,
+  { backups }: Listing,
+): KnownBackup {
+  if (good.kind === kind) return good;
+  const place = backups.findIndex(({ atMs }) => atMs === good.atMs);
+  const earlier = backups.findLast(
+    (each, index) => index < place && each.kind === kind && lineOf(each) === lineOf(backups[place]!),
+  );
+  return earlier ? knownBackup(earlier) : good;
+}
+
 /** Returns the loss that is open after `backup`, given the last good backup and the kind of loss that was open before. */
 export function lossAfter(
   { good, kind }: Partial<Doubt>,
@@ -106,27 +123,34 @@ export function lossIn(
   // A record of version 0.6.0 has only the last backup, which nobody has judged.
   const isJudged = (record?.doubt ?? record?.baseline ?? record?.listing) !== undefined;
   const good = isJudged && familyBackups(backups, writer).includes(backup) ? referenceOf(record) : undefined;
-  if (good === undefined) return replay(history);
+  if (good === undefined) return replay(history, listing);
   const start = { good: asListed(good, listing), kind: lossOf(record)?.kind };
   const place = backups.findIndex(({ atMs }) => atMs === good.atMs);
   if (place < 0) {
     // Without a doubt or a baseline, the reference has simply expired.
     const later = (record?.doubt ?? record?.baseline) ? history.filter((each) => follows(each, good)) : [];
-    return later.length > 0 ? replay(later, start) : replay(history);
+    return later.length > 0 ? replay(later, listing, start) : replay(history, listing);
   }
   // Compare times, because a target that refuses to delete lists a backup twice once it has been kept.
   const passed = history.findLastIndex(({ atMs }) => atMs === good.atMs);
-  if (passed >= 0 || backups.indexOf(history[0]!) > place) return replay(history.slice(passed + 1), start);
+  if (passed >= 0 || backups.indexOf(history[0]!) > place)
+    return replay(history.slice(passed + 1), listing, start);
   // The backup does not descend from the reference. A collapse that both have in their past has been settled.
-  const loss = replay(history);
-  return loss?.good.atMs === replay(historyOf(backups[place]!, listing))?.good.atMs ? undefined : loss;
+  const loss = replay(history, listing);
+  return loss?.good.atMs === replay(historyOf(backups[place]!, listing), listing)?.good.atMs
+    ? undefined
+    : loss;
 }
 
 /** For a backup that the target lacks. Its number may be from before the repository was emptied. */
 const follows = (backup: VolumeBackup, absent: KnownBackup): boolean =>
   backup.atMs > absent.atMs || isWrittenAfter(backup, absent);
 
-function replay(history: readonly VolumeBackup[], start: Partial<Doubt> = {}): Doubt | undefined {
+function replay(
+  history: readonly VolumeBackup[],
+  listing: Listing,
+  start: Partial<Doubt> = {},
+): Doubt | undefined {
   let { good, kind } = start;
   let loss: Doubt | undefined;
   for (const backup of history) {
@@ -135,7 +159,11 @@ function replay(history: readonly VolumeBackup[], start: Partial<Doubt> = {}): D
       (backup.parent !== undefined && backup.parent === good?.id) ||
       (backup.volumeCreatedAtMs !== undefined && backup.volumeCreatedAtMs === good?.volumeCreatedAtMs);
     const isSpared = kind === 'replaced' && loss === undefined && isSameData;
-    loss = lossAfter({ good, kind: isSpared ? undefined : kind }, backup);
+    const open = isSpared ? undefined : kind;
+    loss = lossAfter(
+      { good: open ? good : good && referenceOfKind(backup.kind, good, listing), kind: open },
+      backup,
+    );
     kind = loss?.kind ?? (isSpared ? kind : undefined);
     good = loss?.good ?? knownBackup(backup);
   }

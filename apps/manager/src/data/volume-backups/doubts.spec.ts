@@ -1,7 +1,14 @@
 import type { VolumeBackup } from '#libs/model';
 import { afterNewTarget, collapseLimitOf, lossIn, type Knowledge } from '#libs/orchestrator';
 import { expect } from 'chai';
-import { afterBackup, afterInspection, afterListing, afterRestore, afterUndo } from './doubts.js';
+import {
+  afterBackup,
+  afterInspection,
+  afterListing,
+  afterRestore,
+  afterUndo,
+  beforeBackup,
+} from './doubts.js';
 
 const writer = { id: 'prod', host: '', ancestors: [], sinceMs: 0 };
 const megabyte = 1_000_000;
@@ -44,6 +51,10 @@ const undone =
   (createdAtMs: number, megabytes: number): Step =>
   (record) =>
     afterUndo(record, { createdAtMs, diskBytes: megabytes * megabyte });
+const about =
+  (kind: 'files' | 'command', ...backups: VolumeBackup[]): Step =>
+  (record) =>
+    beforeBackup(record, kind, { backups, writer });
 const recorded: Step = ({ listing }) => ({
   lastBackup: { ...listing!.latest!, addedBytes: 0, pauseMs: 0, durationMs: 0 },
 });
@@ -129,6 +140,33 @@ describe('detecting suspicious backups of a volume', () => {
     ['an undone restore of a collapse', undefined, made(good), restored(backup(20, 0), good), undone(5, 100)],
     ['an undo to emptied data', 'collapsed 10', made(good), restored(backup(20, 0), good), undone(5, 0)],
     ['an undo to a new volume', 'replaced 10', made(good), found(15), restored(good), undone(15, 100)],
+    [
+      'emptied files after a dump',
+      'collapsed 5',
+      made(dump),
+      about('files', backup(5, 100), dump),
+      made(backup(20, 0)),
+    ],
+    [
+      'an emptied dump after files',
+      'collapsed 5',
+      made(good),
+      about('command', backup(5, 9, 'command'), good),
+      made(backup(20, 0, 'command')),
+    ],
+    [
+      'a small dump after files, as before',
+      undefined,
+      made(good),
+      about('command', backup(5, 1, 'command'), good),
+      made(backup(20, 1, 'command')),
+    ],
+    [
+      'emptied files after a dump, whose job lost its leader',
+      'collapsed 5',
+      made(dump),
+      listedAsOwn(backup(5, 100), dump, backup(20, 0)),
+    ],
     ['a moved volume', undefined, made(good), found(15, 'move')],
     [
       'a new volume that is moved',

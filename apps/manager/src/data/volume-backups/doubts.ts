@@ -14,6 +14,7 @@ import {
   lossIn,
   lossOf,
   referenceOf,
+  referenceOfKind,
   type Doubt,
   type Knowledge,
   type KnownBackup,
@@ -92,6 +93,14 @@ export function afterInspection(
     return record?.doubt?.kind === 'replaced' ? { doubt: undefined, baseline: good } : {};
   const isNew = createdAtMs > good.atMs || (isOwn && good.volumeCreatedAtMs !== undefined);
   return isNew && moveId === undefined ? { doubt: { kind: 'replaced', good } } : {};
+}
+
+/** Chooses the backup that the next one, of this kind, is compared with. */
+export function beforeBackup(record: Knowledge, kind: KnownBackup['kind'], listed: Listed): Knowledge {
+  const good = referenceOf(record);
+  if (good === undefined || lossOf(record) !== undefined || 'error' in listed) return {};
+  const baseline = referenceOfKind(kind, good, listed);
+  return baseline === good ? {} : { baseline };
 }
 
 /** Called after a successful backup, which the node has confirmed in the target's list. */

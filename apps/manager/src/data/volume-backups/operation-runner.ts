@@ -8,6 +8,7 @@ import {
   describeError,
   errorCodeOf,
   ownBackups,
+  settingsOf,
   type Change,
   type ClusterStore,
   type ClusterView,
@@ -34,7 +35,7 @@ import { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks, type HeldLock, type Swap } from '../volumes/volume-locks.js';
 import { operationAhead } from '../volumes/volume-queue.js';
 import { refusal } from './backup-sources.js';
-import { afterInspection, afterListing } from './doubts.js';
+import { afterInspection, afterListing, beforeBackup } from './doubts.js';
 import { firstUsedAtMs } from './first-backup.js';
 import { NodeJobs, type Copy } from './node-jobs.js';
 import {
@@ -232,7 +233,13 @@ export class OperationRunner extends LeaderLoop {
       if (target !== targetOf(before)?.address) throw refusal('the backup target has changed');
       const inspected = copy && afterInspection(known(view), copy, isOwn);
       const fields = afterListing(recordOf(view, id), listed, listedAtMs);
-      return [changeRecord(view, { id, target, ...fields, ...inspected })];
+      const { command } = settingsOf(view.serviceByName(service ?? '')?.spec ?? {}).backup;
+      const compared = beforeBackup(
+        { ...known(view), ...inspected },
+        command === undefined ? 'files' : 'command',
+        listed,
+      );
+      return [changeRecord(view, { id, target, ...fields, ...inspected, ...compared })];
     });
   }
 
