@@ -44,7 +44,7 @@ import { EventHistory } from './problems/events/event-history.js';
 import { EventPublisher } from './problems/events/event-publisher.js';
 import { stackNames } from './releases/deployments/stack-names.js';
 import { PortAdviser } from './traffic/awaited-ports.js';
-import { askListeners } from './traffic/gateway/route-listeners.js';
+import { askPorts } from './traffic/gateway/route-listeners.js';
 import { PortWatch } from './traffic/port-watch.js';
 import { gatewayItemKinds } from './traffic/gateway/gateway-items.js';
 import {
@@ -211,7 +211,7 @@ export class Manager {
     });
     this.#traffic = new TrafficFeed({ store, reports: this.#reports, clock: steadyClock });
     const portWatch: PortWatch = new PortWatch({
-      listenersOf: (task) => this.#listenersOf(task),
+      portsOf: (task) => this.#portsOf(task),
       replan: (serviceId, delayMs) => leaderLoops.replan(serviceId, delayMs),
       nowMs: clock.nowMs,
     });
@@ -227,7 +227,7 @@ export class Manager {
     this.#grantor = new LeaseGrantor({ store: leaderStore, raft: this.#raft, steadyClock });
     const ports = new PortAdviser({
       view: () => store.view(),
-      listenersOf: (task) => this.#listenersOf(task),
+      listenersOf: async (task) => (await this.#portsOf(task)).listeners,
       oldVersionOf: (service) => portWatch.oldVersionOf(service),
     });
     this.#sessions = new SessionServer({
@@ -408,9 +408,9 @@ export class Manager {
     };
   }
 
-  async #listenersOf(task: Readonly<Task>): ReturnType<typeof askListeners> {
+  async #portsOf(task: Readonly<Task>): ReturnType<typeof askPorts> {
     const { EngineClient } = await import('./api/engine/engine-client.js');
-    return askListeners(new EngineClient(this.#engines()), task);
+    return askPorts(new EngineClient(this.#engines()), task);
   }
 
   #useCredentials(tls: ServerTls): void {

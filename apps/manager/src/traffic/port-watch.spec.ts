@@ -50,7 +50,10 @@ class Cluster {
 
   #beginWatch(): void {
     const watch = new PortWatch({
-      listenersOf: async (task) => this.#listeners(task),
+      portsOf: async (task) => ({
+        listeners: this.#listeners(task),
+        isConnected: /^(lock|stuck)/.test(this.#tagOf(task)),
+      }),
       replan: () => undefined,
       nowMs: () => this.#world.leaderMs,
     });
@@ -80,6 +83,7 @@ class Cluster {
       case 'both':
         return [...at80(true), { port: 8080, isLoopback: false }];
       case 'hung':
+      case 'stuck':
         return [];
       case 'mute':
         throw new Error('the node does not answer');
@@ -136,7 +140,7 @@ class Cluster {
     } = { ...this.#options, ...more };
     const spec: ServiceSpec = {
       Name: web,
-      Labels: isPublished ? {} : { 'enxame.http': `a.test:${port}` },
+      Labels: isPublished ? {} : { 'enxame.http': port ? `a.test:${port}` : 'a.test' },
       Mode: { Replicated: { Replicas: replicas } },
       UpdateConfig: { Order: order, Parallelism: parallelism },
       EndpointSpec: {
@@ -216,14 +220,13 @@ describe("the ports in a rollout's proof", () => {
           .and.match(/^rolled-back/);
         expect(cluster.isStable).to.equal(true);
         if ('replicas' in options) expect([cluster.downS, cluster.refusingS]).to.deep.equal([0, 0]);
-        // Only a silent task gets its chance without the old one, for less time than the gateways hold requests.
-        else if ('order' in options) expect(cluster.downS).to.be.at.most(tag === 'hung' ? 35 : 0);
+        else if ('order' in options) expect(cluster.downS).to.equal(0);
       });
   }
 
-  it('keep old tasks serving if all new ones hang at once', async () => {
+  it('keep old tasks serving if all new ones may be waiting for a lock', async () => {
     const cluster = await running('good', { replicas: 3, parallelism: 3, order: 'start-first' });
-    expect(await cluster.release('hung')).to.match(/^rolled-back/);
+    expect(await cluster.release('stuck')).to.match(/^rolled-back/);
     expect(cluster.downS).to.equal(0);
   });
 
@@ -251,6 +254,13 @@ describe("the ports in a rollout's proof", () => {
     expect(cluster.downS).to.equal(0);
   });
 
+  it('fail a route that has no port, and keep the task that served', async () => {
+    expect(await new Cluster({ port: 0 }).release('good')).to.match(/^failed: a route without a port/);
+    const cluster = await running('good', { order: 'start-first' });
+    expect(await cluster.release('good2', { port: 0 })).to.match(/^rolled-back: a route without a port/);
+    expect(cluster.downS).to.equal(0);
+  });
+
   it('keep an update whose route was closed before, and call it failed', async () => {
     const cluster = new Cluster({});
     await cluster.release('local');
@@ -272,6 +282,17 @@ describe("the ports in a rollout's proof", () => {
     expect(await cluster.release('hung')).to.match(/^failed: .* within 1h/);
   });
 
+  it('roll back a task that may have waited for a lock, before the gateways stop holding requests', async () => {
+    const cluster = await running('good', { order: 'start-first', hasVolume: true });
+    expect(await cluster.release('hung')).to.match(/^rolled-back/);
+    expect(cluster.downS).to.be.within(30, 35);
+  });
+
+  it('tell a new leader which published ports were served', async () => {
+    const cluster = await running('good', { isPublished: true });
+    expect(await cluster.release('moved', { newLeaderAtS: 3 })).to.match(/^rolled-back: a closed published/);
+  });
+
   it('survive a new leader', async () => {
     const cluster = await running('good');
     expect(await cluster.release('local', { newLeaderAtS: 15 })).to.match(/^rolled-back/);
@@ -279,7 +300,7 @@ describe("the ports in a rollout's proof", () => {
 
   for (const replicas of [1, 2])
     it(`let ${replicas} replicas listen only after their predecessors have exited`, async () => {
-      const cluster = await running('lock', { replicas, order: 'start-first', hasVolume: true });
+      const cluster = await running('lock', { replicas, order: 'start-first' });
       expect(await cluster.release('lock2')).to.equal('succeeded');
       expect(cluster.downS).to.be.below(3);
     });

@@ -1,6 +1,6 @@
 /**
  * Asks the nodes where the tasks of a rollout listen, for the orchestrator's verdict (`rollouts/ports.ts`). The answers
- * are kept only in memory, so a new leader asks again.
+ * are kept only in memory, so a new leader asks again. The rollout's record names the published ports that count.
  */
 import {
   chosenPortMin,
@@ -9,11 +9,12 @@ import {
   strayPorts,
   type ClusterView,
   type ListeningPort,
+  type NodeHealth,
   type Service,
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { closedPublishedPort, type Entrance, type PortFinding } from '#libs/orchestrator';
+import { isRecordedPort, type Entrance, type PortFinding } from '#libs/orchestrator';
 import {
   formerPortOf,
   movesOnlyPorts,
@@ -31,8 +32,8 @@ const questionsMax = 16;
 const pauseMs = { min: 100, rolloutMax: 2_000, afterwardsMax: 15_000 };
 
 export interface PortWatchOptions {
-  /** Undefined if the task's runtime hides its sockets. Rejects if the task's node does not answer. */
-  listenersOf(task: Readonly<Task>): Promise<readonly ListeningPort[] | undefined>;
+  /** Has no `listeners` if the task's runtime hides its sockets. Rejects if the task's node does not answer. */
+  portsOf(task: Readonly<Task>): Promise<Pick<NodeHealth, 'listeners' | 'isConnected'>>;
   /** Has the service planned again, after `delayMs`. */
   replan(serviceId: ServiceId, delayMs: number): void;
   nowMs(): number;
@@ -42,6 +43,7 @@ type Answer = readonly ListeningPort[] | 'hidden' | 'unanswered';
 
 interface Look {
   answer: Answer;
+  isConnected?: boolean;
   /** The task's status when it was asked about. */
   status: string;
   sinceMs: number;
@@ -88,8 +90,7 @@ export class PortWatch {
       const findingOf = (task: Readonly<Task>): PortFinding | undefined => {
         const routed = targets.flatMap((target) => routedPortOf(view, target, task) ?? []);
         const port = portOf(task);
-        // The deployment reports a route that has no port.
-        if (port === undefined) return { is: 'open', sinceMs: 0 };
+        if (port === undefined) return { is: 'portless', sinceMs: 0 };
         return this.#findingOf(service, watch, task, {
           port,
           explained: [...usual, ...published, ...routed],
@@ -99,15 +100,13 @@ export class PortWatch {
     };
     const routes = targets.map((target) => {
       const serves = (model: Model): boolean => formerPortOf(view, service, target, model) !== undefined;
-      return entrance({ isRoute: true, servedBy: servedBy(serves) }, (task) =>
-        routedPortOf(view, target, task),
-      );
+      return entrance({ servedBy: servedBy(serves) }, (task) => routedPortOf(view, target, task));
     });
     // A program may publish a port that it never opens, so a published port counts only if it was served before.
     const ports = published.flatMap((port) => {
       const before = servedBy(({ like }) => like.published.includes(port));
-      const counts = (before !== 'unknown' && before !== 'none') || hasFailedFor(service, port);
-      return counts ? entrance({ isRoute: false, servedBy: before }, () => port) : [];
+      const counts = (before !== 'unknown' && before !== 'none') || isRecordedPort(service, port);
+      return counts ? entrance({ published: port, servedBy: before }, () => port) : [];
     });
     return [...routes, ...ports];
   }
@@ -146,7 +145,7 @@ export class PortWatch {
       .filter(({ nodeId = '' }) => view.nodes.get(nodeId)?.status.state !== 'down')
       .slice(0, questionsMax);
     const modelOf = async (task: Readonly<Task>): Promise<Model> => {
-      const answer = await this.#ask(task);
+      const { answer } = await this.#ask(task);
       return { task, open: typeof answer === 'string' ? undefined : reachablePorts(answer), isEarlier: true };
     };
     if (old.length === 0) watch.old = [];
@@ -177,20 +176,20 @@ export class PortWatch {
 
   async #look({ id, rollouts }: Readonly<Service>, watch: Watch, task: Readonly<Task>): Promise<void> {
     watch.asked.add(task.id);
-    const answer = await this.#ask(task);
+    const { answer, isConnected } = await this.#ask(task);
     watch.asked.delete(task.id);
     const [before, nowMs] = [watch.looks.get(task.id), this.#options.nowMs()];
     const sinceMs = before && gistOf(before.answer) === gistOf(answer) ? before.sinceMs : nowMs;
     const pauseMsMax = rollouts!.at(-1)!.state === 'running' ? pauseMs.rolloutMax : pauseMs.afterwardsMax;
     const againAtMs = nowMs + Math.min(pauseMs.min + (nowMs - sinceMs) / 10, pauseMsMax);
-    watch.looks.set(task.id, { answer, status: statusOf(task), sinceMs, againAtMs });
+    watch.looks.set(task.id, { answer, isConnected, status: statusOf(task), sinceMs, againAtMs });
     this.#options.replan(id, 0);
   }
 
-  #ask(task: Readonly<Task>): Promise<Answer> {
-    return this.#options.listenersOf(task).then(
-      (listeners) => listeners ?? 'hidden',
-      () => 'unanswered',
+  #ask(task: Readonly<Task>): Promise<Pick<Look, 'answer' | 'isConnected'>> {
+    return this.#options.portsOf(task).then(
+      ({ listeners, isConnected }) => ({ answer: listeners ?? 'hidden', isConnected }),
+      () => ({ answer: 'unanswered' }),
     );
   }
 }
@@ -201,7 +200,7 @@ interface Ports {
   explained: readonly number[];
 }
 
-function findingIn({ answer, sinceMs }: Look, { port, explained }: Ports): PortFinding {
+function findingIn({ answer, isConnected, sinceMs }: Look, { port, explained }: Ports): PortFinding {
   if (answer === 'unanswered') return { is: answer, sinceMs };
   // Nothing could ever prove such a task's ports, so its uptime has to do.
   if (answer === 'hidden') return { is: 'open', sinceMs };
@@ -209,7 +208,7 @@ function findingIn({ answer, sinceMs }: Look, { port, explained }: Ports): PortF
   const local = answer.find((each) => each.port === port);
   const others = strayPorts(answer, explained);
   const is = local ? 'loopback' : others.length > 0 ? 'elsewhere' : 'silent';
-  return { is, port, others, address: local?.address, sinceMs };
+  return { is, port, others, address: local?.address, isConnected, sinceMs };
 }
 
 const statusOf = ({ status }: Readonly<Task>): string => `${status.state} ${status.upMs}`;
@@ -223,10 +222,4 @@ function gistOf(answer: Answer): string {
 function isJudged(service: Readonly<Service> | undefined): boolean {
   if (service === undefined) return false;
   return service.stableRevisionId !== service.revisionId || service.rollouts?.at(-1)?.state === 'running';
-}
-
-/** The tasks that served a published port may be gone, but the next try must not succeed where the last one failed. */
-function hasFailedFor({ rollouts = [] }: Readonly<Service>, port: number): boolean {
-  const names = new RegExp(`^${closedPublishedPort}: .* port ${port}\\b`);
-  return rollouts.slice(-2).some(({ reason = '' }) => names.test(reason));
 }

@@ -5,7 +5,7 @@ import { readdir, readFile, readlink } from 'node:fs/promises';
 /** 127.0.0.0/8, also mapped to IPv6, and ::1. The kernel prints each 32-bit word with its last byte first. */
 const loopback = /^((0{16}FFFF0000)?.{6}7F|0{24}01000000)$/;
 const socketLine = /^ *\d+: (\w+):(\w+) \S+ (\w+)(?:(?: +\S+){5} +(\d+))?/gm;
-const states = { listening: '0A', unconnected: '07' };
+const states = { listening: '0A', unconnected: '07', established: '01', timeWait: '06' };
 /** A UDP socket from this port upwards probably belongs to a client, such as a resolver. */
 const clientPortMin = 32_768;
 
@@ -19,16 +19,29 @@ export async function hasOpenPort(pid: number): Promise<boolean> {
 
 /** Lists the listeners in the network namespace of `pid`. With `owners`, only those that one of these processes holds. */
 export async function listeningPorts(pid: number, owners?: readonly number[]): Promise<ListeningPort[]> {
-  const tables = await Promise.all([
-    readFile(`/proc/${pid}/net/tcp`, 'latin1'),
-    readFile(`/proc/${pid}/net/tcp6`, 'latin1').catch(() => ''),
-  ]);
+  const table = await tcpTableOf(pid);
   const held = owners && new Set((await Promise.all(owners.map(openFilesOf))).flat());
-  return [...tables.join('\n').matchAll(socketLine)].flatMap(([, address = '', port = '', state, inode]) =>
+  return [...table.matchAll(socketLine)].flatMap(([, address = '', port = '', state, inode]) =>
     state === states.listening && (held?.has(`socket:[${inode}]`) ?? true)
       ? { port: Number.parseInt(port, 16), isLoopback: loopback.test(address), ...boundAddress(address) }
       : [],
   );
+}
+
+/** True if the network namespace of `pid` has a connection that leaves it, or has just closed one. */
+export async function isConnected(pid: number): Promise<boolean> {
+  return [...(await tcpTableOf(pid)).matchAll(socketLine)].some(
+    ([, address = '', , state]) =>
+      !loopback.test(address) && (state === states.established || state === states.timeWait),
+  );
+}
+
+async function tcpTableOf(pid: number): Promise<string> {
+  const tables = await Promise.all([
+    readFile(`/proc/${pid}/net/tcp`, 'latin1'),
+    readFile(`/proc/${pid}/net/tcp6`, 'latin1').catch(() => ''),
+  ]);
+  return tables.join('\n');
 }
 
 function boundAddress(hex: string): Pick<ListeningPort, 'address'> {

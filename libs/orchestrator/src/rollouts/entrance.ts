@@ -3,15 +3,21 @@ import type { Task } from '#libs/model';
 
 /** A route, or a published TCP port. */
 export interface Entrance {
-  isRoute: boolean;
+  /** The program's port, unless the entrance is a route. */
+  published?: number;
   /** Which tasks of the earlier version listened there when the rollout began. `every` needs at least two. */
   servedBy: 'every' | 'one' | 'some' | 'none' | 'unknown';
   /** Undefined until the task's node has answered, or failed to. */
   findingOf(task: Readonly<Task>): PortFinding | undefined;
 }
 
-/** `sinceMs` is the time, by the leader's clock, since which the node has given this answer. */
-export type PortFinding = { sinceMs: number } & ({ is: 'open' } | { is: 'unanswered' } | ClosedPort);
+/** `sinceMs` is the time, by the leader's clock, since which the node has given this answer. `portless`: neither a label nor the image names the route's port. */
+export type PortFinding = { sinceMs: number } & (
+  | { is: 'open' }
+  | { is: 'unanswered' }
+  | { is: 'portless' }
+  | ClosedPort
+);
 
 export interface ClosedPort {
   /** `elsewhere`: the task listens on `others`, which nothing explains. */
@@ -20,4 +26,6 @@ export interface ClosedPort {
   /** For `loopback`: the address that the task listens on, if that is not localhost. */
   address?: string;
   others: readonly number[];
+  /** The task talks to another machine or container. */
+  isConnected?: boolean;
 }

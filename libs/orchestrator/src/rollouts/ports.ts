@@ -5,7 +5,7 @@
  * A task that listens in the wrong place is evidence against its version. A task that listens nowhere is not, because it
  * may be slow, wait for its predecessor's lock, or follow an elected replica.
  */
-import { formatDuration, isWanted, waitingForPorts, type Task } from '#libs/model';
+import { formatDuration, isWanted, waitingForPorts, type Service, type Task } from '#libs/model';
 import { isGatewayAway } from '../handover.js';
 import type { ServiceBoard } from '../service-board.js';
 import { isWriter } from '../task-data.js';
@@ -14,7 +14,7 @@ import { ownTime } from '../term.js';
 import type { ClosedPort, Entrance, PortFinding } from './entrance.js';
 import { amended, isProven, latestOf, rolloutRules, type Failure } from './record.js';
 import { rolloutSettings } from './settings.js';
-import { isOnTrial } from './status.js';
+import { isOnTrial, servedPorts } from './status.js';
 import { startedAtMsOf } from './uptime.js';
 
 export type PortVerdict =
@@ -40,7 +40,32 @@ const confirmMs = 10_000;
 const unansweredMsMax = 120_000;
 const noticeMs = 2_000;
 
-export const closedPublishedPort = 'a closed published port';
+const portless =
+  'a route without a port: the image does not expose exactly one. Set the label enxame.http.port';
+const closedPublishedPort = 'a closed published port';
+
+/**
+ * True if the records say that a published port must be open. The tasks that served it may be gone when a new leader
+ * takes over, or when a failed update is tried again.
+ */
+export function isRecordedPort({ rollouts = [] }: Readonly<Service>, port: number): boolean {
+  const names = (text: string | undefined, start: string): boolean =>
+    text?.startsWith(start) === true && new RegExp(`port ${port}\\b`).test(text);
+  return (
+    names(rollouts.at(-1)?.message, servedPorts) ||
+    rollouts.slice(-2).some(({ reason }) => names(reason, closedPublishedPort))
+  );
+}
+
+/** Shares a transaction with the first replacement, after which the old tasks can no longer be asked. */
+function recordServedPorts(board: ServiceBoard, entrances: readonly Entrance[]): void {
+  const { stage, message } = latestOf(board.service);
+  const ports = entrances
+    .filter(hasServed)
+    .flatMap(({ published }) => (published ? `port ${published}` : []));
+  if (stage === 'replacing' && message === undefined && ports.length > 0)
+    board.patchService(amended(board.service, { message: `${servedPorts} ${ports.join(', ')}` }));
+}
 
 /**
  * `during` a rollout, judges only what the earlier version served, and `waiting` means that no further task may be
@@ -52,6 +77,7 @@ export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortV
   // A rollback must not wait, or the restart planner would bring the failed version back.
   if (entrances === undefined)
     return { is: moment === 'during' && latestOf(service).kind === 'rollback' ? 'open' : 'waiting' };
+  recordServedPorts(board, entrances);
   const verdicts = entrances
     .filter(({ servedBy }) => moment === 'end' || servedBy === 'every' || servedBy === 'one')
     .flatMap((entrance) => judgeEntrance(board, entrance, moment));
@@ -80,6 +106,13 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
     const blocks = isWaiting(task) ? [] : waiting;
     if (finding === undefined) return blocks;
     if (finding.is === 'open' || isQueued.has(task)) return [];
+    const fail = (reason: string): PortVerdict[] => {
+      const action = actionFor(board, entrance, task);
+      return action === 'record' && moment === 'during'
+        ? []
+        : [{ is: 'failed', action, failure: { reason } }];
+    };
+    if (finding.is === 'portless') return fail(portless);
     if (finding.is === 'unanswered') {
       if (moment === 'during') return [];
       return isPast(board, finding.sinceMs + unansweredMsMax) ? [unanswered(board, task)] : blocks;
@@ -95,10 +128,7 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
     const wasServing =
       hasServed(entrance) && keepsTasks(board) && task.rolloutId !== latestOf(board.service).id;
     const isDue = wasServing ? isPast(board, finding.sinceMs + noticeMs) : isOverdue(board, task, finding);
-    if (!isDue) return blocks;
-    const action = actionFor(board, entrance, task);
-    if (action === 'record' && moment === 'during') return [];
-    return [{ is: 'failed', action, failure: { reason: reasonOf(board, entrance, task, finding) } }];
+    return isDue ? fail(reasonOf(board, entrance, task, finding)) : blocks;
   });
 }
 
@@ -120,11 +150,16 @@ function limitMsOf(board: ServiceBoard, task: Readonly<Task>, { is }: ClosedPort
   return is === 'loopback' || isWaiting(task) ? closedMsMax[kind][is] : (deadlineMs ?? closedMsMax[kind][is]);
 }
 
-/** Before it gives up on a silent task, stops the task's predecessor, whose lock the task may be waiting for. */
+/** A task can wait for another's lock only through a file that both write, or through a server. */
+function mayAwaitLock(board: ServiceBoard, task: Readonly<Task>, { is, isConnected }: ClosedPort): boolean {
+  return is === 'silent' && (isConnected === true || isWriter(board.input.view, task));
+}
+
+/** Before it gives up on a task that may be waiting for its predecessor's lock, stops that predecessor. */
 function isOverdue(board: ServiceBoard, task: Readonly<Task>, closed: ClosedPort & PortFinding): boolean {
   const endMs = startedAtMsOf(board, task) + limitMsOf(board, task, closed);
   if (!isPast(board, Math.max(endMs, closed.sinceMs + confirmMs))) return false;
-  if (closed.is !== 'silent' || isOnTrial(board.service)) return true;
+  if (!mayAwaitLock(board, task, closed) || isOnTrial(board.service)) return true;
   const earlier = board.slotFor(task).tasks.filter((other) => !board.isCurrent(other));
   const left = earlier.filter((other) => !hasEnded(other) && !isLost(board.input.view, other));
   for (const other of left) if (!isGatewayAway(board, other)) board.desire(other, 'shutdown');
@@ -155,6 +190,7 @@ function actionFor(board: ServiceBoard, entrance: Entrance, task: Readonly<Task>
 function announce(board: ServiceBoard, { port, sinceMs }: ClosedPort & PortFinding): void {
   const { state, kind, message } = latestOf(board.service);
   if (state !== 'running' || kind === 'rollback' || message?.startsWith(waitingForPorts)) return;
+  if (message?.startsWith(servedPorts)) return;
   if (isPast(board, sinceMs + noticeMs))
     board.patchService(amended(board.service, { message: `${waitingForPorts} port ${port}` }));
 }
@@ -165,7 +201,7 @@ function nameOf({ input, service }: ServiceBoard, { slot, nodeId }: Readonly<Tas
 
 function reasonOf(
   board: ServiceBoard,
-  { isRoute }: Entrance,
+  { published }: Entrance,
   task: Readonly<Task>,
   closed: ClosedPort,
 ): string {
@@ -173,9 +209,9 @@ function reasonOf(
   const texts = {
     loopback: `listens on port ${port} only on ${address}. Make the program listen on 0.0.0.0`,
     elsewhere: `listens on ${others.slice(0, 3).join(', ')}, but not on port ${port}. Correct the port, or give a slow program a health check`,
-    silent: `did not listen on port ${port} within ${formatDuration(limitMsOf(board, task, closed))}. If the program needs longer, give it a health check`,
+    silent: `did not listen on port ${port} within ${formatDuration(limitMsOf(board, task, closed))}. If the program needs longer or waits for the old task to exit, give it a health check`,
   };
-  return `${isRoute ? 'a closed port' : closedPublishedPort}: task ${nameOf(board, task)} ${texts[is]}`;
+  return `${published ? closedPublishedPort : 'a closed port'}: task ${nameOf(board, task)} ${texts[is]}`;
 }
 
 function unanswered(board: ServiceBoard, task: Readonly<Task>): PortVerdict {

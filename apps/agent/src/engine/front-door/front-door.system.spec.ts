@@ -105,7 +105,7 @@ describe('FrontDoor', () => {
       links: { look: async () => undefined, heard: async () => [] },
       probeStart: async () => undefined,
       warnings: () => [],
-      containerHealth: { report: async () => ({}), listeners: async () => [] },
+      containerHealth: { report: async () => ({}), listeners: async () => ({}) },
       portConflicts: async () => [],
       encrypted: () => undefined,
       pluginsFor: () => [],

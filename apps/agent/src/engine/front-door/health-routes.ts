@@ -57,8 +57,8 @@ export function healthRoutes(options: {
       path: nodeHealth,
       async handler(request, response) {
         const containerId = request.query.get('listeners');
-        const listeners = containerId ? await options.containers.listeners(containerId) : undefined;
-        if (queryFlag(request.query, 'brief')) return response.json(200, { listeners });
+        const ports = containerId ? await options.containers.listeners(containerId) : {};
+        if (queryFlag(request.query, 'brief')) return response.json(200, ports);
         const [report] = await Promise.all([links.look(queryFlag(request.query, 'check')), askForApiFault()]);
         const startFault = queryFlag(request.query, 'start')
           ? await probeStart().then(() => undefined, describeError)
@@ -71,7 +71,7 @@ export function healthRoutes(options: {
         const health: NodeHealth = {
           ...stored,
           ...(await options.containers.report()),
-          ...(listeners && { listeners }),
+          ...ports,
           ...(warnings.length > 0 && { warnings }),
           ...(report === undefined ? {} : { links: report }),
           heard: await links.heard(),

@@ -7,7 +7,7 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { specOfRevision } from '#libs/orchestrator';
+import { specOfRevision, TemplateComparison } from '#libs/orchestrator';
 import { isUnconfined, mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
 import { readingOf } from './cluster-routes.js';
 
@@ -46,12 +46,12 @@ export function gatewayEndpoints(
   });
 }
 
-export function changedListenersOf(
-  view: ClusterView,
-  { serviceId, revisionId }: Readonly<Task>,
-): GatewayEndpoint['listeners'] {
+export function changedListenersOf(view: ClusterView, task: Readonly<Task>): GatewayEndpoint['listeners'] {
+  const { serviceId, revisionId } = task;
   const service = view.services.get(serviceId);
   if (service === undefined || service.revisionId === revisionId) return undefined;
+  // A rollback keeps a task that runs its image, and that task then follows the service's labels.
+  if (new TemplateComparison(view).runs(task, service.revisionId)) return undefined;
   const reading = readingOf(view);
   return changedListeners(
     declarationOf(service.spec, reading),

@@ -19,12 +19,12 @@ import type { RouteDto } from './gateway.dto.js';
 const answerWaitMs = 3_000;
 const askedTasksMax = 8;
 
-/** Undefined if the task's runtime hides its sockets. Rejects if the task's node does not answer. */
-export async function askListeners(
+/** Has no `listeners` if the task's runtime hides its sockets. Rejects if the task's node does not answer. */
+export async function askPorts(
   client: Pick<EngineClient, 'call'>,
   { id, nodeId, networks, status: { container } }: Readonly<Task>,
-): Promise<readonly ListeningPort[] | undefined> {
-  if (nodeId === undefined || container === undefined) return [];
+): Promise<Pick<NodeHealth, 'listeners' | 'isConnected'>> {
+  if (nodeId === undefined || container === undefined) return { listeners: [] };
   const path = `${nodeHealth}?listeners=${encodeURIComponent(container.id)}&brief=1`;
   const { status, body } = await client.call(
     nodeId,
@@ -35,8 +35,8 @@ export async function askListeners(
   );
   if (status >= 400)
     throw new EnxameError('unavailable', `node ${nodeId} cannot list the ports of task ${id}`);
-  const listeners = (body as NodeHealth | undefined)?.listeners;
-  return listeners && seenByClients(listeners, { networks });
+  const { listeners, isConnected } = (body ?? {}) as Partial<NodeHealth>;
+  return { listeners: listeners && seenByClients(listeners, { networks }), isConnected };
 }
 
 /**
@@ -63,7 +63,7 @@ export async function findListeners(
         const task = view.tasks.get(taskId)!;
         const port = routedPortOf(view, target, task);
         const listeners =
-          port === undefined ? undefined : await askListeners(client, task).catch(() => undefined);
+          port === undefined ? undefined : (await askPorts(client, task).catch(() => undefined))?.listeners;
         return listeners && { port: port!, listeners };
       }),
   );
