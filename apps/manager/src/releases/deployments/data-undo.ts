@@ -141,7 +141,7 @@ export function earlierMigration(view: ClusterView, target: Readonly<Deployment>
 /** Names the jobs of newer versions that had already changed a deployment's data, and that no snapshot precedes. */
 export function lastingMigrations(view: ClusterView, target: Readonly<Deployment>): string[] {
   const history = historyUpTo(view, target);
-  const first = takenBack(history).find((row) => jobsOf(row).length > 0);
+  const first = takenBack(history, keptSnapshots(view, target.stack)).find((row) => jobsOf(row).length > 0);
   const isPreceded = beforeFailures(history, keptSnapshots(view, target.stack)).some(
     ({ number }) => number <= (first?.number ?? 0),
   );

@@ -207,17 +207,21 @@ export function snapshotFor<T extends Snapshot>(
  * Returns the deployments whose changes are in the data, but whose version does not run at the end of `history`: they
  * failed, or an undo without data took them back.
  */
-export function takenBack(history: History): History {
+export function takenBack(history: History, snapshots: readonly Snapshot[]): History {
   const found: Readonly<Deployment>[] = [];
-  // The newest deployment whose version may be the one that runs. It follows the undos back to their targets.
-  let running = Infinity;
+  // The newest deployments whose version may be the one that runs, and whose changes are in the data. An undo sets the
+  // first back to its target, and a restore sets the second back to just before its snapshot.
+  let [running, inData] = [Infinity, Infinity];
   for (const row of history.toReversed()) {
     const { kind, number, state, restores = 0, data } = row;
-    const runs = state === 'succeeded' && number <= running;
-    if (kind === 'undo' ? data?.state === 'done' && restores <= running : kind === 'deploy' && runs) break;
-    if (kind === 'deploy') found.unshift(row);
+    const hasRestored = kind === 'undo' && data?.state === 'done';
+    const runs = (state === 'succeeded' || hasRestored) && number <= running;
+    if (kind === 'deploy' && runs) break;
+    if (kind === 'deploy' && number <= inData) found.unshift(row);
     // If the target has left the history, nothing shows which of the earlier versions it had.
     if (kind === 'undo' && runs) running = history.some((each) => each.number === restores) ? restores : 0;
+    if (hasRestored && number <= inData)
+      inData = (snapshots.find(({ id }) => id === data.snapshotId)?.takenBy ?? restores + 1) - 1;
   }
   return found;
 }
@@ -225,18 +229,38 @@ export function takenBack(history: History): History {
 export const jobsOf = ({ steps }: Readonly<Deployment>): string[] =>
   steps.flatMap(({ isJob, hasWritten, name }) => (isJob && hasWritten ? name : []));
 
+interface Precaution<T> {
+  snapshot: T;
+  number: number;
+  jobs: string[];
+  written: string[];
+}
+
 /**
- * Returns up to two snapshots from before the deployments that failed or were taken back, oldest first. One precedes
- * the first changed service, which may migrate when it starts. The other precedes the first job, the likelier migration.
+ * Returns the snapshots from before the deployments that failed or were taken back, oldest first. Failures that follow
+ * an undone release count separately too, because the data that this release left was good.
  */
 export function beforeFailures<T extends Snapshot>(
   history: History,
   snapshots: readonly T[],
-): { snapshot: T; number: number; jobs: string[]; written: string[] }[] {
-  const rows = takenBack(history);
+): Precaution<T>[] {
+  const rows = takenBack(history, snapshots);
+  const failures = rows.slice(rows.findLastIndex(({ state }) => state === 'succeeded') + 1);
+  const found = [rows, failures].flatMap((each) => beforeFirstChanges(each, snapshots));
+  // Of those with the same snapshot, keep the earliest deployment, because all later ones have its changes to the data.
+  return found
+    .sort((a, b) => a.number - b.number)
+    .filter(({ snapshot }, index) => snapshot !== found[index - 1]?.snapshot);
+}
+
+/**
+ * One snapshot precedes the first changed service, which may migrate when it starts. The other precedes the first job,
+ * the likelier migration.
+ */
+function beforeFirstChanges<T extends Snapshot>(rows: History, snapshots: readonly T[]): Precaution<T>[] {
   const candidates = snapshots.filter(({ takenBy }) => rows.some(({ number }) => number === takenBy));
   const failed = rows.filter(({ number }) => number >= (candidates[0]?.takenBy ?? Infinity));
-  const found = [
+  return [
     failed.find((row) => writtenBy([row]).length > 0),
     failed.find((row) => jobsOf(row).length > 0),
   ].flatMap((row) => {
@@ -244,8 +268,6 @@ export function beforeFailures<T extends Snapshot>(
     const snapshot = candidates.findLast(({ takenBy }) => takenBy! <= row.number)!;
     return { snapshot, number: row.number, jobs: jobsOf(row), written: writtenBy([row]) };
   });
-  // If both have the same snapshot, keep the earlier deployment, because all later ones have its changes to the data.
-  return found.filter(({ snapshot }, index) => snapshot !== found[index - 1]?.snapshot);
 }
 
 /**
@@ -264,7 +286,7 @@ export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>
     (row) => row === needed || unspoiled.includes(row) || (row.precedesFailure && !hasSucceeded),
   );
   const previous = snapshotFor(history, older, older.at(-1)?.dataOf ?? 0) ?? older.at(-1);
-  const kept = wanted.length > 0 ? wanted.slice(0, snapshotsMax - 1) : [previous];
+  const kept = wanted.length > 0 ? [needed, ...wanted.slice(0, snapshotsMax - 2)] : [previous];
   return older
     .filter((row) => !kept.includes(row))
     .map((row) => stackSnapshots.patch(row, { state: 'discarded' }));
