@@ -1,5 +1,6 @@
 /** Compares a backup with the services that would run on it, for the restore of a volume or of a whole cluster. Pure. */
 import { isCommandRun, stackLabel, type ClusterView, type VolumeBackup } from '#libs/model';
+import { backupRecords, latestOf } from './backup-records.js';
 import { servicesMounting } from './volume-users.js';
 
 /** Returns warnings about why this backup may not be what the user wants to restore. */
@@ -19,6 +20,12 @@ export function restoreWarnings(view: ClusterView, volume: string, backup: Volum
   if (backup.excluded !== undefined)
     others.push(
       `this backup of ${volume} leaves out ${backup.excluded.join(', ')}, so the restored volume will not have that`,
+    );
+  const record = backupRecords.rows(view).get(volume);
+  const { lastDrill } = record ?? {};
+  if (lastDrill?.result === 'failed' && backup.atMs === latestOf(record)?.atMs)
+    others.push(
+      `${lastDrill.atMs > backup.atMs ? 'this' : 'an earlier'} backup of ${volume} failed its drill: ${(lastDrill.detail ?? '').split('\n')[0]}. For older ones, see: enxame volume backups ${volume}`,
     );
   return others;
 }

@@ -216,6 +216,8 @@ describe('volume backups on the leader', () => {
     finish({ error: 'no network' });
     world.updateService(db, specOf({ ...hourly, 'enxame.backup.drill': 'off' }));
     expect(findings()).to.deep.equal(['advice drill-failed/volume/data']);
+    const latest = { atMs: recordOf(world.view, 'data')!.lastBackup!.atMs } as VolumeBackup;
+    expect(restoreWarnings(world.view, 'data', latest).join()).to.match(/^this backup .* drill: no network/);
   });
 
   it("never backs up the empty volume of a task that was moved off its data's node", () => {
