@@ -327,7 +327,7 @@ secrets: {key: {file: key.txt}}
     // The undo's digest must not keep this deployment from the tag's current image.
     const { code, stdout, stderr } = await project.tryDeploy('--yes', '--resolve-image', 'never');
     expect([code, stdout.includes('is up')], stderr).to.deep.equal([1, false]);
-    expect(stderr).to.include('https://x.test: the gateway is disabled');
+    expect(stderr).to.include('swap_a cannot be reached at https://y.test: the gateway is disabled');
     expect(await inside('swap_b', 'echo $V')).to.equal('2');
     expect(await enxame('stack', 'status', 'swap')).to.include({ code: 1 });
     await enxame('gateway', 'enable');
