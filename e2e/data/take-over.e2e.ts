@@ -130,9 +130,11 @@ describe('a restore that takes over a running cluster', function () {
 
   it('loads the dump with the suggested commands, deploys and backs up again', async () => {
     const [, forget, load = ''] = /"(enxame volume forget .*)".*: (enxame exec .*)/.exec(summary) ?? [];
-    await shell(
-      `${forget}; enxame restore --from ${target} --key-file key; ${load.replace('CLIENT', 'tee /data/rows')}`,
+    // The restore is not complete while the database is empty.
+    expect(await shell(`${forget}; enxame restore --from ${target} --key-file key`, 1)).to.include(
+      'Volume app_db was started empty',
     );
+    await shell(load.replace('CLIENT', 'tee /data/rows'));
     project.write({ 'compose.yaml': compose.replace('1d', '2d') });
     await shell('enxame deploy --yes; enxame volume backup app_files');
     expect(
