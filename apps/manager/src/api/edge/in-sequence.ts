@@ -12,8 +12,8 @@ export function requireSpecOf(object: Readonly<ObjectMeta>, version: number): vo
 }
 
 /**
- * Retries on a version conflict. `plan` must reread the store on every attempt, and guard its changes with the versions
- * that it read.
+ * Retries on a version conflict, and if an object that the plan changes, such as an old task, was deleted meanwhile.
+ * `plan` must reread the store on every attempt, and guard its changes with the versions that it read.
  */
 export async function proposeInSequence(
   store: ClusterStore,
@@ -25,8 +25,8 @@ export async function proposeInSequence(
       await store.propose(changes);
       return;
     } catch (error) {
-      if (!isEnxameError(error) || error.code !== 'version-mismatch') throw error;
-      if (attempt === attemptsMax) throw outOfSequence(error);
+      if (!isEnxameError(error) || !['version-mismatch', 'not-found'].includes(error.code)) throw error;
+      if (attempt === attemptsMax) throw error.code === 'not-found' ? error : outOfSequence(error);
     }
   }
 }
