@@ -150,10 +150,12 @@ describe('machines over ssh', function () {
       await cluster.machine(3).sh('apt-mark hold enxame');
       const held = await failureOf(upgrade);
       expect(held, held).to.match(/machine-3: .*: failed[^]*Held packages[^]*run the same command again/);
+      // The leader is upgraded last, so the order depends on who leads.
+      const [upgraded] = /^machine-\d(?=: .* to 9.0.0: done$)/m.exec(held)!;
       await cluster.machine(3).sh('apt-mark unhold enxame');
       expect(await laptop.sh(upgrade))
         .to.match(/^machine-3: .* to 9.0.0: done$/m)
-        .and.not.match(/^machine-2: /m);
+        .and.not.match(new RegExp(`^${upgraded}: `, 'm'));
     } finally {
       writeFileSync(join(laptop.home, 'end'), '');
     }
