@@ -142,12 +142,12 @@ describe('exec, run, forward and private ports', function () {
       );
       await fails(root, `enxame ${verb} db -- absent`, 127, 'absent');
       await fails(root, `enxame ${verb} db -- echo lost > /dev/full`, 1, 'cannot write the output');
-      expect(
-        await shell(
-          shop,
-          `script -qec 'stty rows 31 cols 97; enxame ${verb} db -- stty size; echo after; echo end' /dev/null`,
-        ),
-      ).to.include('31 97\r\nafter\r\nend');
+      const screen = await shell(
+        shop,
+        `script -qec 'stty rows 31 cols 97; enxame ${verb} db -- stty size; echo after; echo end' /dev/null`,
+      );
+      // `script` types an end-of-file character when its input ends, and a terminal may echo that at any point.
+      expect(screen.replace(/\^[@D]/g, '')).to.include('31 97\r\nafter\r\nend');
     });
 
   it("tells the stack's token that it may not see the cluster's status, and reports no broken manager", () =>
