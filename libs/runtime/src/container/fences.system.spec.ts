@@ -1,6 +1,7 @@
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { mkdtempSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { constants } from 'node:os';
 import { join } from 'node:path';
 import type { ContainerConfig } from '../contract.js';
 import { runtimeOfSuite } from '../testing/runtime-fixture.js';
@@ -25,6 +26,13 @@ describe("a volume's deadline", function () {
     } catch {
       return '';
     }
+  };
+  /** Other signals do not count: a frozen shell often has a SIGCHLD pending. */
+  const isKilled = (pid: number): boolean => {
+    const pending = /^ShdPnd:\s(\w+)$/m.exec(read(`${pid}/status`))?.[1];
+    return (
+      pending === undefined || ((BigInt(`0x${pending}`) >> BigInt(constants.signals.SIGKILL - 1)) & 1n) === 1n
+    );
   };
   const guardsOf = (id: string): string[] =>
     readdirSync('/proc').filter((pid) => new RegExp(`--fence\0[^\0]*${id}`).test(read(`${pid}/cmdline`)));
@@ -59,7 +67,7 @@ describe("a volume's deadline", function () {
       { directories: [source], maxPauseMs: 100_000 },
       async () => {
         endIn(0);
-        await eventually('the signal', () => !/^ShdPnd:\s0+$/m.test(read(`${pid}/status`)));
+        await eventually('SIGKILL', () => isKilled(pid!));
         return written();
       },
     );
