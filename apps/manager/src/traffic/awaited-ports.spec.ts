@@ -11,9 +11,13 @@ describe('the ports that a starting task waits for', () => {
     open: number[] | undefined,
     fields: Partial<Task>,
     oldState: 'running' | 'shutdown' = 'running',
+    versions: { service?: string; running?: string } = {},
   ) {
     const objects = exampleObjects([
-      plainTask('old', 'a', oldState, oldState),
+      {
+        ...plainTask('old', 'a', oldState, oldState),
+        ...(versions.running && { revisionId: versions.running as RevisionId }),
+      },
       { ...plainTask('new', 'a', 'starting', 'running'), ...fields },
     ]);
     const web = objects.services![0]!;
@@ -28,7 +32,7 @@ describe('the ports that a starting task waits for', () => {
       services: [
         {
           ...web,
-          revisionId: fields.revisionId ?? web.revisionId,
+          revisionId: (versions.service as RevisionId) ?? fields.revisionId ?? web.revisionId,
           spec: specWith(5432),
           previousSpec: specWith(5000),
         },
@@ -68,6 +72,20 @@ describe('the ports that a starting task waits for', () => {
     ],
     ['are not required in a move', () => ask([80], { cause: 'drain' }), [80], [], false],
     ['are not required of an added replica', () => ask([80], { cause: 'scale', slot: 2 }), [80], [], false],
+    [
+      'are none for the old version if only the new one runs',
+      () => ask([80, 5432], { cause: 'restart' }, 'running', { service: 'rev2', running: 'rev2' }),
+      [],
+      [],
+      false,
+    ],
+    [
+      "are the old version's own while it runs beside the new one",
+      () => ask([5000], { cause: 'restart', slot: 2 }, 'running', { service: 'rev2' }),
+      [5000],
+      [],
+      false,
+    ],
     ['are none if the old task listens nowhere', () => ask([], update), [], [], false],
     ['are none if no other task runs', () => ask([80], update, 'shutdown'), [], [], false],
     [

@@ -43,14 +43,19 @@ export class PortAdviser {
     const task = view.tasks.get(query.taskId);
     const service = task?.nodeId === nodeId ? view.services.get(task.serviceId) : undefined;
     if (task === undefined || service === undefined) return none;
-    const peer = peerOf(view, task);
+    // A task of an earlier version, as beside a canary, must not wait for the ports of the new one.
+    const isEarlier = task.cause !== 'update' && task.revisionId !== service.revisionId;
+    const peer = peerOf(view, task, isEarlier);
     // A sole task runs at once, because the gateways hold its requests until it listens.
     const isSole = !view.tasksOfService(service.id).some((other) => other.id !== task.id && isWanted(other));
     const old =
       task.cause === 'update' && (peer || !isSole) ? this.#options.oldVersionOf(service) : undefined;
     const model = old ?? (peer && (await this.#modelOf(peer, service)));
     if (model === undefined || model.open?.length === 0) return none;
-    const { routed, published, others } = portsLike(view, service, model, query.exposedPort);
+    const { routed, published, others } = portsLike(view, service, model, {
+      exposedPort: query.exposedPort,
+      side: isEarlier ? 'before' : 'after',
+    });
     // A replica of the same version shows nothing, because it may be the elected one.
     const isUpdate = task.cause !== 'drain' && model.task.revisionId !== task.revisionId;
     const mayFail = isUpdate && peer !== undefined && isWanted(peer) && model.open !== undefined;
@@ -83,8 +88,14 @@ const isInSlotOf = (task: Readonly<Task>, other: Readonly<Task>): boolean =>
   other.slot === task.slot && (task.slot !== 0 || other.nodeId === task.nodeId);
 
 /** Returns the running task whose ports the new one should open: its predecessor, else one of the earlier version, else any. */
-function peerOf(view: ClusterView, task: Readonly<Task>): Readonly<Task> | undefined {
-  const tasks = view.tasksOfService(task.serviceId);
+function peerOf(
+  view: ClusterView,
+  task: Readonly<Task>,
+  ownVersionOnly: boolean,
+): Readonly<Task> | undefined {
+  const tasks = view
+    .tasksOfService(task.serviceId)
+    .filter(({ revisionId }) => !ownVersionOnly || revisionId === task.revisionId);
   const runs = (other: Readonly<Task>): boolean =>
     other.id !== task.id &&
     other.status.state === 'running' &&

@@ -86,12 +86,12 @@ export function formerPortOf(
   return port !== undefined && (open?.includes(port) ?? true) ? port : undefined;
 }
 
-/** Returns the ports that a task of the current version must open to serve what `model` does. */
+/** Returns the ports that a task must open to serve what `model` does, `before` or `after` the last change of the spec. */
 export function portsLike(
   view: ClusterView,
   service: Readonly<Service>,
   model: Model,
-  exposedPort = 0,
+  { exposedPort = 0, side = 'after' }: { exposedPort?: number; side?: 'before' | 'after' } = {},
 ): Record<'routed' | 'published' | 'others', number[]> {
   const { task, open, isEarlier } = model;
   // An update may move a route or a published port to another port of the program, so each has one before and after.
@@ -110,7 +110,7 @@ export function portsLike(
     const before = [port, ...former].find(({ target }) => open?.includes(target) ?? true)?.target;
     return before === undefined ? [] : { before, after: port.target };
   });
-  const [routed, published] = [routes, ports].map((each) => each.flatMap(({ after }) => after || []));
+  const [routed, published] = [routes, ports].map((each) => each.flatMap((port) => port[side] || []));
   const known = new Set([...routes, ...ports].flatMap(({ before, after }) => [before, after]));
   // For a task on the host's network, nodes up to 0.8.0 list the ports of the whole machine.
   const others = task.networks.length === 0 ? [] : (open ?? []);
