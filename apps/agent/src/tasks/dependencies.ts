@@ -7,6 +7,7 @@ import type {
   ListeningPort,
   ServiceId,
   TaskId,
+  TaskItem,
   TaskSpec,
   TaskStatusReport,
 } from '#libs/model';
@@ -59,8 +60,8 @@ export interface TaskDependencies {
   records: { save(record: TaskRecord): void; remove(taskId: TaskId): void };
   /** `isStep` marks an intermediate state that nothing waits for and that is soon superseded. */
   report(report: TaskStatusReport, isStep: boolean): void;
-  /** True while the container of a task that is no longer assigned here still runs and writes to the same data as this one. */
-  hasEarlierWriter(container: ContainerState): boolean;
+  /** True while an earlier task on this node still has the data or the ports that this one needs. */
+  isBlocked(task: TaskItem, container: ContainerState): boolean;
   /** A volume that the container writes to, and on which this node's lease has ended. */
   endedLeaseOf?(container: ContainerState): string | undefined;
   /** Called when a container could not be created or started, whatever the cause. */

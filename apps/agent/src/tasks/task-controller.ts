@@ -121,6 +121,10 @@ export class TaskController {
     return this.#containerId;
   }
 
+  get task(): TaskItem {
+    return this.#task;
+  }
+
   get isRemoved(): boolean {
     return this.#removed;
   }
@@ -299,7 +303,7 @@ export class TaskController {
     const container = this.#deps.runtime.get(this.#containerId);
     if (!container) return this.#report('failed', failedAtStart, gone);
     if (container.phase === 'created') {
-      if (this.#deps.hasEarlierWriter(container)) return 'wait';
+      if (this.#deps.isBlocked(this.#task, container)) return 'wait';
       // Waiting for the lease uses up no restart attempt.
       if (this.#deps.endedLeaseOf?.(container) !== undefined) return sleep(leaseCheckMs, 'again');
       // Routes and DNS names must be ready before the container's first connection. A stop cancels this wait.

@@ -63,6 +63,7 @@ describe('tasks of a node', () => {
   let local: boolean;
   /** Containers have a writable mount. */
   let writes: boolean;
+  let networkMode: 'routed' | 'host';
   let pull: (reference: string, signal?: AbortSignal) => Promise<Image>;
   let pulled: object[];
   let worker: TaskWorker;
@@ -85,7 +86,15 @@ describe('tasks of a node', () => {
         create: async (body, { id = container, name = '' } = {}) => {
           const { Labels: labels, Healthcheck: health } = body as ContainerCreateDto;
           const mounts = [{ type: 'bind', source: '/srv/data', target: '/data', readOnly: !writes }];
-          const made = { id, name, labels, health, mounts, image: { id: image.id, reference: 'demo:1' } };
+          const made = {
+            id,
+            name,
+            labels,
+            health,
+            mounts,
+            network: { mode: networkMode },
+            image: { id: image.id, reference: 'demo:1' },
+          };
           await runtime.create(made as unknown as ContainerConfig);
           return id;
         },
@@ -199,6 +208,7 @@ describe('tasks of a node', () => {
     steps = [];
     local = true;
     writes = false;
+    networkMode = 'routed';
     pulled = [];
     program = { listeners: [], looks: 0 };
     others = [];
@@ -229,6 +239,22 @@ describe('tasks of a node', () => {
       'the successor runs',
       () => runtime.get(containerIdOf('t2' as TaskId))?.phase === 'running',
     );
+  });
+
+  it('starts a task on the host network once its predecessor has freed the ports, unless that waits for it', async () => {
+    networkMode = 'host';
+    const phaseOf = (id: string) => runtime.get(containerIdOf(id as TaskId))?.phase;
+    assign(taskOf('running'));
+    await running();
+    const otherSlot = { ...taskOf('running', 't3'), slot: 2 };
+    assign(taskOf('running'), taskOf('running', 't2'), otherSlot);
+    await eventually('the other replica runs', () => phaseOf('t3') === 'running');
+    expect(phaseOf('t2')).to.equal('created');
+    assign(taskOf('shutdown'), taskOf('running', 't2'));
+    await eventually('the successor runs', () => phaseOf('t2') === 'running');
+    expect(phaseOf('t1')).to.equal('exited');
+    assign({ ...taskOf('running', 't2'), revisionId: 'rev0' as RevisionId }, taskOf('running', 't4'));
+    await eventually('a start-first update runs beside it', () => phaseOf('t4') === 'running');
   });
 
   it("reports a task's uptime on request, and up to its exit even if it notices the exit late", async () => {

@@ -21,7 +21,7 @@ import { taskLabel, type TaskRecords } from './task-records.js';
 import { writablePathsOf } from './writable-data.js';
 
 export interface TaskWorkerOptions
-  extends Omit<TaskDependencies, 'records' | 'gone' | 'faulted' | 'hasEarlierWriter' | 'runtime'> {
+  extends Omit<TaskDependencies, 'records' | 'gone' | 'faulted' | 'isBlocked' | 'runtime'> {
   runtime: ContainerRuntime;
   records: TaskRecords;
 }
@@ -41,7 +41,7 @@ export class TaskWorker {
   /** Statuses from an earlier run of the agent, until their tasks are assigned again. */
   readonly #known = new Map<TaskId, TaskStatus>();
   readonly #unwatch: (() => void)[] = [];
-  /** Containers that wait for an earlier writer to exit. */
+  /** Containers that wait for an earlier task to exit. */
   readonly #blocked = new Set<string>();
   #orphansLookedFor = false;
   #isClosed = false;
@@ -51,7 +51,7 @@ export class TaskWorker {
     this.#deps = {
       ...options,
       gone: (taskId) => this.#gone(taskId),
-      hasEarlierWriter: (container) => this.#hasEarlierWriter(container),
+      isBlocked: (task, container) => this.#isBlocked(task, container),
       faulted: (taskId) => this.#succeed(taskId),
     };
   }
@@ -66,7 +66,10 @@ export class TaskWorker {
       this.#known.set(taskId, status);
     }
     this.#unwatch.push(
-      runtime.watch((event) => this.#byContainer.get(event.id)?.kick('container')),
+      runtime.watch((event) => {
+        this.#byContainer.get(event.id)?.kick('container');
+        if (runtime.get(event.id)?.phase !== 'running') this.#wakeBlocked();
+      }),
       plugins.watch(() => {
         for (const task of this.#controllers.values()) if (task instanceof PluginTask) task.kick('plugin');
       }),
@@ -225,29 +228,30 @@ export class TaskWorker {
     }
   }
 
-  /**
-   * Returns whether an unassigned task still writes to this container's data. The leader orders stops and starts only
-   * for tasks that it knows, and may have forgotten a task while this node was down.
-   */
-  #hasEarlierWriter(container: ContainerState): boolean {
+  #isBlocked(task: TaskItem, container: ContainerState): boolean {
     const paths = writablePathsOf(container);
-    if (paths.length === 0) return false;
-    for (const other of this.#containerTasks()) {
-      if (!other.isRemoved) continue;
+    const isOnHost = container.config.network.mode === 'host';
+    if (paths.length === 0 && !isOnHost) return false;
+    const isBlocked = this.#containerTasks().some((other) => {
       const earlier = this.#options.runtime.get(other.containerId);
-      if (earlier?.phase !== 'running' || !writablePathsOf(earlier).some((path) => paths.includes(path)))
-        continue;
-      this.#blocked.add(container.config.id);
-      return true;
-    }
-    return false;
+      if (earlier?.phase !== 'running') return false;
+      // The leader orders writers only if it knows them, and may have forgotten a task while this node was down.
+      if (other.isRemoved && writablePathsOf(earlier).some((path) => paths.includes(path))) return true;
+      return isOnHost && earlier.config.network.mode === 'host' && isGivingWay(other, task);
+    });
+    if (isBlocked) this.#blocked.add(container.config.id);
+    return isBlocked;
+  }
+
+  #wakeBlocked(): void {
+    const blocked = [...this.#blocked];
+    this.#blocked.clear();
+    for (const id of blocked) this.#byContainer.get(id)?.kick('an earlier task');
   }
 
   #gone(taskId: TaskId): void {
     this.#options.volumes.taskRemoved();
-    const blocked = [...this.#blocked];
-    this.#blocked.clear();
-    for (const id of blocked) this.#byContainer.get(id)?.kick('an earlier task is gone');
+    this.#wakeBlocked();
     const controller = this.#controllers.get(taskId);
     if (!controller) return;
     this.#controllers.delete(taskId);
@@ -264,6 +268,16 @@ export class TaskWorker {
         this.#options.log('error', 'cannot remove the plugins of deleted services', { error }),
       );
   }
+}
+
+/**
+ * True if `other` is the task's predecessor and stops without waiting for it. A replica that is replaced by one of the
+ * same version was given up while its node was down, and the order to stop it may still be on its way.
+ */
+function isGivingWay(other: TaskController, task: TaskItem): boolean {
+  const { serviceId, slot, revisionId, desiredState } = other.task;
+  if (serviceId !== task.serviceId || slot !== task.slot) return false;
+  return other.isStopping || (revisionId === task.revisionId && desiredState === 'running');
 }
 
 function orphanTask(container: ContainerState, taskId: TaskId): TaskItem {
