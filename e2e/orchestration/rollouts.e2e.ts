@@ -309,6 +309,11 @@ describe('rollouts', function () {
 
     await cluster.down();
     await cluster.start();
+    // While only the new version runs, it gets all requests, and enough good ones would end the step.
+    await eventually('both versions run', 60_000, async () => {
+      const states = await cluster.docker(['service', 'ps', '--format', '{{.CurrentState}}', 'wiki']);
+      return states.match(/^Running/gm)?.length === 2;
+    });
     await bothAnswer();
     expect((await enxame('rollout', 'status', 'wiki')).stdout).to.match(/State: +waiting/);
   });
