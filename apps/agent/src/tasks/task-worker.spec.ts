@@ -5,7 +5,6 @@ import {
   EnxameError,
   type EndpointItem,
   type ListeningPort,
-  type NetworkId,
   type NodeId,
   type RevisionId,
   type RevisionItem,
@@ -20,32 +19,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ContainerCreateDto } from '../engine/containers/request/create-body.dto.js';
+import { image, revision, taskOf } from './testing/example-task.js';
 import { MemoryRuntime } from './testing/memory-runtime.js';
 import { containerIdOf } from './task-controller.js';
 import { TaskRecords } from './task-records.js';
 import { TaskWorker } from './task-worker.js';
-
-const revision: RevisionItem = {
-  kind: 'revision',
-  id: 'rev1' as RevisionId,
-  serviceId: 'svc1' as ServiceId,
-  serviceName: 'web',
-  serviceLabels: {},
-  taskTemplate: { ContainerSpec: { Image: 'demo:1', StopGracePeriod: 600e6 } },
-};
-const image = { id: 'sha256:1', config: { Cmd: ['/serve'] } } as unknown as Image;
-
-function taskOf(desiredState: TaskItem['desiredState'], id = 't1'): TaskItem {
-  return {
-    kind: 'task',
-    id: id as TaskId,
-    serviceId: revision.serviceId,
-    revisionId: revision.id,
-    slot: 1,
-    networks: [{ networkId: 'net1' as NetworkId, address: '10.1.1.5' }],
-    desiredState,
-  };
-}
 
 describe('tasks of a node', () => {
   let folder: string;
