@@ -55,6 +55,8 @@ export interface Image {
   lastTaggedAtMs: number;
   /** The image was fetched for a task, and no user has pulled, loaded, built or tagged it on this node. */
   isFetchedForTask?: true;
+  /** `enxame deploy` built the image, here or on another node. No user has built, tagged, loaded or pushed it on this node. */
+  isDeployBuild?: true;
   /** Bytes of all unpacked layers. */
   sizeBytes: number;
   /** Bottom first. `sizeBytes` is that of the unpacked files, and `blobBytes` that of the archive that is stored too. */
@@ -382,7 +384,10 @@ export interface ImageStore {
    * without layers yields one empty directory.
    */
   rootLayers(id: ImageId): Promise<string[]>;
-  tag(source: string, target: string): Promise<void>;
+  /** `forDeploy`: the tag is that of a build which `enxame deploy` asked for. */
+  tag(source: string, target: string, options?: { forDeploy?: boolean }): Promise<void>;
+  /** Records that an image which was fetched for a task is a copy of a build by `enxame deploy`. */
+  markDeployCopy(id: ImageId): Promise<void>;
   /**
    * Tags an index whose documents and blobs are already stored. On this node the name refers to `index.image`, which is
    * listed and run. A push sends everything in the index.

@@ -50,6 +50,7 @@ import { searchRegistry, tagsOfRepository, type SearchRequest } from './registry
 import { SharedWork } from './registry/shared-work.js';
 import { unpackLayer, type ImageStorage } from './store/finish-image.js';
 import { Catalog } from './store/catalog.js';
+import { addDigestName, namesOf } from './store/deploy-builds.js';
 import { ImageRecords, type Origin } from './store/image-records.js';
 import { DiskImageWork } from './store/image-work.js';
 import { Garbage } from './store/garbage.js';
@@ -311,14 +312,23 @@ class DiskImageStore implements ImageStore {
     return [...new Set(topmostFirst)];
   }
 
-  async tag(source: string, target: string): Promise<void> {
+  async tag(source: string, target: string, { forDeploy = false } = {}): Promise<void> {
     const image = this.find(source);
     if (image === undefined) throw new EnxameError('not-found', `No such image: ${source}`);
     // If the source names an index, the new tag refers to the whole index too.
     const { catalog } = this.#storage;
     const name = catalog.nameOf(source);
     const index = name?.imageId === image.id ? catalog.ownIndexOf(name) : undefined;
-    await this.#give(target, image.id, index?.digest ?? image.manifestDigest);
+    await this.#give(target, image.id, index?.digest ?? image.manifestDigest, forDeploy);
+  }
+
+  async markDeployCopy(id: ImageId): Promise<void> {
+    const { catalog } = this.#storage;
+    await catalog.changeNames(({ digests }) => {
+      if (catalog.recordOf(id)?.fetchedForTask !== true) return;
+      for (const [text, name] of namesOf(id, digests))
+        if (name.origin === 'local') digests[text] = { ...name, source: 'deploy' };
+    });
   }
 
   async tagIndex(target: string, index: StoredIndex): Promise<void> {
@@ -330,7 +340,7 @@ class DiskImageStore implements ImageStore {
     await this.#garbage.collect(await catalog.forgetIndexes(image));
   }
 
-  async #give(target: string, id: ImageId, digest: Digest): Promise<void> {
+  async #give(target: string, id: ImageId, digest: Digest, forDeploy = false): Promise<void> {
     const { catalog } = this.#storage;
     const parsed = parseReference(target);
     if (parsed.digest !== undefined) {
@@ -345,9 +355,10 @@ class DiskImageStore implements ImageStore {
     const reference = withDefaultTag(parsed);
     const namedAtMs = this.#options.clock.nowMs();
     const name = { imageId: id, digest, origin: 'local', source: 'user', namedAtMs } as const;
-    await catalog.changeNames(({ tags, digests }) => {
-      tags[canonicalString(reference)] = name;
-      digests[`${repositoryOf(reference)}@${digest}`] ??= name;
+    await catalog.changeNames((names) => {
+      const built = forDeploy ? catalog.recordOf(id) : undefined;
+      addDigestName(names, [`${repositoryOf(reference)}@${digest}`, name], built);
+      names.tags[canonicalString(reference)] = name;
     });
     await catalog.markWanted(id, { lastTaggedAtMs: namedAtMs });
     this.#emit('tag', id, familiarString(reference));

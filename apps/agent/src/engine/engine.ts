@@ -224,6 +224,7 @@ export function createEngine(options: EngineOptions): Engine {
     images,
     inUse,
     cluster: options.cluster,
+    removed: () => cacheLimits.start(),
     nowMs: () => performance.now(),
     log,
   });
@@ -232,7 +233,7 @@ export function createEngine(options: EngineOptions): Engine {
     inUse,
     cluster: options.cluster,
     threshold,
-    removeOldBuilds: () => oldBuilds.remove(),
+    removeOldBuilds: (disk) => oldBuilds.remove(disk),
     trimLogs: () => history.compressAndTrim(),
     usedPercent: () => usedPercentOf(options.node.stateDir),
     log,

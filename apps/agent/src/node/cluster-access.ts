@@ -53,7 +53,13 @@ export class ClusterAccess
   /** Set while the node is in a cluster, except while it starts or is locked. */
   session: LeaderSession | undefined;
   /** Set and cleared together with `session`. */
-  builtImages?: { isNeeded(image: Image): boolean; copiesWanted(reference: string): number } | undefined;
+  builtImages?:
+    | {
+        isNeeded(image: Image): boolean;
+        isListed(image: Image): boolean;
+        copiesWanted(reference: string): number;
+      }
+    | undefined;
   /** True only if the node is in no cluster, which a missing `session` does not show. */
   isAlone = (): boolean => false;
   /** The credentials that this node presents when it calls another node. */
@@ -79,7 +85,7 @@ export class ClusterAccess
     return (await this.session?.askCleanup(images, []))?.removableIds ?? [];
   }
 
-  /** Returns the IDs of the images that were built for a service and have left its history. Empty if no leader answers. */
+  /** Returns the IDs of the images that no service uses and no history leads back to. Empty if no leader answers. */
   async oldBuilds(images: readonly Image[]): Promise<string[]> {
     return (await this.session?.askCleanup(images.map(asUnused), []))?.oldBuildIds ?? [];
   }

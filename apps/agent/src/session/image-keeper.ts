@@ -41,9 +41,14 @@ export class ImageKeeper {
   }
 
   /** Until the leader has said what is needed, every image that is in no registry counts as needed. */
-  isNeeded({ manifestDigest, repoDigests }: Image): boolean {
+  isNeeded(image: Image): boolean {
     const { images, isInformed } = this.#options;
-    if (!isInformed()) return repoDigests.some((name) => images.resolve(name)?.origin === 'local');
+    if (!isInformed()) return image.repoDigests.some((name) => images.resolve(name)?.origin === 'local');
+    return this.isListed(image);
+  }
+
+  /** True if the leader has named the image as one that `enxame deploy` built, and that the cluster keeps. */
+  isListed({ manifestDigest, repoDigests }: Image): boolean {
     return [manifestDigest, ...repoDigests].some((name) => this.#wanted.has(digestOf(name)));
   }
 

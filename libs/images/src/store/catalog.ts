@@ -17,6 +17,7 @@ import {
   withDefaultTag,
   type Reference,
 } from '../reference/reference.js';
+import { isDeployBuild, namesOf, type NameEntry } from './deploy-builds.js';
 import type {
   ImageRecord,
   ImageRecords,
@@ -149,10 +150,11 @@ export class Catalog {
   }
 
   #present({ record, config }: Entry): Image {
+    const [tags, digests] = [namesOf(record.id, this.#names.tags), namesOf(record.id, this.#names.digests)];
     // Sorted by full name, as in Docker, because many clients show only the first.
-    const namesOf = (names: Record<string, NameRecord>): string[] =>
-      Object.entries(names)
-        .flatMap(([text, name]) => (name.imageId === record.id ? [text] : []))
+    const familiar = (names: NameEntry[]): string[] =>
+      names
+        .map(([text]) => text)
         .sort()
         .map((text) => familiarString(parseReference(text)));
     const manifest = record.manifests[0];
@@ -162,8 +164,8 @@ export class Catalog {
     return {
       id: record.id,
       manifestDigest: manifest.digest,
-      tags: namesOf(this.#names.tags),
-      repoDigests: namesOf(this.#names.digests),
+      tags: familiar(tags),
+      repoDigests: familiar(digests),
       createdAtMs: config.createdAtMs,
       architecture: config.architecture,
       ...(config.variant === undefined ? {} : { variant: config.variant }),
@@ -174,6 +176,7 @@ export class Catalog {
       ...(addsLayer && record.buildKey === undefined ? { isCommitted: true } : {}),
       lastTaggedAtMs: record.lastTaggedAtMs ?? 0,
       ...(record.fetchedForTask ? { isFetchedForTask: true } : {}),
+      ...(isDeployBuild(record, digests, tags) ? { isDeployBuild: true } : {}),
       sizeBytes: config.diffIds.reduce((sum, diffId) => sum + this.#layers.sizeOf(diffId), 0),
       layers: manifest.layers.map((layer, i) => ({
         digest: layer.digest,
@@ -237,7 +240,7 @@ export class Catalog {
     return {
       digest,
       imageId,
-      source: name.source ?? (origin === 'local' ? 'user' : 'registry'),
+      source: name.source === 'deploy' ? 'user' : (name.source ?? (origin === 'local' ? 'user' : 'registry')),
       namedAtMs: name.namedAtMs ?? Math.max(record.lastTaggedAtMs ?? 0, config.createdAtMs),
       architecture: this.furtherImages(name).length > 0 ? '' : config.architecture,
     };

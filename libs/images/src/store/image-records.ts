@@ -50,8 +50,8 @@ export interface NameRecord {
   /** Manifest or index that the name stands for in the registry. */
   digest: Digest;
   origin: Origin;
-  /** Both are absent in records from before 0.3.0. */
-  source?: TagSource;
+  /** Both are absent in records from before 0.3.0. Only a digest has `deploy`: see `Image.isDeployBuild`. */
+  source?: TagSource | 'deploy';
   namedAtMs?: number;
 }
 

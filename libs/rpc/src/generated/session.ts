@@ -425,10 +425,7 @@ export interface ImageCleanup {
   neededVolumes: string[];
   /** False for leaders before 0.7.0, whose empty needed_volumes means nothing. */
   hasCheckedVolumes: boolean;
-  /**
-   * The queried images that were built for a service, and that no rollback or undo can bring back. Empty for leaders
-   * up to 0.8.0.
-   */
+  /** The queried images that no service uses, and that no rollback or undo can bring back. Empty for leaders up to 0.8.0. */
   oldBuildIds: string[];
 }
 

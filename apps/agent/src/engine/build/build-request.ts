@@ -15,6 +15,8 @@ import { buildkitRules, classicRules, type BuildRules } from './build-rules.js';
 
 export interface BuildRequest {
   rules: BuildRules;
+  /** `enxame deploy` asked for the build, so the image is removed once nothing needs it. */
+  forDeploy?: boolean;
   /** Path of the Dockerfile in the context. */
   dockerfile: string;
   /** Familiar names with a tag. */
@@ -46,9 +48,11 @@ export interface BuildRequest {
 
 export function buildRequestOf(query: URLSearchParams): BuildRequest {
   refuseMissing(query);
+  // Only `enxame deploy` sends this. It uploads its context, but must build what `docker compose build` builds.
+  const forDeploy = query.get('rules') === 'buildkit';
   return {
-    // For `enxame deploy`, which uploads its context but must build what `docker compose build` builds.
-    rules: query.get('rules') === 'buildkit' ? buildkitRules : classicRules,
+    rules: forDeploy ? buildkitRules : classicRules,
+    forDeploy,
     dockerfile: query.get('dockerfile') || 'Dockerfile',
     tags: tagsOf(query.getAll('t')),
     remote: query.get('remote') ?? '',

@@ -142,7 +142,7 @@ export class Build {
     if (unused.length > 0) {
       output.note(`[Warning] One or more build-args [${unused.join(' ')}] were not consumed\n`);
     }
-    for (const tag of request.tags) await this.#deps.images.tag(last, tag);
+    for (const tag of request.tags) await this.#deps.images.tag(last, tag, { forDeploy: request.forDeploy });
     output.done(last, request.tags);
     return last;
   }

@@ -15,7 +15,7 @@ export interface ImageCleanupOptions {
   /** Old logs are removed before any image is. */
   trimLogs(): Promise<void>;
   /** Runs first, however full the disk is. */
-  removeOldBuilds(): Promise<void>;
+  removeOldBuilds(disk: { isNearlyFull: boolean }): Promise<void>;
   log: Log;
 }
 
@@ -74,7 +74,8 @@ export class ImageCleanup {
 
   async #clean(): Promise<void> {
     const { images, inUse, cluster, threshold, usedPercent, log } = this.#options;
-    if (threshold < 100) await this.#options.removeOldBuilds();
+    if (threshold < 100)
+      await this.#options.removeOldBuilds({ isNearlyFull: (await usedPercent()) > threshold });
     const fetched = images.list().filter(({ isFetchedForTask }) => isFetchedForTask);
     if (fetched.length === 0 || (await usedPercent()) <= threshold) return;
     await this.#options.trimLogs();

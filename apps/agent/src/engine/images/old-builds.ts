@@ -8,9 +8,11 @@ import type { ImageId } from '#libs/model';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 
 export interface OldBuildsOptions {
-  images: Pick<ImageStore, 'list' | 'find' | 'resolve' | 'childrenOf' | 'remove'>;
+  images: Pick<ImageStore, 'list' | 'find' | 'resolve' | 'childrenOf' | 'remove' | 'markDeployCopy'>;
   inUse(id: ImageId): ImageUse | undefined;
-  cluster: Pick<ClusterAccess, 'oldBuilds'>;
+  cluster: Pick<ClusterAccess, 'oldBuilds' | 'builtImages'>;
+  /** Called after a removal, which leaves the image's earlier steps to the build cache and its limit. */
+  removed(): void;
   /** A monotonic clock. */
   nowMs(): number;
   log: Log;
@@ -18,44 +20,70 @@ export interface OldBuildsOptions {
 
 /** A job may still be about to deploy its image, although a second job's build has already taken the tag. */
 export const oldBuildKeptMs = 5 * 60_000;
+/** A deployment enters the history only when all its images are built, which may take long. */
+export const taggedBuildKeptMs = 60 * 60_000;
+
+const repositoryOf = (tag: string): string => tag.slice(0, tag.lastIndexOf(':'));
+const namedAtMs = ({ createdAtMs, lastTaggedAtMs }: Image): number => lastTaggedAtMs || createdAtMs;
 
 export class OldBuilds {
   readonly #options: OldBuildsOptions;
-  /** Since when the leader has called each image an old build, in every answer. */
-  #oldSinceMs = new Map<string, number>();
+  /** For each image, since when the leader has called it an old build in every answer, and its names during that time. */
+  #old = new Map<string, { sinceMs: number; names: string }>();
 
   constructor(options: OldBuildsOptions) {
     this.#options = options;
   }
 
-  async remove(): Promise<void> {
+  async remove({ isNearlyFull }: { isNearlyFull: boolean }): Promise<void> {
     const { images, inUse, cluster, nowMs, log } = this.#options;
-    const replaced = images.list().filter((image) => this.#isReplaced(image));
-    const old = replaced.length === 0 ? [] : await cluster.oldBuilds(replaced);
-    this.#oldSinceMs = new Map(old.map((id) => [id, this.#oldSinceMs.get(id) ?? nowMs()]));
-    for (const [id, sinceMs] of this.#oldSinceMs) {
-      // A user may have tagged or run it while the leader was being asked.
-      if (nowMs() - sinceMs < oldBuildKeptMs || !this.#isReplaced(images.find(id))) continue;
-      // The earlier steps are left to the build cache and its limit.
+    await this.#markCopies();
+    const all = images.list();
+    const unused = all.filter((image) => this.#isUnusedBuild(image));
+    const oldIds = unused.length === 0 ? [] : await cluster.oldBuilds(unused);
+    const old = unused.filter(({ id }) => oldIds.includes(id));
+    this.#old = new Map(
+      old.map((image) => {
+        const [known, names] = [this.#old.get(image.id), namesOf(image)];
+        return [image.id, known?.names === names ? known : { sinceMs: nowMs(), names }];
+      }),
+    );
+    for (const image of old) {
+      const { id, tags } = image;
+      const keptMs = tags.length === 0 ? oldBuildKeptMs : taggedBuildKeptMs;
+      if (nowMs() - this.#old.get(id)!.sinceMs < keptMs) continue;
+      if (!isNearlyFull && isLatestOfName(image, all)) continue;
+      // The image may have been tagged, built again or run while the leader was being asked.
+      const now = images.find(id);
+      if (now === undefined || !this.#isUnusedBuild(now) || namesOf(now) !== namesOf(image)) continue;
       await images.remove(id, { force: true, keepParents: true, inUse });
-      log('info', 'removed an image that was built for an earlier deployment', { image: id });
+      this.#options.removed();
+      log('info', 'removed an image that was built for an earlier deployment', { image: id, tags });
     }
   }
 
-  /**
-   * True for an unused build that has lost its tag, or for a task's copy of a build. An image that a user loaded, pulled,
-   * committed or pushed is never one.
-   */
-  #isReplaced(image: Image | undefined): boolean {
-    const { images, inUse } = this.#options;
-    return (
-      image !== undefined &&
-      image.tags.length === 0 &&
-      image.repoDigests.length > 0 &&
-      (image.isFetchedForTask === true || (image.parent !== undefined && !image.isCommitted)) &&
-      image.repoDigests.every((name) => images.resolve(name)?.origin === 'local') &&
-      inUse(image.id) === undefined &&
-      images.childrenOf(image.id).length === 0
-    );
+  /** Only the leader knows that a task's image is a build, and it forgets that with the service. */
+  async #markCopies(): Promise<void> {
+    const { images, cluster } = this.#options;
+    for (const image of images.list()) {
+      if (!image.isFetchedForTask || image.isDeployBuild || !cluster.builtImages?.isListed(image)) continue;
+      if (image.repoDigests.every((name) => images.resolve(name)?.origin === 'local'))
+        await images.markDeployCopy(image.id);
+    }
   }
+
+  #isUnusedBuild({ id, isDeployBuild }: Image): boolean {
+    const { images, inUse } = this.#options;
+    return isDeployBuild === true && inUse(id) === undefined && images.childrenOf(id).length === 0;
+  }
+}
+
+/** Changes when a build returns the image from its cache, as for a deployment of an earlier commit. */
+const namesOf = ({ tags, lastTaggedAtMs }: Image): string => [lastTaggedAtMs, ...tags].join();
+
+/** The latest image of a name stays while there is room, so that a removed stack can be deployed again without a build. */
+function isLatestOfName(image: Image, all: readonly Image[]): boolean {
+  const later = all.filter((other) => namedAtMs(other) > namedAtMs(image));
+  const replaced = new Set(later.flatMap(({ tags }) => tags.map(repositoryOf)));
+  return image.tags.some((tag) => !replaced.has(repositoryOf(tag)));
 }

@@ -40,7 +40,7 @@ describe('images that a node may remove', () => {
     ]);
   });
 
-  it("are old builds if a service builds their name, and its stack's history cannot bring them back", () => {
+  it("are old builds if their stack's history cannot bring them back", () => {
     const spec = (digit: string): object => ({
       Name: 'shop_web',
       Labels: { 'enxame.build': `sources@${digest(digit)}`, 'com.docker.stack.namespace': 'shop' },
@@ -63,12 +63,15 @@ describe('images that a node may remove', () => {
       forgotten: [`shop_web@${digest('1')}`, digest('1')],
       'far back in the history': [`shop_web@${digest('2')}`],
       current: [`shop_web@${digest('5')}`],
-      'built by hand': [`tool@${digest('6')}`],
-      'once tagged by a user': [`shop_web@${digest('7')}`, `keep@${digest('7')}`],
-      tagged: ['shop_web:old', `shop_web@${digest('8')}`],
-      unnamed: [digest('9')],
+      'tagged, and in the history': ['shop_web:3', `shop_web@${digest('3')}`],
+      'tagged and forgotten': ['shop_web:8', `shop_web@${digest('8')}`],
+      'of a removed service': ['blog_web:latest', `blog_web@${digest('9')}`],
     };
     const images = Object.entries(names).map(([id, references]) => ({ id, references, isInRegistry: false }));
-    expect(oldBuilds(deployed, images)).to.deep.equal(['forgotten']);
+    expect(oldBuilds(deployed, images)).to.deep.equal([
+      'forgotten',
+      'tagged and forgotten',
+      'of a removed service',
+    ]);
   });
 });

@@ -1,7 +1,6 @@
 /** Decides which of a node's unused images it may remove to free disk space. Pure. */
 import type { ClusterView, NodeId } from '#libs/model';
 import type { session } from '#libs/rpc';
-import { builtImagesOf } from './built-images.js';
 import { comparableReference, type ImageLocations } from './image-locations.js';
 import { neededTemplates, type Reach } from './needed-templates.js';
 
@@ -24,27 +23,11 @@ export function removableImages(
     .map(({ id }) => id);
 }
 
-/**
- * Returns the images that have only the names of images which `enxame deploy` builds for services, and that nothing in
- * any history refers to. Even the last copy of such an image may go.
- */
+/** Returns the images that nothing in any history refers to. If `enxame deploy` built one, even its last copy may go. */
 export function oldBuilds(view: ClusterView, images: readonly session.UnusedImage[]): string[] {
-  if (images.length === 0) return [];
-  const built = new Set(
-    [...view.services.all()].flatMap((service) =>
-      builtImagesOf(view, service).map(({ reference }) => repositoryOf(reference)),
-    ),
-  );
-  const builds = images.filter(({ references }) => {
-    const names = references.filter((name) => !name.startsWith('sha256:'));
-    return names.length > 0 && names.every((name) => name.includes('@') && built.has(repositoryOf(name)));
-  });
-  const isNeeded = neededBy(view, 'all', builds);
-  return builds.filter((image) => !isNeeded(image)).map(({ id }) => id);
+  const isNeeded = neededBy(view, 'all', images);
+  return images.filter((image) => !isNeeded(image)).map(({ id }) => id);
 }
-
-const repositoryOf = (reference: string): string =>
-  comparableReference(reference.replace(/@.*/, '')).replace(/:[^:]*$/, '');
 
 /** Reads the histories only if there are `images` to ask about. */
 function neededBy(
