@@ -1,19 +1,16 @@
 /** Packs a tree of files as a .deb or a tarball. The same tree and timestamp produce the same bytes. */
-import {
-  chmodSync,
-  copyFileSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { run } from './run.mjs';
 
 const here = dirname(fileURLToPath(import.meta.url));
+
+/** Returns a script with the text of removal.sh in place of the line that reads that file. */
+function selfContained(name) {
+  const read = (path) => readFileSync(join(here, path), 'utf8');
+  return read(name).replace(/^\. .*\/removal\.sh"?\n/m, () => read('removal.sh'));
+}
 
 export function makeDebianPackage({ files, output, version, architecture, builtAtSeconds }) {
   const control = join(files, 'DEBIAN');
@@ -26,7 +23,7 @@ export function makeDebianPackage({ files, output, version, architecture, builtA
     template.replace(/\{([a-z-]+)\}/g, (_whole, name) => values[name]),
   );
   for (const name of readdirSync(join(here, 'debian')).filter((name) => name !== 'control')) {
-    copyFileSync(join(here, 'debian', name), join(control, name));
+    writeFileSync(join(control, name), selfContained(`debian/${name}`));
     chmodSync(join(control, name), /^(pre|post)/.test(name) ? 0o755 : 0o644);
   }
   const file = join(output, `enxame_${version}_${architecture}.deb`);
@@ -41,7 +38,7 @@ export function makeDebianPackage({ files, output, version, architecture, builtA
 
 /** For machines without dpkg: the same files, with a script that installs and removes them. */
 export function makeTarball({ files, output, version, architecture, builtAtSeconds }) {
-  copyFileSync(join(here, 'install.sh'), join(files, 'install.sh'));
+  writeFileSync(join(files, 'install.sh'), selfContained('install.sh'));
   chmodSync(join(files, 'install.sh'), 0o755);
   const name = `enxame-${version}-${architecture}`;
   const file = join(output, `${name}.tar.gz`);

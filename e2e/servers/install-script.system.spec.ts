@@ -24,7 +24,7 @@ function installWith(programs: readonly string[]): { status: number | null; stde
 const unpack = `
 mkdir -p /tmp/tree /tmp/home; cd /tmp/tree
 mkdir -p usr/bin usr/lib/enxame/bin usr/lib/systemd/system usr/share/doc/enxame usr/share/new/completions etc/new/conf.d
-cp /tmp/package/install.sh .; cp /tmp/package/docker-setup usr/lib/enxame/bin
+cp /tmp/package/install.sh /tmp/package/removal.sh .; cp /tmp/package/docker-setup usr/lib/enxame/bin
 printf '#!/bin/sh\\necho "enxame $*"\\n' > usr/bin/enxame; chmod 755 install.sh usr/bin/enxame usr/lib/enxame/bin/*
 touch usr/lib/systemd/system/enxame.service usr/lib/enxame/NOTICES usr/share/new/completions/enxame etc/new/conf.d/enxame.conf
 ln -s ../../../lib/enxame/NOTICES usr/share/doc/enxame/NOTICES

@@ -109,6 +109,17 @@ describe('a release', function () {
     expect(await machine.sh(started)).to.equal(before);
   });
 
+  it('fails in apt, and says why, if the node does not start again, while its containers go on', async () => {
+    const pid = await machine.sh('docker inspect -f {{.State.Pid}} shop');
+    await machine.sh(`echo '{"mtu": ' > /etc/enxame/config.json`);
+    const { code, stdout, stderr } = await machine.trySh('apt-get -y install --reinstall enxame', 300_000);
+    expect(stdout + stderr).to.match(/the node did not start[^]*config\.json[^]*dpkg --configure enxame/);
+    expect(code).to.equal(100);
+    await machine.sh('rm /etc/enxame/config.json');
+    expect(await machine.sh('dpkg --configure enxame', 300_000)).to.contain('Self-test passed');
+    expect(await machine.sh('docker inspect -f {{.State.Pid}} shop')).to.equal(pid);
+  });
+
   it('installs from the tarball that another user has unpacked', async () => {
     const said = await machine.sh(
       `set -e; apt-get -qy purge enxame; useradd -m ana; cd /home/ana
@@ -118,6 +129,43 @@ describe('a release', function () {
     expect(said).to.contain('Self-test passed');
     expect(await machine.sh("su nobody -s /bin/sh -c 'enxame --version'")).to.equal(version);
     expect(await machine.sh('find /usr /etc -xdev -user ana')).to.equal('');
+  });
+
+  describe('with a link at /var/lib/enxame', () => {
+    const script = `/home/ana/enxame-${version}-amd64/install.sh`;
+    const ways = {
+      apt: { install: 'apt-get -qy install enxame', purge: 'apt-get -qy purge enxame' },
+      'install.sh': { install: script, purge: `${script} --purge` },
+    };
+
+    // The machine's /var/lib/enxame is a mount, and becomes its second disk.
+    before(() =>
+      machine.sh(
+        `set -e; ${script} --purge; mkdir /disk; mount --bind /var/lib/enxame /disk; mount --make-private /disk
+        umount /var/lib/enxame; rmdir /var/lib/enxame; touch /disk/other`,
+        300_000,
+      ),
+    );
+
+    for (const [name, { install, purge }] of Object.entries(ways)) {
+      /** Resolves with the output of the purge. */
+      const fillAndPurge = (target: string): Promise<string> =>
+        machine.sh(
+          `set -e; mkdir -p ${target}; ln -sfn ${target} /var/lib/enxame; ${install} > /dev/null
+          docker volume create db; echo rows > ${target}/volumes/db/_data/table; ${purge} 2>&1`,
+          600_000,
+        );
+
+      it(`is purged by ${name} from a directory of its own`, async () => {
+        expect(await fillAndPurge('/disk/enxame')).not.to.contain('is kept');
+        expect(await machine.sh('find /disk | sort')).to.equal('/disk\n/disk/enxame\n/disk/other');
+      });
+
+      it(`is kept by ${name} in any other directory, which it names`, async () => {
+        expect(await fillAndPurge('/disk/data')).to.contain('is a link, so /disk/data is kept');
+        expect(await machine.sh('cat /disk/data/volumes/db/_data/table; rm -r /disk/data')).to.equal('rows');
+      });
+    }
   });
 
   it('has workflows that pass actionlint', async () => {
