@@ -53,7 +53,7 @@ export interface Image {
   isCommitted?: true;
   /** When the image was last tagged on this node, or 0 if never. */
   lastTaggedAtMs: number;
-  /** The image was fetched for a task, and no user has pulled, loaded, built or tagged it on this node. */
+  /** The image was fetched for a task or a deployment's build, and no user has pulled, loaded, built or tagged it on this node. */
   isFetchedForTask?: true;
   /** `enxame deploy` built the image, here or on another node. No user has built, tagged, loaded or pushed it on this node. */
   isDeployBuild?: true;
@@ -137,6 +137,8 @@ export interface PullOptions {
   keepsNames?: boolean;
   /** The pull is for a task, so the local image is used if it is current or if the registry fails. */
   forTask?: boolean;
+  /** The image is the base of a build by `enxame deploy`. It is marked `isFetchedForTask`, unless a user has asked for it too. */
+  forDeploy?: boolean | undefined;
   progress?: (line: Progress) => void;
   signal?: AbortSignal;
 }
@@ -432,6 +434,8 @@ export interface ImageStore {
   work(): ImageWork;
   /** Returns the images whose `parent` is this image. */
   childrenOf(id: ImageId): ImageId[];
+  /** True while a build, pull, push or save is using the image. */
+  isBusy(id: ImageId): boolean;
   /** Tells watchers about the image that a build has made. */
   announceBuilt(id: ImageId): void;
   watch(listener: (event: ImageEvent) => void): () => void;

@@ -210,7 +210,7 @@ class DiskImageStore implements ImageStore {
       (platform === undefined || fitsPlatform(present, platform))
     ) {
       // A digest is immutable, so there is no need to ask the registry.
-      if (present.isFetchedForTask && !forTask) await catalog.markWanted(present.id);
+      if (present.isFetchedForTask && !forTask && !options.forDeploy) await catalog.markWanted(present.id);
       progress?.({ status: `Digest: ${reference.digest}` });
       progress?.({ status: `Status: Image is up to date for ${familiarString(reference)}` });
       return this.#imageOf(present.id);
@@ -413,6 +413,10 @@ class DiskImageStore implements ImageStore {
 
   childrenOf(id: ImageId): ImageId[] {
     return this.#storage.catalog.childrenOf(id);
+  }
+
+  isBusy(id: ImageId): boolean {
+    return this.#garbage.isLeased(id);
   }
 
   announceBuilt(id: ImageId): void {

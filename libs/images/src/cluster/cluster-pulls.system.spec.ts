@@ -155,6 +155,17 @@ describe('images for tasks', function () {
     });
   }
 
+  it("include the base of a deployment's build, which is busy during the build, until a user pulls it", async () => {
+    const { id, isFetchedForTask } = await store.pull(name, { forDeploy: true });
+    const work = store.work();
+    work.hold(id);
+    expect([isFetchedForTask, store.isBusy(id)]).to.deep.equal([true, true]);
+    await work.end();
+    expect(store.isBusy(id)).to.equal(false);
+    await store.pull(name, {});
+    expect(await store.pull(name, { forDeploy: true })).to.not.have.property('isFetchedForTask');
+  });
+
   it('are private when pulled with credentials, as are images built on them', async () => {
     await store.pull(name, { auth });
     const built = buildImage({ layers: [layer('one'), layer('more')] });

@@ -108,10 +108,11 @@ export class ClusterPulls {
       platform,
       keepsNames = false,
       forTask = false,
+      forDeploy = false,
       progress = () => undefined,
       signal,
     } = options;
-    const asked = { auth, platform, keepsNames, forTask };
+    const asked = { auth, platform, keepsNames, forTask, forDeploy };
     const key = JSON.stringify([canonicalString(reference), asked, sources.digest, sources.copy]);
     return this.#pulls.run(key, { listener: progress, signal }, async (emit, sharedSignal) => {
       const lease = garbage.lease();

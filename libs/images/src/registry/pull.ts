@@ -38,6 +38,7 @@ export interface PullRequest {
   /** The tag is copied from another node: only peers are asked, for `digest`. */
   copy?: Pick<TagClaim, 'source' | 'namedAtMs'>;
   forTask?: boolean;
+  forDeploy?: boolean;
   /** Defaults to this machine's platform. */
   platform?: Platform | undefined;
   /** The image gets no name. */
@@ -136,7 +137,7 @@ class Pull {
   }
 
   async run(): Promise<ImageId> {
-    const { reference, keepsNames, copy, forTask = false, progress } = this.#request;
+    const { reference, keepsNames, copy, forTask = false, forDeploy = false, progress } = this.#request;
     const { storage } = this.#context;
     const resolved = await this.#resolve();
     progress({ status: `Pulling from ${reference.path}`, id: referenceSuffix(reference) });
@@ -153,7 +154,8 @@ class Pull {
       origin: resolved.origin,
       ...(copy ?? { source: forTask ? ('registry' as const) : ('pull' as const) }),
     };
-    const id = await publish(storage, { ...parts, isPrivate: resolved.isPrivate, forTask }, config, names);
+    const marks = { isPrivate: resolved.isPrivate, forTask: forTask || forDeploy };
+    const id = await publish(storage, { ...parts, ...marks }, config, names);
     progress({ status: `Digest: ${resolved.topDigest}` });
     // Compare by name: an image that was present only under another name counts as new.
     const verb = before === imageId ? 'Image is up to date for' : 'Downloaded newer image for';

@@ -16,6 +16,10 @@ export class Garbage {
     return this.#leases.open();
   }
 
+  isLeased(digest: string): boolean {
+    return this.#leases.isHeld(digest);
+  }
+
   /** Removes the candidates that are neither leased nor referenced, and returns them. */
   async collect(candidates: readonly string[]): Promise<Set<string>> {
     const { content, layers, catalog } = this.#storage;

@@ -112,6 +112,7 @@ export class BaseImages {
       ...(auth === undefined ? {} : { auth }),
       cluster: this.#deps.cluster,
       platform: asked,
+      forDeploy: request.forDeploy,
       // Leave the tag where it is, so that `docker run` of this name still runs the same image.
       keepsNames: basesFitTheNode && (isForeign || other !== undefined),
       progress: (line) => output.progress(line),

@@ -20,6 +20,7 @@ describe('cleaning up images', () => {
         find: (id) => held.get(id),
         resolve: () => undefined,
         childrenOf: (id) => (id === ('base' as ImageId) ? ['built' as ImageId] : []),
+        isBusy: (id) => id === ('in a build' as ImageId),
         remove: (id) => Promise.resolve(held.delete(id) ? [] : []),
         watch: () => () => undefined,
       },
@@ -66,6 +67,10 @@ describe('cleaning up images', () => {
       'stopped',
       'kept',
     ]);
+  });
+
+  it('keeps the base of a build that is running', async () => {
+    expect(await left(['in a build', 'old'], 0)).to.deep.equal(['in a build']);
   });
 
   it('keeps an image that a user tags in the meantime', async () => {

@@ -6,7 +6,7 @@ import type { ImageId } from '#libs/model';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 
 export interface ImageCleanupOptions {
-  images: Pick<ImageStore, 'list' | 'find' | 'resolve' | 'childrenOf' | 'remove' | 'watch'>;
+  images: Pick<ImageStore, 'list' | 'find' | 'resolve' | 'childrenOf' | 'isBusy' | 'remove' | 'watch'>;
   inUse(id: ImageId): ImageUse | undefined;
   cluster: Pick<ClusterAccess, 'removableImages'>;
   /** Percent of the disk. */
@@ -104,6 +104,7 @@ export class ImageCleanup {
     return (
       image?.isFetchedForTask === true &&
       inUse(image.id) === undefined &&
+      !images.isBusy(image.id) &&
       images.childrenOf(image.id).length === 0
     );
   }

@@ -25,6 +25,7 @@ describe('removing the images of earlier deployments', () => {
         find: (id: string) => held.get(id),
         resolve: (name: string) => ({ origin: name.startsWith('hub/') ? 'registry' : 'local' }),
         childrenOf: (id: string) => (id === 'base' ? ['child'] : []),
+        isBusy: (id: string) => id === 'busy',
         remove: async (id: string) => held.delete(id),
         markDeployCopy: async (id: string) => change(id, { isDeployBuild: true }),
       },
@@ -49,7 +50,7 @@ describe('removing the images of earlier deployments', () => {
   }
 
   it('removes unused builds and nothing else, also on a full disk', async () => {
-    const kept = { needed: {}, stopped: {}, base: {}, "a user's": { isDeployBuild: undefined } };
+    const kept = { needed: {}, stopped: {}, base: {}, busy: {}, "a user's": { isDeployBuild: undefined } };
     const { leftAfter } = nodeWith({ ...kept, built: {} });
     await leftAfter(0);
     expect(await leftAfter(oldBuildKeptMs)).to.deep.equal(Object.keys(kept));

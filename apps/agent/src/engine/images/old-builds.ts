@@ -8,7 +8,10 @@ import type { ImageId } from '#libs/model';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 
 export interface OldBuildsOptions {
-  images: Pick<ImageStore, 'list' | 'find' | 'resolve' | 'childrenOf' | 'remove' | 'markDeployCopy'>;
+  images: Pick<
+    ImageStore,
+    'list' | 'find' | 'resolve' | 'childrenOf' | 'isBusy' | 'remove' | 'markDeployCopy'
+  >;
   inUse(id: ImageId): ImageUse | undefined;
   cluster: Pick<ClusterAccess, 'oldBuilds' | 'builtImages'>;
   /** Called after a removal, which leaves the image's earlier steps to the build cache and its limit. */
@@ -74,7 +77,12 @@ export class OldBuilds {
 
   #isUnusedBuild({ id, isDeployBuild }: Image): boolean {
     const { images, inUse } = this.#options;
-    return isDeployBuild === true && inUse(id) === undefined && images.childrenOf(id).length === 0;
+    return (
+      isDeployBuild === true &&
+      inUse(id) === undefined &&
+      !images.isBusy(id) &&
+      images.childrenOf(id).length === 0
+    );
   }
 }
 
