@@ -111,9 +111,11 @@ describe('a release', function () {
 
   it('fails in apt, and says why, if the node does not start again, while its containers go on', async () => {
     const pid = await machine.sh('docker inspect -f {{.State.Pid}} shop');
-    await machine.sh(`echo '{"mtu": ' > /etc/enxame/config.json`);
+    // Only the agent finds that these files are missing.
+    const tls = { hosts: ['tcp://127.0.0.1:2376'], tls: true, tlscert: '/no/cert', tlskey: '/no/key' };
+    machine.write('/etc/enxame/config.json', JSON.stringify(tls));
     const { code, stdout, stderr } = await machine.trySh('apt-get -y install --reinstall enxame', 300_000);
-    expect(stdout + stderr).to.match(/the node did not start[^]*config\.json[^]*dpkg --configure enxame/);
+    expect(stdout + stderr).to.match(/failed to start\.\s+cannot start the node: .*\/no\/cert[^]*dpkg --configure enxame/);
     expect(code).to.equal(100);
     await machine.sh('rm /etc/enxame/config.json');
     expect(await machine.sh('dpkg --configure enxame', 300_000)).to.contain('Self-test passed');

@@ -120,8 +120,11 @@ async function main(): Promise<void> {
 }
 
 main().catch((error: unknown) => {
-  process.stderr.write(
-    `${error instanceof Error && error.stack ? sourcePositions(error.stack) : describeError(error)}\n`,
-  );
+  // An error with a code, such as a wrong setting or a missing file, is no bug and needs no stack trace.
+  if (error instanceof Error && error.stack && !('code' in error))
+    process.stderr.write(`${sourcePositions(error.stack)}\n`);
+  // The journal reads <3> as the priority "err", by which `enxame installed` finds this line.
+  const cause = describeError(error).replaceAll(/\s*\n\s*/g, ' ');
+  process.stderr.write(`${isJournal() ? '<3>' : ''}cannot start the node: ${cause}\n`);
   process.exit(1);
 });

@@ -31,7 +31,9 @@ export async function finishInstallation({ selfTest }: { selfTest: boolean }): P
 
 async function waitForNode(socket: string): Promise<Info> {
   const failure = (what: string): UserError =>
-    new UserError(`${productName} is installed, but ${what}. See why with: journalctl -u enxame`);
+    new UserError(
+      [`${productName} is installed, but ${what}.`, ...lastMessages(), 'See its log with: journalctl -u enxame'].join('\n'),
+    );
   let checkedAtMs = performance.now();
   const probe = async (): Promise<Info> => {
     if (performance.now() - checkedAtMs > 2_000) {
@@ -45,6 +47,17 @@ async function waitForNode(socket: string): Promise<Info> {
       ? error
       : failure(`it did not respond within ${startTimeoutMs / 1000} s`);
   });
+}
+
+/** Returns the node's latest error. A program that could not even load has logged none, so its last lines stand in. */
+function lastMessages(): string[] {
+  const read = (...filter: string[]): string[] => {
+    const words = ['--quiet', '--unit=enxame.service', '--identifier=enxame', '--output=cat', '--lines=50'];
+    const lines = (spawnSync('journalctl', [...words, ...filter], { encoding: 'utf8' }).stdout ?? '').split('\n');
+    return lines.filter((line) => !/^\s*(at |$)/.test(line)).map((line) => `  ${line}`);
+  };
+  const errors = read('--priority=err', '--since=-1min');
+  return errors.length > 0 ? errors.slice(-1) : [...new Set(read().slice(-5))];
 }
 
 function hasServiceFailed(): boolean {
