@@ -6,6 +6,23 @@ is_running() {
   grep -qs ' /run/enxame/' /proc/net/unix || grep -qs ':/enxame/' /proc/[0-9]*/cgroup
 }
 
+# Deletes the node's files in a directory, and names the data that stays.
+empty_directory() {
+  has_clusters=
+  for path in "$1"/* "$1"/.[!.]*; do
+    if [ -f "$path/cluster.json" ]; then
+      # Another copy of Enxame, such as a clone, may have made it.
+      echo "enxame: the local cluster in $path is kept, with its volumes. Delete it yourself." >&2
+      has_clusters=yes
+    elif [ -z "$has_clusters" ] || [ "$path" != "$1/.index" ]; then
+      if [ -L "$path" ] && [ -d "$path" ]; then
+        echo "enxame: $path was a link, so $(readlink -f "$path") is kept, with its data. Delete it yourself." >&2
+      fi
+      rm -rf "$path"
+    fi
+  done
+}
+
 purge_data() {
   if is_running; then
     echo 'enxame: no data was deleted, because a node, a container or a local cluster still runs. Stop it or reboot, then purge again.' >&2
@@ -33,6 +50,6 @@ purge_data() {
   fi
   rm -rf /etc/enxame
   # The directory may be a mount point.
-  if [ -d "$data" ]; then find "$data" -mindepth 1 -delete; fi
+  if [ -d "$data" ]; then empty_directory "$data"; fi
   rmdir /var/lib/enxame 2>/dev/null || true
 }

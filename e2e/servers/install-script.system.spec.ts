@@ -160,6 +160,19 @@ describe('install.sh', function () {
       }
     });
 
+    it('keep and name local clusters, and what a link in the directory leads to', () => {
+      const lines = inCopyOfMachine(`${data}; cd /var/lib/enxame; mkdir dev .index .other /disk
+        touch dev/cluster.json /disk/rows; ln -s /disk volumes
+        purge() { sh /tmp/package/debian/postrm purge 2>&1 | grep kept || true; echo $(ls -A . /disk); }
+        purge; rm -r dev; purge`);
+      expect(lines).to.deep.equal([
+        'enxame: the local cluster in /var/lib/enxame/dev is kept, with its volumes. Delete it yourself.',
+        'enxame: /var/lib/enxame/volumes was a link, so /disk is kept, with its data. Delete it yourself.',
+        '.: .index dev /disk: rows',
+        '.: /disk: rows',
+      ]);
+    });
+
     it('name a data-root that a purge keeps', () => {
       const lines = inCopyOfMachine(`${data}; echo '{"data-root": "/data"}' > /etc/enxame/config.json
         sh /tmp/package/debian/postrm purge 2>&1`);

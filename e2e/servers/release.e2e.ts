@@ -115,7 +115,9 @@ describe('a release', function () {
     const tls = { hosts: ['tcp://127.0.0.1:2376'], tls: true, tlscert: '/no/cert', tlskey: '/no/key' };
     machine.write('/etc/enxame/config.json', JSON.stringify(tls));
     const { code, stdout, stderr } = await machine.trySh('apt-get -y install --reinstall enxame', 300_000);
-    expect(stdout + stderr).to.match(/failed to start\.\s+cannot start the node: .*\/no\/cert[^]*dpkg --configure enxame/);
+    expect(stdout + stderr).to.match(
+      /failed to start\.\s+cannot start the node: .*\/no\/cert[^]*dpkg --configure enxame/,
+    );
     expect(code).to.equal(100);
     await machine.sh('rm /etc/enxame/config.json');
     expect(await machine.sh('dpkg --configure enxame', 300_000)).to.contain('Self-test passed');

@@ -22,7 +22,7 @@ export interface RemovalOptions {
 }
 
 /** How the package's `postrm` names a directory that a purge has certainly kept. */
-const keptData = /(?<!that) is kept, with the node's volumes/;
+const keptData = /(?<!that) is kept, with /;
 
 export async function removeMachine(host: string, options: RemovalOptions): Promise<void> {
   let machine: MachineFacts;

@@ -32,7 +32,11 @@ export async function finishInstallation({ selfTest }: { selfTest: boolean }): P
 async function waitForNode(socket: string): Promise<Info> {
   const failure = (what: string): UserError =>
     new UserError(
-      [`${productName} is installed, but ${what}.`, ...lastMessages(), 'See its log with: journalctl -u enxame'].join('\n'),
+      [
+        `${productName} is installed, but ${what}.`,
+        ...lastMessages(),
+        'See its log with: journalctl -u enxame',
+      ].join('\n'),
     );
   let checkedAtMs = performance.now();
   const probe = async (): Promise<Info> => {
@@ -53,7 +57,9 @@ async function waitForNode(socket: string): Promise<Info> {
 function lastMessages(): string[] {
   const read = (...filter: string[]): string[] => {
     const words = ['--quiet', '--unit=enxame.service', '--identifier=enxame', '--output=cat', '--lines=50'];
-    const lines = (spawnSync('journalctl', [...words, ...filter], { encoding: 'utf8' }).stdout ?? '').split('\n');
+    const lines = (spawnSync('journalctl', [...words, ...filter], { encoding: 'utf8' }).stdout ?? '').split(
+      '\n',
+    );
     return lines.filter((line) => !/^\s*(at |$)/.test(line)).map((line) => `  ${line}`);
   };
   const errors = read('--priority=err', '--since=-1min');

@@ -72,7 +72,8 @@ function isRunByThisProgram(cluster: string): boolean {
   const programs = fileURLToPath(new URL('.', import.meta.url));
   try {
     const pid = readFileSync(`${runRoot}/${cluster}/supervisor.pid`, 'utf8').trim();
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(programs);
+    const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
+    return words.some((word) => word.startsWith(programs));
   } catch {
     // The supervisor is not running.
     return false;
