@@ -55,7 +55,10 @@ export interface OpenAlert extends ObjectMeta {
   sinceMs: number;
   /** When the last message was queued, by destination ID. */
   sentAtMs: Record<string, number>;
-  /** The severity rank that each destination was last notified of. Absent before 0.7.0. */
+  /**
+   * The severity rank that each destination was last notified of, by its ID, and by `ID/KEY` for each outage that the
+   * problem has caused. Absent before 0.7.0.
+   */
   sentRanks?: Record<string, number>;
 }
 

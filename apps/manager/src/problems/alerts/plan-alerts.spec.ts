@@ -124,6 +124,28 @@ describe('planning alerts', () => {
     expect(story.notices.at(-1)!.details[0]).to.equal('shop_db is broken.');
   });
 
+  it('reports each further outage under an open alert once, also if the node was muted after its alert', () => {
+    const story = new Story();
+    const [tool, shop, wiki] = ['tool', 'shop', 'wiki'].map((name) =>
+      broken(name, { causeKey: 'node-2', severity: 'down' }),
+    ) as [Problem, Problem, Problem];
+    expect(story.pass(100, deadNode, tool)).to.deep.equal(['60 ops problem node-2']);
+    expect(story.pass(100, deadNode, tool, shop)).to.deep.equal(['160 ops worse node-2']);
+    expect(story.notices.at(-1)!.details[0]).to.equal('shop is broken.');
+    story.planner = new AlertPlanner();
+    story.apply(['node-2', 'wiki'].map((id) => mutes.put({ id, untilMs: 9_000_000, author: 'root' })));
+    expect(story.pass(100, deadNode, tool, shop)).to.deep.equal([]);
+    expect(story.pass(200, deadNode, tool, wiki)).to.deep.equal([]);
+    expect(story.pass(100, deadNode, tool, wiki, shop)).to.deep.equal(['560 ops worse node-2']);
+  });
+
+  it('is quiet about the services of a node that was muted before it went down', () => {
+    const story = new Story();
+    story.apply([mutes.put({ id: 'node-2', untilMs: 9_000_000, author: 'root' })]);
+    const db = broken('db', { causeKey: 'node-2', severity: 'down' });
+    expect([...story.pass(100, deadNode), ...story.pass(200, deadNode, db)]).to.deep.equal([]);
+  });
+
   it('takes over an alert of an earlier version without repeating it', () => {
     const story = new Story();
     story.nowMs = 100_000;

@@ -32,13 +32,14 @@ export const queueLengthMax = 100;
 const changesMax = 200;
 /** A problem is stored once it is this old, so that repeated leader changes cannot postpone its alert forever. */
 const storedAfterMs = 30_000;
+const downRank = rankOf({ severity: 'down' });
 const recoveryWaitMs = ({ afterMs }: Readonly<Destination>): number => Math.min(2 * afterMs, 120_000);
 
 /** One planner serves one term as leader. */
 export class AlertPlanner {
   #seenAtMs = new Map<string, number>();
   #goneAtMs = new Map<string, number>();
-  /** Keyed by problem key, then by destination, because each destination is notified only about its own stacks. */
+  /** Keyed by problem key, then as `OpenAlert.sentRanks`, because each destination is notified only about its own stacks. */
   #trends = new Map<string, Map<string, SeverityTrend>>();
 
   plan(input: AlertInput): Change[] {
@@ -158,12 +159,16 @@ class Pass {
         const known = Math.max(sent, Math.min(rank, trend.lowestSince(lastMs)));
         sentRanks[id] = Math.min(known, trend.highestSince(nowMs - recoveryWaitMs(destination)));
       }
-      const isWorse = lastMs !== undefined && rank > sentRanks[id]!;
+      const outages = this.#newOutages(destination, affected, { trends, sentRanks });
+      const hasNewOutage = lastMs !== undefined && outages.length > 0;
+      const isWorse = hasNewOutage || (lastMs !== undefined && rank > sentRanks[id]!);
       const isDue =
         lastMs === undefined ? nowMs - sinceMs >= afterMs : !cause.isEvent && nowMs - lastMs >= reminderMs;
-      if (!(isDue || isWorse) || !this.#hasRoom(destination) || mutedUntilMs(view, subject, name) > nowMs)
-        continue;
-      const news = isWorse && worst !== cause ? [subjectOf(worst).message] : [];
+      // Someone who mutes a dead node after its alert knows only of the outages that it listed.
+      const isMuted = !hasNewOutage && mutedUntilMs(view, subject, name) > nowMs;
+      if (!(isDue || isWorse) || !this.#hasRoom(destination) || isMuted) continue;
+      const changed = hasNewOutage ? outages.slice(0, 10) : isWorse && worst !== cause ? [worst] : [];
+      const news = changed.map((each) => subjectOf(each).message);
       this.#queue(destination, {
         ...subject,
         severity: worst.severity,
@@ -174,6 +179,7 @@ class Pass {
         atMs: nowMs,
       });
       sentAtMs[id] = nowMs;
+      for (const each of affected) if (rankOf(each) === downRank) sentRanks[`${id}/${each.key}`] = downRank;
       sentRanks[id] = Math.max(rank, lastMs === undefined ? 0 : sentRanks[id]!);
     }
     const hasChanged = !isDeepStrictEqual(
@@ -185,6 +191,33 @@ class Pass {
       this.changes.push(openAlerts.patch(stored, { ...(wasSent && { subject }), sentAtMs, sentRanks }));
     else if (!stored && (wasSent || nowMs - sinceMs >= storedAfterMs))
       this.changes.push(openAlerts.put({ id: cause.key, subject, sinceMs, sentAtMs, sentRanks }));
+  }
+
+  /**
+   * Returns the effects that have been down for the destination's delay and that no message has listed. Deletes those
+   * that have recovered from `sentRanks`, so that a relapse is reported again.
+   */
+  #newOutages(
+    destination: Readonly<Destination>,
+    affected: readonly Problem[],
+    { trends, sentRanks }: { trends: Map<string, SeverityTrend>; sentRanks: Record<string, number> },
+  ): Problem[] {
+    const { view, nowMs } = this.#input;
+    const prefix = `${destination.id}/`;
+    const effects = new Map(affected.map((effect) => [prefix + effect.key, effect]));
+    const known = [...Object.keys(sentRanks), ...trends.keys()].filter((key) => key.startsWith(prefix));
+    return [...new Set([...known, ...effects.keys()])].flatMap((key) => {
+      const [effect, trend] = [effects.get(key), trends.get(key) ?? new SeverityTrend()];
+      trends.set(key, trend);
+      trend.note(rankOf(effect ?? {}), nowMs);
+      if (trend.highestSince(nowMs - recoveryWaitMs(destination)) < downRank) {
+        delete sentRanks[key];
+        if (effect === undefined) trends.delete(key);
+      }
+      if (effect === undefined || key in sentRanks) return [];
+      const hasLasted = trend.lowestSince(nowMs - destination.afterMs) === downRank;
+      return hasLasted && mutedUntilMs(view, subjectOf(effect), destination.name) <= nowMs ? effect : [];
+    });
   }
 
   /** Ignores mutes: every destination that was notified of a problem is notified of its end, unless it was an event. */

@@ -13,8 +13,10 @@ import {
   type TaskTrouble,
 } from '#libs/model';
 import {
+  isAwayFromHome,
   isHalted,
   lastRunOf,
+  localVolumesOf,
   nodesMeantFor,
   recordsFeature,
   restsBetweenRuns,
@@ -217,6 +219,8 @@ function lostNodeOf(
   // Use the revision's age for a scheduled run, because each run has a new task but the same problem.
   const { createdAtMs } = (unplaced.run !== undefined && view.revisions.get(unplaced.revisionId)) || unplaced;
   return lostNodes(view.nodes).find((node) => {
+    const there = { ...unplaced, nodeId: node.id };
+    if (localVolumesOf(view, unplaced).some((volume) => isAwayFromHome(view, there, volume))) return false;
     const hasUsedIt = view.tasksOfService(unplaced.serviceId).some(({ nodeId }) => nodeId === node.id);
     if (!hasUsedIt && createdAtMs > node.updatedAtMs + aftermathMs) return false;
     const { stopping: _over, ...status } = node.status;
