@@ -101,7 +101,7 @@ describe("the plans that the dashboard's dialogs show", function () {
     const spec = await running(1, { TaskTemplate: { ContainerSpec: { Image: 'web:1', Mounts } } });
     const warns = async (Replicas: number) =>
       JSON.stringify(await update({ ...spec, Mode: { Replicated: { Replicas } } })).includes(
-        'several replicas will write to volume shop_data',
+        'several replicas that write to volume shop_data',
       );
     expect([await warns(2), await warns(0)]).to.deep.equal([true, false]);
   });

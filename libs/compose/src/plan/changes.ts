@@ -8,7 +8,7 @@ import { writes } from './data.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
 
 export { mountedDataOf };
-export { consequencesOfChange, hostPortLines } from './consequences.js';
+export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
 export { differences, type Difference } from './differences.js';
 

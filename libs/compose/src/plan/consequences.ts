@@ -49,6 +49,7 @@ export function consequencesOfChange(change: ServiceChange): string[] {
       hasNewConstraint(change) &&
       'stops on the nodes that do not meet its new constraints',
     to !== 0 && downtimeOf(change, to ?? tasks),
+    ...secondWriterLines(before, after),
     ...(to === 0 ? [] : [...hostPortLines(before, after, replacesTasks), ...lostNames(change)]),
     ...labelConsequences(before, after),
   ].filter((each) => typeof each === 'string');
@@ -56,6 +57,17 @@ export function consequencesOfChange(change: ServiceChange): string[] {
 
 export function isBackedUp(spec: ServiceSpec): boolean {
   return settingsOf(spec).backup.schedule !== undefined;
+}
+
+export function secondWriterLines(before: ServiceSpec, after: ServiceSpec): string[] {
+  const [from = 0, to = 0] = [before, after].map(({ Mode }) => Mode?.Replicated?.Replicas);
+  const written = mountedDataOf(after).find(({ kind, isWritable }) => kind === 'volume' && isWritable);
+  if (from > 1 || to <= 1 || written === undefined) return [];
+  const elsewhere =
+    settingsOf(after).volumes.policy === 'pinned' ? '' : '. A replica on another node may get other files';
+  return [
+    `gets several replicas that write to volume ${written.name}, which damages most databases${elsewhere}`,
+  ];
 }
 
 function hasNewConstraint({ before, after }: Pick<ServiceChange, 'before' | 'after'>): boolean {

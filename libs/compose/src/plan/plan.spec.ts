@@ -80,6 +80,11 @@ describe('the consequences of a plan', () => {
   const on = (node: string) => `${hostPort}\ndeploy: {placement: {constraints: [node.hostname==${node}]}}`;
   const cases: [before: string, after: string, expected: string[]][] = [
     ['deploy: {replicas: 3}', 'deploy: {replicas: 1}', ['goes from 3 replicas to 1']],
+    [
+      'volumes: ["data:/d"]',
+      'volumes: ["data:/d"]\ndeploy: {replicas: 2}',
+      ['gets several replicas that write to volume shop_data, which damages most databases'],
+    ],
     ['deploy: {replicas: 1}', 'deploy: {replicas: 3}', []],
     ['user: a', 'user: b\ndeploy: {replicas: 0}', ['stops, because it has 0 replicas']],
     ['user: a', 'user: b', [only]],

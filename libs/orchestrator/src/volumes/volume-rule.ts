@@ -4,6 +4,7 @@
  */
 import {
   isJob,
+  satisfiesConstraints,
   secondWriterWarning,
   serviceLabels,
   settingsOf,
@@ -22,12 +23,13 @@ import {
   needsSeveralNodes,
   pinsVolumes,
 } from './pins.js';
-import { homeOf, isSameNode, locationsOfVolume } from './tables.js';
+import { homeOf, isSameNode, locationsOfVolume, replicaNodes } from './tables.js';
 import { servicesMounting } from './volume-users.js';
 
 export function* volumeRule({ view, spec, before }: RuleInput): Objections {
   yield* trialWarning({ view, spec, before });
   yield* overlapWarning({ view, spec, before });
+  yield* departureWarning({ view, spec, before });
   const stored = before?.spec;
   const perNode = `${serviceLabels.volumes.policy.name}=per-node`;
   for (const [volume, isWritable] of fixedVolumesOf(spec.TaskTemplate)) {
@@ -78,6 +80,21 @@ function* trialWarning({ view, spec, before }: RuleInput): Objections {
   if (isExclusive.isSetOn(spec) && !settingsOf(spec).volumes.isExclusive) return;
   if (usesAnonymousVolumes(view, before.id))
     yield `in a ${strategy} rollout, the old and the new version write to the same anonymous volumes (or the image's VOLUME) at the same time. Remove the label ${serviceLabels.rollout.strategy.name}, or add ${isExclusive.name}=false if sharing is safe`;
+}
+
+/** Anonymous volumes stay behind when a new constraint sends their replica to another node. */
+function* departureWarning({ view, spec, before }: RuleInput): Objections {
+  if (before === undefined || spec.Mode?.Replicated === undefined || !usesAnonymousVolumes(view, before.id))
+    return;
+  const [old, next] = [before.spec, spec].map(({ TaskTemplate }) => TaskTemplate.Placement?.Constraints);
+  const left = replicaNodes
+    .rows(view)
+    .startingWith(`${before.id}/`)
+    .flatMap(({ nodeId }) => view.nodes.get(nodeId) ?? [])
+    .filter((node) => satisfiesConstraints(node, old) && !satisfiesConstraints(node, next));
+  const names = [...new Set(left.map(({ description }) => description.hostname))];
+  if (names.length > 0)
+    yield `the new constraints move ${spec.Name} away from its anonymous volumes (or the image's VOLUME) on ${names.join(', ')}, so it starts without their data. Only a named volume can be moved`;
 }
 
 /** Swarm gives each task new anonymous volumes, so a user who chose start-first may not expect two writers. */

@@ -19,6 +19,7 @@ import {
 } from '#libs/orchestrator';
 import { dataWaitOf } from '#libs/scheduler';
 import { expect } from 'chai';
+import { serviceHealth } from '../../problems/health/service-health.js';
 import { World } from '../../cluster/leader/testing/world.js';
 import { acceptReports } from '../../cluster/sessions/status-writer.js';
 import { planForgetting, planNewHome } from './home-changes.js';
@@ -336,6 +337,29 @@ describe('the home of data', () => {
     expect(warnings({ TaskTemplate, UpdateConfig: { Order: 'stop-first' } })).to.equal('');
     for (const value of ['true', 'false'])
       expect(warnings({ TaskTemplate, Labels: { 'enxame.volumes.exclusive': value } })).to.equal('');
+  });
+
+  it('in anonymous volumes causes a warning if a new constraint excludes their node', () => {
+    const warnings = (constraint: string): string => {
+      const before = world.view.serviceByName('db')!;
+      const TaskTemplate = { ...before.spec.TaskTemplate, Placement: { Constraints: [constraint] } };
+      return [...volumeRule({ view: world.view, spec: { ...before.spec, TaskTemplate }, before })].join();
+    };
+    deploy('db', []);
+    expect(warnings('node.id==n2')).to.equal('');
+    report('db', { container: { id: 'c' as never, pid: 1, hasAnonymousVolumes: true } });
+    expect(warnings('node.id==n2')).to.contain('starts without their data');
+    expect(warnings('node.id==n1')).to.equal('');
+  });
+
+  it("makes a waiting task blame its volume's node, and no other lost node", () => {
+    deploy('db', ['data']);
+    const blamed = () => serviceHealth(world.view, world.view.serviceByName('db')!, world.nowMs).lostNode;
+    world.declareDown('n2' as NodeId);
+    setNodes('drain', 'n1');
+    expect([tasks('db').at(-1)?.status.state, blamed()]).to.deep.equal(['pending', undefined]);
+    world.declareDown('n1' as NodeId);
+    expect(blamed()).to.equal(world.view.nodes.get('n1')!.description.hostname);
   });
 
   it('is preferred for the next task, but not required, if the data is in anonymous volumes', () => {

@@ -1,5 +1,5 @@
 /** Describes what an update or a rollback would do, from the same write that the real request proposes. Pure. */
-import { hostPortLines, labelConsequences, mountedDataOf } from '#libs/compose/changes';
+import { hostPortLines, labelConsequences, secondWriterLines } from '#libs/compose/changes';
 import {
   isJob,
   isWanted,
@@ -46,9 +46,9 @@ export function describeUpdate(
     (differences.length > 0 || scaling !== undefined) &&
       `the next deployment of ${stack ? `stack ${stack}` : 'this service from a file'} overwrites this change. To keep it, also make it in the Compose file`,
     runsAlways && replacesTasks && downtimeOf(after, next),
-    secondWriterOf(service.spec, next.spec),
     unplaced && `the tasks would not fit on the nodes: ${unplaced.reason}`,
     ...[
+      ...secondWriterLines(service.spec, next.spec),
       ...hostPortLines(service.spec, next.spec, runsAlways && replacesTasks),
       ...labelConsequences(service.spec, next.spec),
     ].map((text) => (text.startsWith('its ') ? text : `the service ${text}`)),
@@ -89,15 +89,6 @@ function scalingOf(
   return to === 0
     ? 'The service stops, because it has 0 replicas.'
     : `The number of replicas goes from ${from} to ${to}.`;
-}
-
-function secondWriterOf(before: ServiceSpec, after: ServiceSpec): string | undefined {
-  const [from = 0, to = 0] = [before, after].map(({ Mode }) => Mode?.Replicated?.Replicas);
-  const written = mountedDataOf(after).find(({ kind, isWritable }) => kind === 'volume' && isWritable);
-  if (from > 1 || to <= 1 || written === undefined) return undefined;
-  const elsewhere =
-    settingsOf(after).volumes.policy === 'pinned' ? '' : '. A replica on another node may get other files';
-  return `several replicas will write to volume ${written.name}, which damages most databases${elsewhere}`;
 }
 
 function replacementOf(after: ClusterView, next: Readonly<Service>): string {
