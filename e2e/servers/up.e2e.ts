@@ -196,4 +196,26 @@ describe('machines over ssh', function () {
       await laptop.sh('docker service ps -f desired-state=running --format {{.Node}} shop'),
     ).to.not.contain('machine-2');
   });
+
+  itForRelease(
+    'keeps a machine whose node is stopped while a service needs its volume, and then removes it',
+    async () => {
+      await laptop.sh('enxame up --yes --name prod root@10.0.1.12');
+      await laptop.sh(`docker swarm update --dispatcher-heartbeat 3s
+      docker service create -q --no-resolve-image --name db -l enxame.volumes=pinned --mount src=rows,dst=/data \\
+        --constraint node.hostname==machine-2 enxame/demo:1`);
+      await cluster.machine(2).sh('systemctl stop enxame');
+      await cluster.machine(3).until('docker node ls | grep machine-2 | grep Down', 180_000);
+      const remove = 'enxame machine rm --yes --purge root@10.0.1.12';
+      expect(await failureOf(remove)).to.contain(
+        'volume rows of db is on machine-2, and the node does not respond',
+      );
+      await cluster.machine(2).sh('test -d /var/lib/enxame/volumes/rows');
+      await laptop.sh(`docker service rm db && ${remove}`);
+      expect(await nodes('{{.Status}}')).to.deep.equal(['machine-3 Ready']);
+      expect(
+        await cluster.machine(2).sh('command -v enxame; ls /var/lib/enxame/* 2> /dev/null; true'),
+      ).to.equal('');
+    },
+  );
 });

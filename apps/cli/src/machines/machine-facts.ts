@@ -51,6 +51,8 @@ export interface MachineFacts {
   kept?: string[];
   /** Undefined if no node responds on the machine. */
   node?: NodeFacts;
+  /** Set if no node responds, but its files say that it is in a cluster. */
+  silentNode?: Pick<NodeFacts, 'address' | 'managers'>;
   /** All nodes of the cluster. Set only if the machine is a manager. */
   nodes?: ClusterNode[];
 }
@@ -115,6 +117,14 @@ say closed "$closed"
 if [ "\${SUDO_USER:-root}" != root ] && ! id -nG -- "$SUDO_USER" | tr ' ' '\\n' | grep -qx docker; then say user "$SUDO_USER"; fi
 say dpkg "$(dpkg-query -W -f '\${db:Status-Status}' enxame 2> /dev/null)"
 if [ -e /var/lib/enxame/engine-id ]; then say data yes; fi
+# The node's addresses are read from its file, because neither the node nor its configuration may work.
+root_in() { sed -n 's/.*"data-root" *: *"\\([^"]*\\)".*/\\1/p' "$1" 2> /dev/null; }
+for root in "$(root_in /etc/enxame/config.json)" "$(root_in /etc/docker/daemon.json)/enxame" /var/lib/enxame; do
+  [ -f "$root/swarm.json" ] || continue
+  say advertised "$(sed -n 's/^  "address": "\\(.*\\)".*/\\1/p' "$root/swarm.json")"
+  say managers "$(sed -n 's/^    *"address": "\\(.*\\)".*/\\1/p' "$root/swarm.json" | tr '\\n' ' ')"
+  break
+done
 if has enxame; then
   say version "$(enxame --version)"
   say package "$(cat ${packageFolder}/installed 2> /dev/null)"
@@ -158,6 +168,7 @@ export function factsIn(host: string, answer: string): MachineFacts {
   // The recorded checksum is used only if its version is still installed. Another may have been installed by hand.
   const [packageOf, packageSum] = value('package').split(' ');
   const kept = words('kept');
+  const managers = value('managers').split(' ').filter(Boolean);
   const info = value('info') === '' ? undefined : (JSON.parse(value('info')) as Info);
   const nodes = value('nodes') === '' ? undefined : (JSON.parse(value('nodes')) as DockerNode[]);
   return {
@@ -184,6 +195,9 @@ export function factsIn(host: string, answer: string): MachineFacts {
     ...(packageSum === undefined || packageOf !== value('version') ? {} : { packageSum }),
     ...(kept.length === 0 ? {} : { kept }),
     ...(info === undefined ? {} : { node: nodeIn(info) }),
+    ...(info === undefined && managers.length > 0
+      ? { silentNode: { address: value('advertised'), managers } }
+      : {}),
     ...(nodes === undefined ? {} : { nodes: nodes.map(clusterNode) }),
   };
 }

@@ -1,9 +1,16 @@
-import type { VolumeHome } from '#libs/api-client';
+import type { Standby, VolumeHome } from '#libs/api-client';
 import type { TrafficEncryption } from '#libs/model';
 import { expect } from 'chai';
 import { planGrowth, managersWanted, type GrowthRequest } from './growth-plan.js';
 import { factsIn, type ClusterNode, type MachineFacts } from './machine-facts.js';
-import { dataLeftOn, leftToUser, planDeadRemoval, planRemoval } from './removal-plan.js';
+import {
+  dataLeftOn,
+  leftToUser,
+  planDeadRemoval,
+  planRemoval,
+  standingOf,
+  type Standing,
+} from './removal-plan.js';
 import { planLines, type Step } from './step.js';
 import { planUpgrade } from './upgrade-plan.js';
 
@@ -479,9 +486,22 @@ describe('the data that a removed machine would take away', () => {
     services: ['db'],
     copies: [],
   };
+  const running: Standing = { name: 'm2', state: 'running' };
+  const ready: Standby = { volumes: ['data'], condition: 'ready' };
+
+  it('stops the removal if no drain can hand the volume to its standby', () => {
+    const home = { ...pinned, standby: { node: 'm3', at: 'noon', command: 'promote it' } };
+    const problemOf = (state: Standing['state'], standby: Standby): string =>
+      dataLeftOn({ name: 'm2', state }, [home], [standby]).problems.join();
+    expect(problemOf('running', { ...ready, condition: 'no-node', reason: 'none fits' })).to.contain(
+      '(none fits)',
+    );
+    expect(problemOf('silent', ready)).to.contain('the writes since noon: promote it');
+    expect(problemOf('removed', ready)).to.contain('--purge would delete it');
+  });
 
   it('stops the removal if a service would wait for it', () => {
-    expect(dataLeftOn('m2', [pinned])).to.deep.equal({
+    expect(dataLeftOn(running, [pinned], [])).to.deep.equal({
       problems: [
         'volume data of db is on m2, and no other node has its data. Move it first: enxame volume move data --to NODE',
       ],
@@ -499,9 +519,30 @@ describe('the data that a removed machine would take away', () => {
   ];
   for (const [what, fields, count] of cases) {
     it(`allows the removal ${count > 0 ? 'with' : 'without'} a warning if the volume ${what}`, () => {
-      const { problems, warnings } = dataLeftOn('m2', [{ ...pinned, ...fields }]);
+      const { problems, warnings } = dataLeftOn(running, [{ ...pinned, ...fields }], [ready]);
       expect(problems).to.deep.equal([]);
       expect(warnings).to.have.lengthOf(count);
+    });
+  }
+});
+
+describe('the removal of a member whose node does not respond', () => {
+  const answer = 'name=m2\nadvertised=10.0.1.12\nmanagers=10.0.1.11:2377 \n';
+  const up = nodesOf(1, 2);
+  const down = up.map((node) => ({ ...node, isUp: node.isManager }));
+  const cases: [what: string, dpkg: string, nodes: ClusterNode[] | undefined, outcome: RegExp][] = [
+    ['is down', 'installed', down, /^silent forget,close-ports,uninstall$/],
+    ['has been uninstalled by hand', 'config-files', down, /^silent forget,uninstall$/],
+    ['has been removed', 'installed', up.slice(0, 1), /^removed close-ports,uninstall$/],
+    ['still counts as running', 'installed', up, /Try again in a minute$/],
+    ['has no manager to ask', 'installed', undefined, /no other manager can say/],
+  ];
+  for (const [what, dpkg, nodes, outcome] of cases) {
+    it(`is planned if it ${what}`, () => {
+      const machine = factsIn('m2', `${answer}dpkg=${dpkg}\nversion=${dpkg === 'installed' ? '0.8.0' : ''}`);
+      const plan = planRemoval({ machine, withState: true, ...(nodes && { nodes }) });
+      const steps = plan.steps.map((step) => step.do).join();
+      expect(plan.problem ?? `${standingOf(machine, plan, nodes ?? [])?.state} ${steps}`).to.match(outcome);
     });
   }
 });

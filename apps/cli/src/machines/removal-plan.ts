@@ -1,5 +1,5 @@
 /** `enxame machine rm`: plans the removal of a machine without harming its cluster. Pure. */
-import type { VolumeHome } from '#libs/api-client';
+import type { Standby, VolumeHome } from '#libs/api-client';
 import type { ClusterNode, MachineFacts } from './machine-facts.js';
 import type { Step } from './step.js';
 
@@ -17,8 +17,13 @@ export function planRemoval(options: {
   const { machine, withState } = options;
   const { host, name, node, version } = machine;
   const uninstall: Step = { do: 'uninstall', host, name, withState };
-  if (version === undefined) return { steps: withState && machine.leftover === 'package' ? [uninstall] : [] };
-  const away: Step[] = [{ do: 'close-ports', host, name }, ...(machine.isUnpackaged ? [] : [uninstall])];
+  const uninstalls =
+    version === undefined ? withState && machine.leftover === 'package' : !machine.isUnpackaged;
+  const away: Step[] = [
+    ...(version === undefined ? [] : [{ do: 'close-ports', host, name } satisfies Step]),
+    ...(uninstalls ? [uninstall] : []),
+  ];
+  if (machine.silentNode !== undefined) return planSilentRemoval(machine, options.nodes, away);
   if (node === undefined || node.state === 'inactive') return { steps: away };
   const leave: Step = { do: 'leave', host, name, containers: node.containers };
   const nodes = options.nodes ?? (machine.nodes?.length === 1 ? machine.nodes : undefined);
@@ -38,6 +43,31 @@ export function planRemoval(options: {
   };
 }
 
+/** A member whose node does not respond may still run containers, and have the only copy of a volume. */
+function planSilentRemoval(
+  machine: MachineFacts,
+  nodes: ClusterNode[] | undefined,
+  away: Step[],
+): RemovalPlan {
+  const { host, name, silentNode, version } = machine;
+  if (nodes === undefined) {
+    if (away.length === 0) return { steps: [] };
+    const start =
+      version === undefined ? 'Install Enxame there again' : 'Start the node (see journalctl -u enxame)';
+    return {
+      problem: `${host}: its node is in a cluster but does not respond, and no other manager can say whether services need its volumes (managers: ${silentNode?.managers.join(', ')}). ${start}, then try again. If that cluster is gone for good, uninstall with apt on the machine`,
+      steps: [],
+    };
+  }
+  const own = nodes.filter((one) => one.name === name || one.address === silentNode?.address);
+  if (own.some(({ isUp }) => isUp))
+    return {
+      problem: `${host}: its node does not respond, but the cluster still sees it as running. Try again in a minute`,
+      steps: [],
+    };
+  return { steps: [...(own[0] === undefined ? [] : forgetting(own[0], nodes)), ...away] };
+}
+
 /** Says what the user must do by hand, because apt can remove only what it has installed. */
 export function leftToUser(
   { host, isUnpackaged, leftover }: MachineFacts,
@@ -50,27 +80,63 @@ export function leftToUser(
   return undefined;
 }
 
+export interface Standing {
+  /** The node's name in its cluster. */
+  name: string;
+  state: 'running' | 'silent' | 'removed';
+}
+
+/** Undefined if the plan is refused, or if the machine was removed and another node now has its name. */
+export function standingOf(
+  { name, silentNode }: MachineFacts,
+  { problem, steps }: RemovalPlan,
+  nodes: readonly ClusterNode[],
+): Standing | undefined {
+  const forget = steps.find((step) => step.do === 'forget');
+  if (forget !== undefined)
+    return { name: forget.name, state: silentNode === undefined ? 'running' : 'silent' };
+  if (problem !== undefined || nodes.some((node) => node.name === name)) return undefined;
+  return { name, state: 'removed' };
+}
+
 /**
- * Describes the services' data that a drain would leave on the node. The services of a pinned volume would stay down,
- * so that is a problem. Other services start again without their data.
+ * Describes the services' data that a removal would leave on the node. The services of a pinned volume would stay down,
+ * so that is a problem, unless a drain hands it to a standby. Other services start again without their data.
  */
 export function dataLeftOn(
-  name: string,
+  { name, state }: Standing,
   homes: readonly VolumeHome[],
+  standbys: readonly Standby[],
 ): { problems: string[]; warnings: string[] } {
+  const standbyOf = ({ volume }: VolumeHome): Standby | undefined =>
+    standbys.find(({ volumes }) => volumes.includes(volume));
+  const isHandedOver = (home: VolumeHome): boolean =>
+    state === 'running' &&
+    home.standby !== undefined &&
+    ['ready', 'late'].includes(standbyOf(home)?.condition ?? '');
   const left = homes.filter(
-    ({ node, copies, hasData, services, standby }) =>
-      hasData && services.length > 0 && !standby && [node, ...copies.map((copy) => copy.node)].includes(name),
+    (home) =>
+      home.hasData &&
+      home.services.length > 0 &&
+      !isHandedOver(home) &&
+      [home, ...home.copies].some(({ node }) => node === name),
   );
+  const advice = (home: VolumeHome): string => {
+    const { volume, standby } = home;
+    const move = `enxame volume move ${volume} --to NODE`;
+    const start = 'Start it (see journalctl -u enxame)';
+    if (state === 'removed')
+      return `--purge would delete it. Leave that out, or give the data up first: ${standby?.command ?? `enxame volume forget ${volume}`}`;
+    if (state === 'silent' && standby !== undefined)
+      return `the node does not respond. ${start}, or give up the writes since ${standby.at}: ${standby.command}`;
+    if (state === 'silent') return `the node does not respond. ${start}, then move the volume: ${move}`;
+    if (standby === undefined) return `no other node has its data. Move it first: ${move}`;
+    return `its standby cannot take over (${standbyOf(home)?.reason ?? 'see enxame volume ls'}). Fix that, or move the volume first: ${move}`;
+  };
   const blocks = ({ isPinned, node }: VolumeHome): boolean => isPinned && node === name;
   const usedBy = ({ volume, services }: VolumeHome): string => `volume ${volume} of ${services.join(', ')}`;
   return {
-    problems: left
-      .filter(blocks)
-      .map(
-        (home) =>
-          `${usedBy(home)} is on ${name}, and no other node has its data. Move it first: enxame volume move ${home.volume} --to NODE`,
-      ),
+    problems: left.filter(blocks).map((home) => `${usedBy(home)} is on ${name}, and ${advice(home)}`),
     warnings: left
       .filter((home) => !blocks(home))
       .map((home) => `${usedBy(home)} has data on ${name}, which does not move with the tasks`),
@@ -90,11 +156,15 @@ export function planDeadRemoval(name: string, nodes: ClusterNode[]): RemovalPlan
         : `the cluster has no node named ${name}. Its nodes are ${listed}`;
     return { problem, steps: [] };
   }
+  return { node, steps: forgetting(node, nodes) };
+}
+
+function forgetting(node: ClusterNode, nodes: ClusterNode[]): Step[] {
   const target = { nodeId: node.id, name: node.name };
   const others = nodes.filter(({ id }) => id !== node.id);
   // Demote first: promoting while a dead manager still counts would raise the quorum.
   const demotion: Step[] = node.isManager ? [{ do: 'demote', ...target }] : [];
-  return { node, steps: [...demotion, { do: 'forget', ...target }, ...replacement(node, others)] };
+  return [...demotion, { do: 'forget', ...target }, ...replacement(node, others)];
 }
 
 /** Promotes a worker if removing a manager would leave an even number of managers. */

@@ -2,7 +2,8 @@
  * `enxame machine rm HOST`: moves the machine's tasks to other nodes, removes it from the cluster and uninstalls
  * Enxame.
  */
-import type { VolumeHomeList } from '#libs/api-client';
+import type { StandbyList, VolumeHomeList } from '#libs/api-client';
+import { describeError } from '#libs/model';
 import { currentContextName } from '../endpoint/docker-contexts.js';
 import { otherManagersOf } from '../endpoint/managers-of-context.js';
 import { LoginError } from '../ssh.js';
@@ -11,7 +12,8 @@ import { dropFromContext } from './docker-context.js';
 import { clusterEndpoint, defaultContext, hasLocalNode, inspect, loginOf } from './find-cluster.js';
 import type { MachineFacts } from './machine-facts.js';
 import { callNode, hostNameOf, machineAt, sshArgumentsOf, userPrefixOf } from './machine.js';
-import { dataLeftOn, leftToUser, planDeadRemoval, planRemoval, type RemovalPlan } from './removal-plan.js';
+import { dataLeftOn, leftToUser, planDeadRemoval, planRemoval, standingOf } from './removal-plan.js';
+import type { RemovalPlan, Standing } from './removal-plan.js';
 import { confirm, refusal, runStep } from './run-steps.js';
 
 export interface RemovalOptions {
@@ -44,10 +46,12 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
     if (byHand !== undefined) throw new UserError(byHand);
     return console.log(`Enxame is not installed on ${host}.`);
   }
-  if (manager !== undefined && plan.steps.some((step) => step.do === 'drain'))
-    await checkVolumes(machine, manager);
+  const standing = standingOf(machine, plan, manager?.nodes ?? []);
+  // A node that has already been removed may still have the volume that a service waits for.
+  if (manager !== undefined && standing !== undefined && (standing.state !== 'removed' || options.purge))
+    await checkVolumes(standing, manager);
   if (byHand !== undefined) console.error(`Warning: ${byHand}`);
-  const names = [machine.name, machine.node?.address ?? ''];
+  const names = [machine.name, (machine.node ?? machine.silentNode)?.address ?? ''];
   const warnings = await carryOutRemoval(plan, { host, manager, names }, options);
   if (byHand !== undefined) throw new UserError(byHand);
   if (warnings.some((warning) => keptData.test(warning)))
@@ -57,17 +61,18 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
 }
 
 /** Throws if the removal would leave a service waiting for a volume, which could then no longer be moved. */
-async function checkVolumes(machine: MachineFacts, manager: MachineFacts): Promise<void> {
-  const name = manager.nodes?.find(({ id }) => id === machine.node?.id)?.name ?? machine.name;
-  let list: VolumeHomeList;
-  try {
-    list = await callNode(machineAt(manager.host), 'GET', '/enxame/v1/volume-homes');
-  } catch (error) {
-    // Managers before 0.5.0 do not have the route.
-    const reason = error instanceof Error ? error.message : String(error);
-    return console.error(`Warning: cannot check whether services have volumes on ${name}: ${reason}`);
-  }
-  const { problems, warnings } = dataLeftOn(name, list.homes);
+async function checkVolumes(standing: Standing, manager: MachineFacts): Promise<void> {
+  const { name } = standing;
+  const read = <List>(path: string): Promise<List | undefined> =>
+    callNode<List>(machineAt(manager.host), 'GET', `/enxame/v1/${path}`).catch((error: unknown) => {
+      // Managers before 0.5.0 have no homes, and those before 0.7.0 no standbys.
+      if (describeError(error).includes('page not found')) return undefined;
+      throw refusal([`cannot check whether services have volumes on ${name}: ${describeError(error)}`]);
+    });
+  const { homes = [] } = (await read<VolumeHomeList>('volume-homes')) ?? {};
+  const hasStandbys = homes.some(({ standby }) => standby !== undefined);
+  const { standbys = [] } = (hasStandbys && (await read<StandbyList>('volume-standbys'))) || {};
+  const { problems, warnings } = dataLeftOn(standing, homes, standbys);
   if (problems.length > 0) throw refusal(problems);
   for (const warning of warnings) console.error(`Warning: ${warning}`);
 }
@@ -111,14 +116,15 @@ async function otherManager(
   machine: MachineFacts,
   name: string | undefined,
 ): Promise<MachineFacts | undefined> {
-  const { node } = machine;
-  if (node === undefined || node.state === 'inactive') return undefined;
+  const node = machine.node ?? machine.silentNode;
+  if (node === undefined || machine.node?.state === 'inactive') return undefined;
+  const ownId = machine.node?.id;
   const addresses = node.managers.map((address) => address.replace(/^\[|\]?:\d+$/g, ''));
   const guesses = addresses.map((address) => `${userPrefixOf(machine.host)}${address}`);
   const hosts = [...knownManagers(name), ...guesses].filter((host) => !isSameLogin(host, machine.host));
   return firstMachine(hosts, (other) => {
-    if (other.node === undefined || other.nodes === undefined || other.node.id === node.id) return false;
-    return other.nodes.some(({ id }) => id === node.id) || addresses.includes(other.node.address);
+    if (other.node === undefined || other.nodes === undefined || other.node.id === ownId) return false;
+    return other.nodes.some(({ id }) => id === ownId) || addresses.includes(other.node.address);
   });
 }
 

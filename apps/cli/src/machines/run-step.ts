@@ -1,6 +1,6 @@
 /** Runs one step of a plan, either in a shell on the machine or through a manager's API. */
 import type { DockerNode, Operations } from '#libs/api-client';
-import type { TrafficEncryption } from '#libs/model';
+import { describeError, type TrafficEncryption } from '#libs/model';
 import { disconnect } from '../ssh.js';
 import { UserError, readFileOf } from '../user-error.js';
 import { waitFor } from '../dev/engine-client.js';
@@ -222,13 +222,17 @@ async function untilHandedOver(manager: Machine, nodeId: string): Promise<void> 
   // Managers before 0.7.0 do not have the route.
   if (!(await list().catch(() => undefined))?.standbys.length) return;
   const { Description } = await callNode<DockerNode>(manager, 'GET', `/nodes/${nodeId}`);
-  await waitFor("the standbys to take over the node's volumes", drainWaitMs, async () =>
-    (await list()).standbys.some(
+  await waitFor("the standbys to take over the node's volumes", drainWaitMs, async () => {
+    const left = (await list()).standbys.find(
       ({ home, node, condition }) => home === Description.Hostname && node && condition !== 'needed',
-    )
-      ? undefined
-      : true,
-  );
+    );
+    if (left === undefined) return true;
+    // The timeout reports the last error.
+    throw new Error(`${left.volumes.join(', ')}: ${left.reason ?? 'not handed over yet'}`);
+  }).catch((error: unknown) => {
+    const undo = `docker node update --availability active ${Description.Hostname}`;
+    throw new UserError(`${describeError(error)}\nThe node stays drained. To use it again, run: ${undo}`);
+  });
 }
 
 async function untilEmpty(manager: Machine, nodeId: string): Promise<void> {
