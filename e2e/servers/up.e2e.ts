@@ -165,6 +165,19 @@ describe('machines over ssh', function () {
     expect(await running()).to.equal(before);
   });
 
+  itForRelease("upgrades through another manager when the node of the context's is stopped", async () => {
+    await cluster.machine(1).sh('systemctl stop enxame');
+    await cluster.machine(2).until('docker node ls | grep machine-1 | grep Unreachable', 180_000);
+    const upgrade = `enxame upgrade --package ${await relabelPackage(packageFile, '9.0.1', laptop.home)}`;
+    // Without --yes it stops after the plan.
+    const plan = await failureOf(upgrade);
+    await cluster.machine(1).sh('systemctl start enxame');
+    expect(plan).to.match(
+      /^machine-1 +ssh:\/\/ana@10\.0\.1\.11 +manager +unhealthy[^]*Plan\n +machine-1 +change/m,
+    );
+    await cluster.machine(1).until('docker node ls | grep machine-1 | grep Ready | grep Reachable', 180_000);
+  });
+
   itForRelease(
     "names other managers when the context's is dead, removes it, and keeps the context selected",
     async () => {

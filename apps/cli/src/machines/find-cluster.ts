@@ -4,7 +4,9 @@ import { existsSync } from 'node:fs';
 import { unreachable } from '../endpoint/call-endpoint.js';
 import { readContext } from '../endpoint/docker-contexts.js';
 import { currentEndpoint, endpointOfContext, type Endpoint } from '../endpoint/endpoint.js';
+import { otherManagersOf } from '../endpoint/managers-of-context.js';
 import { LoginError } from '../ssh.js';
+import { UserError } from '../user-error.js';
 import { sshUrlOf } from './docker-context.js';
 import { isManager } from './growth-plan.js';
 import { inspectMachine, type MachineFacts } from './machine-facts.js';
@@ -43,17 +45,27 @@ export const hasLocalNode = (): boolean =>
   existsSync(nodeSocket) || (existsSync(usualSocket) && existsSync('/run/enxame/node'));
 
 /**
- * Inspects the machine at the endpoint, or this machine if the endpoint is not remote. Returns undefined if it is not a
- * manager.
+ * Inspects the machine at the endpoint, or this machine if the endpoint is not remote. If its node does not respond, asks
+ * the context's other managers. Returns undefined if the endpoint leads to no manager.
  */
 export async function managerAt(endpoint: Endpoint | undefined): Promise<MachineFacts | undefined> {
   const login = endpoint === undefined ? undefined : loginOf(endpoint);
   if (login === undefined && !hasLocalNode()) return undefined;
-  const facts = await inspect(login ?? 'localhost').catch((error: unknown) => {
-    throw endpoint !== undefined && error instanceof LoginError ? unreachable(endpoint, error) : error;
-  });
-  return isManager(facts) ? facts : undefined;
+  const first = await inspectOrError(login ?? 'localhost');
+  if (!(first instanceof LoginError) && first.silentNode === undefined)
+    return isManager(first) ? first : undefined;
+  for (const other of endpoint?.context === undefined ? [] : otherManagersOf(endpoint.context)) {
+    const facts = await inspectOrError(sshUrlOf(other));
+    if (!(facts instanceof LoginError) && isManager(facts)) return facts;
+  }
+  if (first instanceof LoginError) throw endpoint === undefined ? first : unreachable(endpoint, first);
+  throw new UserError(
+    `the node on ${first.host} does not respond, and no other manager was found. Start it (see journalctl -u enxame), or add a working manager to the command as USER@MANAGER`,
+  );
 }
+
+const inspectOrError = (host: string): Promise<MachineFacts | LoginError> =>
+  inspect(host).catch((error: unknown) => (error instanceof LoginError ? error : Promise.reject(error)));
 
 /** Inspects the machines one at a time, because ssh and sudo may prompt for each. */
 export async function inspectAll(hosts: readonly string[]): Promise<MachineFacts[]> {

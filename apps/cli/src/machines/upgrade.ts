@@ -7,7 +7,7 @@ import { readFileOf, UserError } from '../user-error.js';
 import { ClusterJudge } from './cluster-judge.js';
 import { isManager } from './growth-plan.js';
 import { sshUrlOf } from './docker-context.js';
-import { clusterEndpoint, inspect, inspectAll, managerAt } from './find-cluster.js';
+import { clusterEndpoint, inspect, inspectAll, loginOf, managerAt } from './find-cluster.js';
 import { type MachineFacts } from './machine-facts.js';
 import { callNode, machineAt, userPrefixOf, type Machine } from './machine.js';
 import { packageFinder, packageVersion, versionOfPackage } from './package-file.js';
@@ -96,8 +96,10 @@ async function membersOf(hosts: string[], name: string | undefined): Promise<Mem
   const user = userPrefixOf(manager.host);
   const known = [...named, manager];
   // The context knows the logins that `enxame up` used, which may have other users or names.
-  for (const login of endpoint?.context === undefined ? [] : otherManagersOf(endpoint.context)) {
-    const other = await reach(sshUrlOf(login));
+  const logins = endpoint?.context === undefined ? [] : otherManagersOf(endpoint.context).map(sshUrlOf);
+  const own = endpoint && loginOf(endpoint);
+  for (const login of [own ?? [], logins].flat().filter((one) => one !== manager.host)) {
+    const other = await reach(login);
     if (typeof other !== 'string') known.push(other);
   }
   const members: Member[] = [];
@@ -140,7 +142,9 @@ async function upgradeNode(
   back: string,
 ): Promise<void> {
   const machine = machineAt(step.host);
-  await runStep(step, { machine: machineAt, manager: () => machine });
+  await runStep(step, { machine: machineAt, manager: () => machine }).catch((cause: Error) => {
+    throw new UserError(`${cause.message}${back}`, { cause });
+  });
   try {
     await judge.untilWhole(machine, step.name);
   } catch (error) {
