@@ -86,6 +86,39 @@ describe('backups of a volume', function () {
     await cluster.docker(['service', 'rm', 'report']);
   });
 
+  it('backs up two services that share a volume together, and calls no backup good that failed its drill', async () => {
+    const create = (name: string, own: string, script: string): Promise<string> =>
+      cluster.docker([
+        ...`service create -d --no-resolve-image --name ${name} --constraint node.hostname==node-2`.split(
+          ' ',
+        ),
+        ...'--stop-grace-period 0s -l enxame.volumes=pinned -l enxame.backup=@yearly'.split(' '),
+        ...`--mount source=${own},target=/own --mount source=files,target=/files --health-cmd true`.split(
+          ' ',
+        ),
+        ...['--health-interval', '1s', busyboxImage, 'sh', '-c', script],
+      ]);
+    await create('shop', 'orders', 'test -e /own/broken && exit 3; sleep 9999');
+    await create('search', 'index', 'sleep 9999');
+    for (const name of ['shop', 'search']) await cluster.allRunning(name, 1, 120_000);
+    writeFileSync(join(await db.pathOf('orders'), 'broken'), '');
+    await eventually('the first backups', 120_000, async () => {
+      const states = await Promise.all(['orders', 'index'].map((name) => db.state(name)));
+      return states.every((state) => state?.lastBackup && !state.running);
+    });
+    expect(await db.enxame('volume backup index')).to.match(
+      /Backed up index at (\S+) .*\nBacked up files at \1 .*\nBacked up orders at \1/,
+    );
+    expect(await db.refused('volume drill orders')).to.contain('shop exited with code 3');
+    expect(await db.enxame('volume backups orders')).to.match(/ failed\n\n/);
+    const keyFile = join(db.directory, 'key');
+    writeFileSync(keyFile, await db.enxame('backup key'));
+    expect(await db.refused(`restore --from ${db.target} --key-file ${keyFile} --drill`))
+      .to.contain('this backup of orders failed its drill: shop exited')
+      .and.not.contain('may not match');
+    await cluster.docker(['service', 'rm', 'shop', 'search']);
+  });
+
   let newestId = '';
 
   it('restores an earlier backup, and keeps the replaced data', async () => {

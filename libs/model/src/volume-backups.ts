@@ -78,12 +78,26 @@ export interface VolumeBackup {
   isKept?: true;
 }
 
-export interface BackupJob<Access> {
+/** A service's retention. It does not count the backups that the services in `exceptFor` have asked for. */
+export type KeepRule = Retention & { exceptFor?: string[] };
+
+/** The service that a backup is recorded for. */
+export interface BackupOwner {
+  service?: string;
+  image?: string;
+  /** A running task of the service that mounts the volume. */
+  taskId?: TaskId;
+}
+
+/** The job's own `BackupOwner` is the service that asked for it. The first volume belongs to that service. */
+export interface BackupJob<Access> extends BackupOwner {
   volumes: {
     name: string;
     repository: Access;
     /** A backup is kept if any of these policies keeps it. If the list is empty, all are kept. */
-    keep: Retention[];
+    keep: KeepRule[];
+    /** Absent if the leader has version 0.8.0 or older. The job's service then mounts every volume. */
+    owner?: BackupOwner;
     /** Paths from the top of the volume that are left out. */
     exclude?: string[];
     /** An earlier job may have died with a lock on the repository. */
@@ -106,10 +120,6 @@ export interface BackupJob<Access> {
   isManual: boolean;
   maxPauseMs: number;
   command?: string;
-  service?: string;
-  image?: string;
-  /** A running task of the service that mounts the volumes. */
-  taskId?: TaskId;
 }
 
 export interface BackupResult {

@@ -1,7 +1,8 @@
 /** Which backups to remove. The periods work like those of `restic forget`, in UTC, but only complete backups count. Pure. */
-import { lineOf, type Retention, type VolumeBackup } from '#libs/model';
+import { lineOf, type KeepRule, type Retention, type VolumeBackup } from '#libs/model';
 
-type Dated = Pick<VolumeBackup, 'atMs'> & Partial<Pick<VolumeBackup, 'kind' | 'isManual' | 'isKept'>>;
+type Dated = Pick<VolumeBackup, 'atMs'> &
+  Partial<Pick<VolumeBackup, 'kind' | 'isManual' | 'isKept' | 'service'>>;
 
 const dayMs = 86_400_000;
 
@@ -15,18 +16,17 @@ const periodOf = {
   yearly: (atMs) => new Date(atMs).getUTCFullYear(),
 } satisfies Record<keyof Retention, (atMs: number) => number>;
 
-/** One volume of a set that was just backed up together. `keep` is empty if all of its backups must stay. */
+/** One volume of a set that was just backed up together, in the set's order. `keep` is empty if all of its backups must stay. */
 export interface SetMember {
   backups: readonly VolumeBackup[];
   made: VolumeBackup;
-  keep: readonly Retention[];
+  keep: readonly KeepRule[];
   keepsAllBelowBytes?: number;
 }
 
 /**
  * Returns the expired backups of each volume. A database and its log can only be restored together, so backups that
- * were taken together expire together or not at all. Those that were taken with a volume outside this set, as for
- * another service that shares a volume, are left to that set's next backup.
+ * were taken together expire together or not at all. Those that were taken with a volume outside this set stay.
  */
 export function expiredInSet(members: readonly SetMember[]): VolumeBackup[][] {
   const keepsAll = members.some(
@@ -35,10 +35,19 @@ export function expiredInSet(members: readonly SetMember[]): VolumeBackup[][] {
   if (keepsAll) return members.map(() => []);
   // Version 0.6.0 recorded no sets, but gave their backups the same time.
   const setOf = ({ set, atMs }: VolumeBackup): string => set?.id ?? String(atMs);
+  // Each backup names the service of its own volume, and a set's first volume belongs to the service that asked for it.
+  const askers = new Map(
+    members.flatMap(({ backups, made }, index) =>
+      backups
+        .filter(({ set }) => set !== undefined && set.volumes[0] === made.set?.volumes[index])
+        .map((backup) => [setOf(backup), backup.service]),
+    ),
+  );
+  const askerOf = (backup: VolumeBackup): string | undefined => askers.get(setOf(backup)) ?? backup.service;
   const expired = members.map((member) => {
     const isWithin = (name: string): boolean => member.made.set?.volumes.includes(name) ?? true;
     const backups = member.backups.filter(({ set }) => set?.volumes.every(isWithin) ?? true);
-    return new Set(expiredInLine(backups, member.made, member));
+    return new Set(expiredInLine(backups, member.made, member, askerOf));
   });
   const staying = new Set(
     members.flatMap(({ backups }, index) => backups.filter((each) => !expired[index]!.has(each)).map(setOf)),
@@ -50,10 +59,11 @@ export function expiredInSet(members: readonly SetMember[]): VolumeBackup[][] {
 export function expiredInLine(
   backups: readonly VolumeBackup[],
   made: VolumeBackup,
-  { keep, keepsAllBelowBytes = 0 }: { keep: readonly Retention[]; keepsAllBelowBytes?: number },
+  { keep, keepsAllBelowBytes = 0 }: { keep: readonly KeepRule[]; keepsAllBelowBytes?: number },
+  askerOf?: (backup: VolumeBackup) => string | undefined,
 ): VolumeBackup[] {
   const line = backups.filter((backup) => lineOf(backup) === lineOf(made));
-  return made.sizeBytes < keepsAllBelowBytes ? [] : expiredBackups(line, made, keep);
+  return made.sizeBytes < keepsAllBelowBytes ? [] : expiredBackups(line, made, keep, askerOf);
 }
 
 /**
@@ -63,7 +73,8 @@ export function expiredInLine(
 export function expiredBackups<T extends Dated>(
   backups: readonly T[],
   made: Dated,
-  retentions: readonly Retention[],
+  retentions: readonly KeepRule[],
+  askerOf = (backup: T): string | undefined => backup.service,
 ): T[] {
   if (retentions.length === 0) return [];
   const newestFirst = backups
@@ -71,8 +82,13 @@ export function expiredBackups<T extends Dated>(
     // Reverse before the stable sort, so that of two backups with the same time, the one written later comes first.
     .reverse()
     .sort((a, b) => b.atMs - a.atMs);
-  const kept = new Set(retentions.flatMap((retention) => keptBy(retention, newestFirst, made.atMs)));
-  return newestFirst.filter((backup) => !kept.has(backup));
+  const kept = new Set(
+    retentions.flatMap(({ exceptFor = [], ...retention }) => {
+      const counted = newestFirst.filter((backup) => !exceptFor.includes(askerOf(backup) ?? ''));
+      return keptBy(retention, counted, made.atMs);
+    }),
+  );
+  return newestFirst.slice(1).filter((backup) => !kept.has(backup));
 }
 
 function keptBy<T extends Dated>(retention: Retention, newestFirst: readonly T[], nowMs: number): T[] {

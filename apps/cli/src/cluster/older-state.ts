@@ -21,6 +21,8 @@ type Token = FeatureRow & { name: string; role: string; expiresAtMs?: number; is
 
 type Deployment = FeatureRow & { stack: string; number: number; state: string; steps: { state: string }[] };
 
+type Inherited = Knowledge & Pick<BackupRecord, 'lastDrill'>;
+
 const tokenTable = 'api-tokens/token';
 const deploymentTable = 'deployments/deployment';
 /**
@@ -53,8 +55,10 @@ export function returningTokens(view: ClusterView, nowMs: number): string[] {
 }
 
 /** A restored cluster starts its own lines of backups. It keeps only what it needs to judge the earlier ones. */
-export function inheritedFrom({ listing, doubt, baseline }: Knowledge): Knowledge | undefined {
-  return (listing?.latest ?? doubt ?? baseline) && { listing, doubt, baseline };
+export function inheritedFrom({ listing, doubt, baseline, lastDrill }: Inherited): Inherited | undefined {
+  return (
+    (listing?.latest ?? doubt ?? baseline) && { listing, doubt, baseline, ...(lastDrill && { lastDrill }) }
+  );
 }
 
 /** A state that was backed up just after a change of target still has the records about the former one. */

@@ -337,6 +337,7 @@ async function restoreLostVolume(
     loss: emptied,
     gap,
     files,
+    failedDrill,
   } = (await findVolumeBackup(source, state, name, choice)) ?? {};
   if (backup === undefined) {
     if (volume.chosen !== undefined || !needsNoBackup(state, name))
@@ -349,6 +350,7 @@ async function restoreLostVolume(
   const [at, size] = [new Date(backup.atMs).toISOString(), formatBytes(backup.sizeBytes)];
   console.log(`  From line ${lineOf(backup)}: ${size}, backed up ${ageOf(at)}`);
   const loss = [gap, emptied].filter(Boolean).join(' ') || undefined;
+  if (failedDrill !== undefined) warnings.push(failedDrill.text);
   volume.chosen = { backupId: backup.id, at, size, warnings, loss };
   save();
   const dumpFile = await restoreVolume(api, name, backup, head.nodeId);

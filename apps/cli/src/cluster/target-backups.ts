@@ -1,6 +1,12 @@
 /** Finds and reads a backup of the cluster at a target, without a cluster. */
 import { formatBytes, historyOf, type Cluster, type ClusterView, type VolumeBackup } from '#libs/model';
-import { fixedVolumesOf, restoreWarnings, servicesMounting } from '#libs/orchestrator';
+import {
+  drillOfBackup,
+  failedDrillOf,
+  fixedVolumesOf,
+  restoreWarnings,
+  servicesMounting,
+} from '#libs/orchestrator';
 import {
   backupsIn,
   clusterRepository,
@@ -25,6 +31,7 @@ import { printable } from '../output.js';
 import { UserError } from '../user-error.js';
 import { ageOf, readSecretFile } from './backup-target.js';
 import { recordIn } from './older-state.js';
+import { openBackup } from './restore.js';
 import { chooseForCluster } from './volume-choice.js';
 
 export interface TargetBackups {
@@ -38,6 +45,8 @@ export interface TargetBackups {
    * chosen from the same moment.
    */
   backupsOf(name: string): Promise<VolumeBackup[]>;
+  /** The last state that this cluster backed up, or undefined if it cannot be read. */
+  lastStateOf(writer: string): Promise<ClusterView | undefined>;
 }
 
 export async function openTarget(
@@ -60,7 +69,16 @@ export async function openTarget(
     if (!listed.has(name)) listed.set(name, backupsIn(await volume(name).snapshots()));
     return listed.get(name)!;
   };
-  return { target, repository, ...snapshots, volume, backupsOf };
+  const lastStates = new Map<string, ClusterView | undefined>();
+  const lastStateOf = async (writer: string): Promise<ClusterView | undefined> => {
+    const last = snapshots.states.findLast((each) => each.writer === writer);
+    if (last !== undefined && !lastStates.has(writer)) {
+      const opened = readState(repository, last).then((bytes) => openBackup(bytes, address).state);
+      lastStates.set(writer, await opened.catch(() => undefined));
+    }
+    return lastStates.get(writer);
+  };
+  return { target, repository, ...snapshots, volume, backupsOf, lastStateOf };
 }
 
 export function describeState({ writer, ancestors, host, services, bytes, atMs }: StateSnapshot): string {
@@ -125,7 +143,9 @@ export async function findVolumeBackup(
   view: ClusterView,
   volume: string,
   wanted: Parameters<typeof chooseForCluster>[2],
-): Promise<ReturnType<typeof chooseForCluster>> {
+): Promise<
+  (ReturnType<typeof chooseForCluster> & { failedDrill: ReturnType<typeof failedDrillOf> }) | undefined
+> {
   const record = recordIn(view, volume);
   const companions = servicesMounting(view, volume).flatMap(({ spec }) => [
     ...fixedVolumesOf(spec.TaskTemplate).keys(),
@@ -144,10 +164,15 @@ export async function findVolumeBackup(
   const { set } = chooseForCluster(volume, listed, choice)?.backup ?? { set: { volumes: [] } };
   for (const name of set?.volumes ?? companions) listed.set(name, await source.backupsOf(name));
   const chosen = chooseForCluster(volume, listed, choice);
-  if (chosen?.backup.kind === 'files') chosen.warnings.push(...restoreWarnings(view, volume, chosen.backup));
-  if (chosen !== undefined && (record?.failure?.atMs ?? 0) > chosen.backup.atMs)
+  if (chosen === undefined) return undefined;
+  if (chosen.backup.kind === 'files') chosen.warnings.push(...restoreWarnings(view, volume, chosen.backup));
+  if ((record?.failure?.atMs ?? 0) > chosen.backup.atMs)
     chosen.warnings.push(`a later backup of ${volume} had failed: ${record!.failure!.error.split('\n')[0]}`);
-  return chosen;
+  // The backup of an earlier moment may have had its drill after that moment.
+  const lastState = wanted.limitMs === undefined ? undefined : await source.lastStateOf(wanted.writer.id);
+  const later = lastState && recordIn(lastState, volume);
+  const drilled = drillOfBackup(later, chosen.backup) ? later : record;
+  return { ...chosen, failedDrill: failedDrillOf(volume, drilled, chosen.backup) };
 }
 
 export async function readState(repository: Repository, { id }: StateSnapshot): Promise<Buffer> {

@@ -42,6 +42,7 @@ export async function drillTarget(
         warnings = [],
         loss,
         gap,
+        failedDrill,
       } = (await findVolumeBackup(source, state, volume, choice)) ?? {};
       if (backup === undefined) {
         if (isExpected(state, volume)) throw new Error('the target has no backup of it');
@@ -52,6 +53,11 @@ export async function drillTarget(
       console.log(`Volume ${volume} is whole: ${formatBytes(backup.sizeBytes)}, from ${ageOf(backup.atMs)}.`);
       for (const warning of warnings) console.log(`  Note: ${printable(warning)}`);
       failures.push(...[gap, loss].filter((text) => text !== undefined));
+      if (failedDrill === undefined) continue;
+      // As in the status, turning drills off dismisses a failure, except for the backup that failed.
+      if (failedDrill.isOwn || !hasDrillsOff(state, volume))
+        failures.push(`Volume ${volume}: ${failedDrill.text}`);
+      else console.log(`  Note: ${printable(failedDrill.text)}`);
     } catch (error) {
       failures.push(`Volume ${volume}: ${describeError(error)}`);
     }
@@ -79,6 +85,13 @@ export async function drillTarget(
   console.log('\nThe backup is good.');
 }
 
+function hasDrillsOff(view: ClusterView, volume: string): boolean {
+  const scheduled = servicesMounting(view, volume)
+    .map(({ spec }) => settingsOf(spec).backup)
+    .filter(({ schedule }) => schedule !== undefined);
+  return scheduled.length > 0 && scheduled.every(({ drill }) => drill === undefined);
+}
+
 /**
  * Whether the volume should have a backup. The output of a backup command is stored under one of the service's volumes,
  * and covers all of them.
@@ -89,7 +102,7 @@ function isExpected(view: ClusterView, volume: string): boolean {
     const writable = (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap(({ Type, Source, ReadOnly }) =>
       Type === 'volume' && Source && !ReadOnly ? Source : [],
     );
-    const holder = dumpVolumeOf(view, writable);
+    const holder = dumpVolumeOf(view, spec, writable);
     return schedule !== undefined && (command === undefined || holder === volume || holder?.includes('{{'));
   });
 }

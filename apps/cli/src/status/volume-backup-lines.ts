@@ -8,7 +8,7 @@ export type BackupState = Operations['listVolumeBackupStates']['response']['volu
 export const age = (at: string, nowMs: number): string =>
   `${formatSpan(Math.max(0, nowMs - Date.parse(at)))} ago`;
 
-const drillWords = { healthy: 'passed', restored: 'restored, not started', failed: 'failed' };
+export const drillWords = { healthy: 'passed', restored: 'restored, not started', failed: 'failed' };
 
 export const drillOutcome = ({ result, wasOnlyRead }: NonNullable<BackupState['lastDrill']>): string =>
   wasOnlyRead ? 'verified, not restored' : drillWords[result];

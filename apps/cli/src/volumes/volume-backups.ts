@@ -6,7 +6,13 @@ import { apiClient } from '../api.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { aligned, printable, warn } from '../output.js';
 import { printJson } from '../print-json.js';
-import { age, drillOutcome, volumeBackupLines, type BackupState } from '../status/volume-backup-lines.js';
+import {
+  age,
+  drillOutcome,
+  drillWords,
+  volumeBackupLines,
+  type BackupState,
+} from '../status/volume-backup-lines.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { Comeback } from './comeback.js';
@@ -104,7 +110,7 @@ export async function listBackups(name: string | undefined, { json }: { json: bo
   const state = states.volumes.find(({ volume }) => volume === name);
   const { backups } = await client.call('listVolumeBackups', { params: { name } });
   if (json) return printJson({ volume: name, ...state, backups });
-  const rows = backups.map(({ id, at, isKept, kind, sizeBytes, addedBytes, pauseMs, line }) => [
+  const rows = backups.map(({ id, at, isKept, kind, sizeBytes, addedBytes, pauseMs, line, drill }) => [
     id.slice(0, 8),
     time(at),
     age(at, Date.now()),
@@ -113,11 +119,12 @@ export async function listBackups(name: string | undefined, { json }: { json: bo
     formatBytes(addedBytes),
     kind === 'files' ? formatDuration(pauseMs) : '-',
     line ?? '',
+    drill ? drillWords[drill] : '-',
   ]);
   if (rows.length === 0) console.log(`The backup target has no backup of volume ${name}.`);
   else
     console.log(
-      `${aligned([['ID', 'TIME', 'AGE', 'KIND', 'SIZE', 'ADDED', 'PAUSE', 'LINE'], ...rows]).join('\n')}\n`,
+      `${aligned([['ID', 'TIME', 'AGE', 'KIND', 'SIZE', 'ADDED', 'PAUSE', 'LINE', 'DRILL'], ...rows]).join('\n')}\n`,
     );
   const { schedule = 'none', nextAt, running, failure, lastDrill, doubt } = state ?? {};
   console.log(
@@ -162,6 +169,7 @@ export async function restoreVolumes(
     undoes = [],
     services,
     warnings,
+    isLost,
   } = await client.call('planVolumeRestore', {
     body: { volumes, ...choices, backupIds: id?.split(','), undo: undo || undefined, replacedVolumes },
   });
@@ -176,7 +184,7 @@ export async function restoreVolumes(
     );
   if (services.length > 0)
     console.log(
-      `${undo ? 'Then' : 'Once the files are verified,'} ${services.join(', ')} will restart on ${undo ? 'it' : 'them'}. The present data is kept.`,
+      `${undo ? 'Then' : 'Once the files are verified,'} ${services.join(', ')} will restart on ${undo ? 'it' : 'them'}.${isLost ? '' : ' The present data is kept.'}`,
     );
   for (const warning of warnings) warn(warning);
   // Restoring into a new volume (`--as`) replaces nothing, so it needs no confirmation.

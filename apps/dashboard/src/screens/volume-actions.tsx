@@ -12,7 +12,9 @@ import { bytes, relativeTime } from '../format.js';
 import { copiesOf } from './volume-copies.js';
 
 type Operation = Operations['getVolumeOperation']['response'];
+type Backup = Operations['listVolumeBackups']['response']['backups'][number];
 
+const drillNotes = { healthy: 'passed its drill', restored: '', failed: 'failed its drill' };
 const undoChoice = 'undo';
 /** A program that cannot read the restored files often starts and then exits a moment later. */
 const steadyMs = 5_000;
@@ -53,6 +55,15 @@ async function reviewBackup(name: string): Promise<Question> {
   };
 }
 
+/** What sets a backup apart. The list also has the backups of other clusters, and of data that a restore has replaced. */
+function notesOn({ kind, drill, line }: Backup, all: readonly Backup[]): string[] {
+  return [
+    kind === 'command' && 'dump',
+    drill && drillNotes[drill],
+    all.some((other) => other.line !== line) && `line ${line}`,
+  ].flatMap((note) => note || []);
+}
+
 /** Loads the volume's backups while the dialog is already open, because the backup target may be slow. */
 function BackupChoice({ volume }: { volume: string }) {
   const [list, setList] = useState<Operations['listVolumeBackups']['response'] | Error>();
@@ -70,7 +81,7 @@ function BackupChoice({ volume }: { volume: string }) {
           {list === undefined && <option disabled>Reading the others…</option>}
           {backups.toReversed().map((backup) => (
             <option key={backup.id} value={backup.id}>
-              {described(backup)}
+              {[described(backup), ...notesOn(backup, backups)].join(', ')}
             </option>
           ))}
           {backups.length > 0 && <option value={undoChoice}>The data from before the last restore</option>}
@@ -111,7 +122,7 @@ function chooseBackup(volume: string): Question {
 }
 
 async function reviewRestore(volume: string, id: string, as: string | undefined): Promise<Question> {
-  const { node, backups, services, warnings } = await api.call('planVolumeRestore', {
+  const { node, backups, services, warnings, isLost } = await api.call('planVolumeRestore', {
     body: { volumes: [volume], as, ...(id && { backupIds: [id] }) },
   });
   // Restore exactly the backups that the dialog shows, even if a newer one is made meanwhile. No node is specified,
@@ -125,7 +136,9 @@ async function reviewRestore(volume: string, id: string, as: string | undefined)
     title: as ? `Restore ${volume} as ${as}?` : `Replace the data in ${body.volumes.join(', ')}?`,
     text: as
       ? `The new volume is created on ${node}.`
-      : `The present data is kept on ${node}, under another name.`,
+      : isLost
+        ? `The data is restored on ${node}.`
+        : `The present data is kept on ${node}, under another name.`,
     field: (
       <>
         {backups.map((backup) => (
@@ -189,6 +202,7 @@ function useIsSteady({
   state,
   waitingTasks,
   failedTasks = [],
+  runningTasks = [],
   hasTasks,
   monitorMs = steadyMs,
 }: Operation): boolean {
@@ -198,15 +212,16 @@ function useIsSteady({
     setHasLasted(false);
     const timer = isUp ? setTimeout(() => setHasLasted(true), monitorMs) : undefined;
     return () => clearTimeout(timer);
-  }, [isUp, failedTasks.length, monitorMs]);
+  }, [isUp, failedTasks.length, runningTasks.join(), monitorMs]);
   return isUp && (hasLasted || !hasTasks);
 }
 
-function stateOf(operation: Operation, is: { steady: boolean; doubted: boolean }): State {
+function stateOf(operation: Operation, is: { steady: boolean; doubted: boolean | undefined }): State {
   const { kind, state, waitingTasks, failedTasks = [], needsUser } = operation;
   if (state === 'failed') return { tone: 'bad', text: 'Failed' };
   if (state === 'waiting') return { tone: 'busy', text: 'Waiting for its turn' };
   if (state !== 'done') return { tone: 'busy', text: kind === 'restore' ? 'Restoring' : 'Backing up' };
+  if (is.doubted === undefined) return { tone: 'busy', text: 'Checking the result' };
   if (kind !== 'restore')
     return is.doubted
       ? { tone: 'warn', text: 'Backed up, but data may be missing' }
@@ -225,12 +240,12 @@ function Progress({ started, node }: { started: Operation; node?: string }) {
   const live = useLive('getVolumeOperation', { params: { id: started.id } }, { everySeconds: 1 });
   const operation = live.data ?? started;
   const { state, error, volumes, backups, replacedVolumes, waitingTasks, failedTasks = [] } = operation;
-  const states = useLive('listVolumeBackupStates', state === 'done' && {}).data?.volumes ?? [];
-  const doubts = states.flatMap(({ volume, doubt }) => (volumes.includes(volume) && doubt) || []);
+  const states = useLive('listVolumeBackupStates', state === 'done' && {}).data?.volumes;
+  const doubts = (states ?? []).flatMap(({ volume, doubt }) => (volumes.includes(volume) && doubt) || []);
   const isSteady = useIsSteady(operation);
   return (
     <div class="progress" role="status">
-      <Badge {...stateOf(operation, { steady: isSteady, doubted: doubts.length > 0 })} />
+      <Badge {...stateOf(operation, { steady: isSteady, doubted: states && doubts.length > 0 })} />
       {backups.map(({ volume, sizeBytes, addedBytes }) => (
         <p key={volume}>
           <strong>{volume}</strong>: {bytes(sizeBytes)}, {bytes(addedBytes)} added to the target

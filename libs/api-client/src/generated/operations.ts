@@ -1087,6 +1087,8 @@ export interface RestorePlan {
   /** The services that are stopped for the swap */
   services: Array<string>;
   warnings: Array<string>;
+  /** The volumes have no present data that could be kept */
+  isLost?: boolean;
 }
 
 export interface RestoreRequest {
@@ -1785,6 +1787,8 @@ export interface VolumeBackup {
   line: string;
   /** The machine that made the backup */
   host?: string;
+  /** In a list: the result of its last drill, if it is among the last ten that had one */
+  drill?: 'healthy' | 'restored' | 'failed';
 }
 
 export interface VolumeBackupList {
@@ -2847,7 +2851,7 @@ export interface Operations {
     };
     response: ActionPlan;
   };
-  /** Start a backup of a volume and of its service's other volumes */
+  /** Start a backup of a volume and of the volumes that belong with it */
   backUpVolume: {
     request: {
       params: {

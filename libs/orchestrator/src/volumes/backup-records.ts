@@ -3,7 +3,6 @@ import {
   FeatureTable,
   volumeBackupsFeature,
   type BackupResult,
-  type ClusterView,
   type DrillResult,
   type ObjectMeta,
   type VolumeBackup,
@@ -37,6 +36,7 @@ export interface BackupRecord extends ObjectMeta {
   /** Set until a backup succeeds. */
   failure?: { atMs: number; error: string };
   cleanupError?: string;
+  /** Its `detail` ends with the results of earlier drills. See `drill-history.ts`. */
   lastDrill?: DrillResult & { atMs: number };
   prunedAtMs?: number;
   /** The last job on the repository succeeded, so it left no lock. */
@@ -75,17 +75,4 @@ export function latestOf(
   record: Pick<BackupRecord, 'listing' | 'lastBackup'> | undefined,
 ): KnownBackup | undefined {
   return record?.listing === undefined ? record?.lastBackup : record.listing.latest;
-}
-
-/**
- * Returns the volume under which a service's dumps are stored: the one with the latest dump, or else the first. The
- * order alone is not enough, because the docker CLI sorts the mounts when it adds one.
- */
-export function dumpVolumeOf(view: ClusterView, volumes: readonly string[]): string | undefined {
-  const dumpedAtMs = (volume: string): number => {
-    const record = backupRecords.rows(view).get(volume);
-    const latest = latestOf(record) ?? record?.baseline ?? record?.doubt?.good;
-    return latest?.kind === 'command' ? latest.atMs : 0;
-  };
-  return volumes.toSorted((a, b) => dumpedAtMs(b) - dumpedAtMs(a))[0];
 }

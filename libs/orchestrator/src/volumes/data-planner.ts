@@ -36,7 +36,7 @@ import {
   type VolumeHome,
 } from './tables.js';
 import { hasUsedHome, localVolumesOf, moveHolding, nodeOf, type TaskVolume } from './task-volumes.js';
-import { describeBackup, volumeDataOf } from './volume-data.js';
+import { describeBackup, volumeDataOf, type VolumeData } from './volume-data.js';
 import { servicesMounting } from './volume-users.js';
 
 /** The scheduler's view of a task's data. */
@@ -265,10 +265,16 @@ function howToDoWithoutNode(view: ClusterView, { kind, name }: Tie): string {
     return 'Bring the node back, or start without the data: add the constraint node.hostname==NODE';
   const { backup, standby } = volumeDataOf(view, name);
   if (standby !== undefined)
-    return `Bring the node back, or promote the standby on ${standby.node.hostname}: ${standby.command}`;
+    return `Bring the node back, or promote the standby on ${standby.node.hostname}: ${standby.command}${newerBackupHint({ backup, standby })}`;
   return backup === undefined
     ? `Bring the node back, or start without the data: enxame volume forget ${name}`
     : `Bring the node back, or restore ${describeBackup(backup)}: ${backup.command}`;
+}
+
+function newerBackupHint({ backup, standby }: Pick<VolumeData, 'backup' | 'standby'>): string {
+  return backup && standby && backup.atMs > standby.atMs
+    ? `. Or restore ${describeBackup(backup)}, which is newer: ${backup.command}`
+    : '';
 }
 
 function howToRecover(view: ClusterView, volume: string): string {
@@ -278,7 +284,8 @@ function howToRecover(view: ClusterView, volume: string): string {
   if (isUndo || backupAt)
     return `If the restore has failed, finish it: enxame volume restore ${volume} ${isUndo ? `--undo${backupId ? ` --to ${backupId}` : ''}` : choice}`;
   const { backup, standby } = volumeDataOf(view, volume);
-  if (standby !== undefined) return `Promote its standby on ${standby.node.hostname}: ${standby.command}`;
+  if (standby !== undefined)
+    return `Promote its standby on ${standby.node.hostname}: ${standby.command}${newerBackupHint({ backup, standby })}`;
   const advice = backup
     ? `Restore it with "${backup.command}"`
     : `If it has a backup, run "enxame volume restore ${volume}"`;

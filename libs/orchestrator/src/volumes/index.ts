@@ -14,6 +14,8 @@ export { restoreWarnings } from './restore-warnings.js';
 export * from './locks.js';
 export * from './backup-doubts.js';
 export * from './backup-records.js';
+export * from './drill-history.js';
+export { dumpVolumeOf } from './dump-volume.js';
 export * from './volume-data.js';
 export * from './stack-snapshots.js';
 export * from './standbys.js';

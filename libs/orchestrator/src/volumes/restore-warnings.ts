@@ -1,13 +1,18 @@
 /** Compares a backup with the services that would run on it, for the restore of a volume or of a whole cluster. Pure. */
 import { isCommandRun, stackLabel, type ClusterView, type VolumeBackup } from '#libs/model';
-import { backupRecords, latestOf } from './backup-records.js';
 import { servicesMounting } from './volume-users.js';
 
 /** Returns warnings about why this backup may not be what the user wants to restore. */
 export function restoreWarnings(view: ClusterView, volume: string, backup: VolumeBackup): string[] {
-  const made = backup.image?.reference;
   const services = servicesMounting(view, volume).filter(({ spec }) => !isCommandRun(spec));
   const writer = services.find(({ spec }) => spec.Name === backup.service);
+  // A node of version 0.8.0 records one service's image for all volumes of a set, also for those of other services.
+  const isOfOther =
+    !writer &&
+    backup.set?.volumes.some((name) =>
+      servicesMounting(view, name).some(({ spec }) => spec.Name === backup.service),
+    );
+  const made = isOfOther ? undefined : backup.image?.reference;
   const others = (writer ? [writer] : services).flatMap(({ spec }) => {
     const image = spec.TaskTemplate.ContainerSpec?.Image ?? '';
     if (made === undefined || isSameImage(made, image)) return [];
@@ -20,12 +25,6 @@ export function restoreWarnings(view: ClusterView, volume: string, backup: Volum
   if (backup.excluded !== undefined)
     others.push(
       `this backup of ${volume} leaves out ${backup.excluded.join(', ')}, so the restored volume will not have that`,
-    );
-  const record = backupRecords.rows(view).get(volume);
-  const { lastDrill } = record ?? {};
-  if (lastDrill?.result === 'failed' && backup.atMs === latestOf(record)?.atMs)
-    others.push(
-      `${lastDrill.atMs > backup.atMs ? 'this' : 'an earlier'} backup of ${volume} failed its drill: ${(lastDrill.detail ?? '').split('\n')[0]}. For older ones, see: enxame volume backups ${volume}`,
     );
   return others;
 }

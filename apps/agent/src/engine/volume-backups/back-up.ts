@@ -6,6 +6,7 @@ import {
   type BackupJob,
   type BackupResult,
   type VolumeBackup,
+  type BackupOwner,
 } from '#libs/model';
 import {
   abandonedIn,
@@ -56,7 +57,9 @@ export async function backUp(
   // Open the repositories first, so that an unreachable target or a wrong key never pauses the service.
   const sources: UncheckedSource[] = [];
   for (const source of wantedSources) sources.push(await prepareSource(source, job, deps.nowMs()));
-  const container = job.taskId && deps.runtime.get(containerIdOf(job.taskId));
+  const containerOf = ({ taskId }: BackupOwner) => taskId && deps.runtime.get(containerIdOf(taskId));
+  // Read the images now, because a task may be replaced during the upload.
+  const images = new Map(sources.map(({ name, owner = job }) => [name, containerOf(owner)?.config.image]));
   // The check runs while the volumes are first scanned, because both take seconds if there are many files.
   const checked = checkSources(sources, job);
   const checkEnded = Promise.allSettled([checked]);
@@ -68,7 +71,7 @@ export async function backUp(
     uploads =
       job.command === undefined
         ? await uploadFiles(deps, { sources, checked }, job, signal)
-        : [await uploadOutput(deps, (await checked)[0]!, container, job.command)];
+        : [await uploadOutput(deps, (await checked)[0]!, containerOf(job), job.command)];
   } catch (error) {
     await checkEnded;
     // Free space now. The daily prune runs only after a successful backup, so a failed upload would otherwise leave the
@@ -78,14 +81,15 @@ export async function backUp(
         if (!isShared) await repository.makeRoom(job.writer?.id).catch(() => undefined);
     throw error;
   }
-  const { isManual, service } = job;
-  const wanted = job.image === undefined ? undefined : { reference: job.image };
+  const { isManual } = job;
   const set = { id: randomUUID(), volumes: uploads.map(({ source }) => source.name) };
   const lost = new Map<Source, string[]>();
   for (const upload of uploads) lost.set(upload.source, await lostBackupsAfter(upload));
   for (const { source, id, ...facts } of uploads) {
     const { labels, notes, createdAtMs: volumeCreatedAtMs } = source.volume;
-    const image = container?.config.image ?? notes?.images?.[service ?? ''] ?? wanted;
+    const { service, image: reference } = source.owner ?? job;
+    const wanted = reference === undefined ? undefined : { reference };
+    const image = images.get(source.name) ?? notes?.images?.[service ?? ''] ?? wanted;
     const manifest = { ...facts, ...source.place, set, isManual, labels, volumeCreatedAtMs, service, image };
     await source.repository.setTags(id, tagsOf({ ...manifest, isAccepted: source.isAccepted }));
   }

@@ -32,12 +32,15 @@ const specVersionOf = ({ specVersion, version }: Readonly<ObjectMeta>): number =
 const isFinishedJob = ({ desiredState, status, run }: Readonly<Task>): boolean =>
   desiredState === 'complete' && status.state === 'complete' && run === undefined;
 
-/** A sign of lost data triggers a backup, because a restore must warn of it, and must not once it is settled. */
-const doubtOf = (record: unknown): string | undefined => (record as BackupRecord | undefined)?.doubt?.kind;
+/** A sign of lost data or a failed drill triggers a backup, because a restore must warn of it until it is settled. */
+function alarmOf(record: unknown): string {
+  const { doubt, lastDrill } = (record ?? {}) as Partial<BackupRecord>;
+  return (doubt?.kind ?? '') + (lastDrill?.result === 'failed' ? ` drill ${lastDrill.atMs}` : '');
+}
 
 export function mayChangeFingerprint(change: AppliedChange): boolean {
   const { table, before, after } = change;
-  if (table === backupRecords.name) return doubtOf(before) !== doubtOf(after);
+  if (table === backupRecords.name) return alarmOf(before) !== alarmOf(after);
   if (change.table === 'tasks') return change.after !== undefined && isFinishedJob(change.after);
   if (specTables.some((name) => name === table))
     return !before || !after || specVersionOf(before) !== specVersionOf(after);
@@ -54,7 +57,7 @@ export function fingerprintOf(view: ClusterView): string {
     for (const { id, version } of view.table(table).all()) parts.push(`${id} ${version}`);
   for (const task of view.tasks.all()) if (isFinishedJob(task)) parts.push(task.id);
   for (const record of backupRecords.rows(view).all())
-    if (doubtOf(record)) parts.push(`${record.id} ${doubtOf(record)}`);
+    if (alarmOf(record)) parts.push(`${record.id} ${alarmOf(record)}`);
   return createHash('sha256').update(parts.sort().join()).digest('hex');
 }
 

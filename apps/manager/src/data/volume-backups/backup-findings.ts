@@ -23,6 +23,7 @@ import { about, addLabel, advice, problem, type Found, type Identified } from '#
 import { targetOf } from '../backup/target-table.js';
 import { setWith, sharedVolumesOf, volumeSetsOf } from './backup-sources.js';
 import { backupStates, protectionOf, type BackupState } from './backup-states.js';
+import { otherBackersOf } from './connected-volumes.js';
 import type { Fault } from './protection.js';
 import { backupSchedules, type BackupRecord } from './tables.js';
 
@@ -110,7 +111,19 @@ function* ofScheduled(
   service: string,
   nowMs: number,
 ): Iterable<Check> {
-  const { volume, record, faults, isPending } = state;
+  const { volume, record, faults, isPending, isReadOnly } = state;
+  // A rehearsal is not meant to make backups.
+  if (isReadOnly && view.cluster?.rehearsal === undefined)
+    return yield [
+      'backup-failed',
+      {
+        ...problem(`Volume ${volume} is not backed up, because ${whyReadOnly(view)}.`, setTarget),
+        details: [
+          lastGood(view, volume, nowMs),
+          `If the volume needs no backup, as in staging, set ${labels.schedule.name}=off on service ${service}.`,
+        ],
+      },
+    ];
   // Doubts, failed drills and damaged repositories have their own findings.
   const fault = faults.find((each) => each !== 'drill-failed' && each !== 'damaged');
   if (fault === 'replaced' || fault === 'collapsed' || fault === 'vanished') return;
@@ -205,7 +218,7 @@ function ofFault(
   const causeNode = copies.find(({ role, isReachable }) => role === 'current' && !isReachable)?.node.hostname;
   const [list, backUp] = [`enxame volume backups ${volume}`, `enxame volume backup ${volume}`];
   const good = lastGood(view, volume, nowMs);
-  const newest = standby ?? backup;
+  const newest = backup && backup.atMs > (standby?.atMs ?? 0) ? backup : standby;
   const restore = causeNode && newest ? [`${newest.command}   # if ${causeNode} does not come back`] : [];
   const retry = (what: string, ...details: string[]): Found => ({
     ...problem(what, ...restore, list, ...(causeNode ? [] : [backUp])),
@@ -281,7 +294,18 @@ function* ofIdleLabels(view: ClusterView): Iterable<Identified> {
     ];
     const report = (found: Found): Identified =>
       about('backup-nothing', { type: 'service', name }, { ...found, details, service: name });
-    if (volumeSetsOf(view, service).length === 0)
+    const sets = volumeSetsOf(view, service);
+    for (const volume of labels.command.isSetOn(service.spec) ? sets.flat() : []) {
+      const rival = otherBackersOf(view, volume, name).find(({ isDump }) => isDump)?.service;
+      if (rival === undefined) continue;
+      const found = problem(
+        `Services ${name} and ${rival} both store their dumps as the backups of volume ${volume}, so a restore would bring back only one of them.`,
+      );
+      const cure = 'Give each of them a writable volume of its own.';
+      yield about('backup-shared', { type: 'service', name }, { ...found, details: [cure], service: name });
+      break;
+    }
+    if (sets.length === 0)
       yield report(
         problem(
           `Service ${name} has the label ${labels.schedule.name}, but nothing is backed up: ${reason}.`,

@@ -3,7 +3,8 @@ import { formatDuration, settingsOf, type ClusterView } from '#libs/model';
 import type { NodeReference } from '#libs/orchestrator';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { requireWritable } from '../backup/target-table.js';
-import { runningTasksWith, type setWith, sourceNodeOf } from './backup-sources.js';
+import { runningTasksWith, sourceNodeOf } from './backup-sources.js';
+import { maxPauseMsOf, servicesOf, type BackupSet } from './connected-volumes.js';
 import { exclusionsOf } from './exclusions.js';
 import { retentionOf } from './retention-rule.js';
 import { activeOperationsOn } from './tables.js';
@@ -11,15 +12,17 @@ import { activeOperationsOn } from './tables.js';
 /** `found` lists the nodes that have a volume that the cluster has no record of. */
 export function describeBackup(
   view: ClusterView,
-  set: ReturnType<typeof setWith>,
+  set: BackupSet,
   { found, nowMs }: { found: readonly NodeReference[]; nowMs: number },
 ): ActionPlanDto {
   requireWritable(view);
   const { volumes } = set;
   const node = sourceNodeOf(view, volumes, found);
   const service = view.serviceByName(set.service ?? '');
-  const { command, maxPauseMs } = settingsOf(service?.spec ?? {}).backup;
-  const isRunning = service !== undefined && runningTasksWith(view, service, volumes).length > 0;
+  const { command } = settingsOf(service?.spec ?? {}).backup;
+  const running = servicesOf(view, set).filter((each) =>
+    volumes.some((name) => runningTasksWith(view, each, [name]).length > 0),
+  );
   const hasRetention = volumes.some((volume) => retentionOf(view, volume, set, nowMs).keep.length > 0);
   const names = volumes.join(' and ');
   return {
@@ -27,15 +30,16 @@ export function describeBackup(
       command === undefined
         ? `The files of ${names} are copied from ${node.hostname} to the backup target.`
         : `The backup command runs in ${set.service} on ${node.hostname}, and its output is stored as the backup of ${names}.`,
-      ...(command === undefined && isRunning
-        ? [`Service ${set.service} is paused for a moment, at most for ${formatDuration(maxPauseMs)}.`]
-        : []),
+      ...(command === undefined ? running : []).map(
+        ({ spec }) =>
+          `Service ${spec.Name} is paused for a moment, at most for ${formatDuration(maxPauseMsOf(view, set))}.`,
+      ),
       hasRetention
         ? "Afterwards, old backups expire as the service's settings say."
         : 'No earlier backup is removed.',
     ],
     warnings: [
-      ...(command !== undefined && !isRunning
+      ...(command !== undefined && running.length === 0
         ? [`the backup command needs a running task of ${set.service}`]
         : []),
       ...volumes.flatMap((volume) =>

@@ -7,9 +7,9 @@ import {
   isPerNode,
   isScheduled,
   needsSeveralNodes,
-  servicesMounting,
 } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
+import { otherBackersOf } from './connected-volumes.js';
 import { locate } from './exclusions.js';
 import { schedulesOf } from './schedule.js';
 
@@ -51,11 +51,11 @@ export function* backupRule({ view, spec, before }: RuleInput): Objections {
         spec,
         'the command needs a running task, which a job or a service that sleeps does not always have',
       );
-    const holder = dumpVolumeOf(view, fixed);
+    const holder = dumpVolumeOf(view, spec, fixed);
     if (fixed.length > 1)
       yield `the output of ${labels.command.name} is stored as the backup of volume ${holder}. The files in ${fixed.filter((name) => name !== holder).join(', ')} are not backed up`;
   }
-  yield* overlapWarnings(view, spec);
+  if (!labels.command.isSetOn(spec) || templated.length === 0) yield* sharedDumpObjections(view, spec, fixed);
   for (const path of settingsOf(spec).backup.exclude ?? []) {
     if (labels.command.isSetOn(spec))
       yield `${labels.exclude.name} has no effect on the output of ${labels.command.name}`;
@@ -72,15 +72,21 @@ export function* backupRule({ view, spec, before }: RuleInput): Objections {
     yield `nothing is backed up until the cluster has a backup target: enxame backup target set TARGET`;
 }
 
-/** Each service backs up its own volumes at its own instant, so a shared volume's latest backup can match only one. */
-function* overlapWarnings(view: RuleInput['view'], spec: RuleInput['spec']): Iterable<string> {
-  const copiedBy = (each: typeof spec): string[] => {
-    const { schedule, command } = settingsOf(each).backup;
-    return schedule && command === undefined ? [...fixedVolumesOf(each.TaskTemplate).keys()].sort() : [];
-  };
-  const own = copiedBy(spec);
-  for (const volume of own)
-    for (const { spec: other } of servicesMounting(view, volume))
-      if (other.Name !== spec.Name && ![own.join(), ''].includes(copiedBy(other).join()))
-        yield `service ${other.Name} also backs up volume ${volume}, at other instants, so a restore of the cluster will report volumes that do not match. Keep the label ${labels.schedule.name} on only one service that mounts all of the volumes`;
+/** A restore uses a volume's latest backup, so it would bring back only one of two services' dumps. */
+function* sharedDumpObjections(
+  view: RuleInput['view'],
+  spec: RuleInput['spec'],
+  fixed: readonly string[],
+): Objections {
+  const isDump = labels.command.isSetOn(spec);
+  const holder = dumpVolumeOf(view, spec, fixed);
+  for (const volume of fixed.filter((name) => !isDump || name === holder))
+    for (const other of otherBackersOf(view, volume, spec.Name))
+      if (isDump && other.isDump)
+        yield labels.command.invalid(
+          spec,
+          `service ${other.service} already stores its dumps as the backups of volume ${volume}, and a restore would bring back only one of the two. Give ${spec.Name} a writable volume of its own`,
+        );
+      else if (isDump || other.isDump)
+        yield `volume ${volume} gets both dumps and backups of its files, because service ${other.service} backs it up too. A restore uses whichever is newer`;
 }

@@ -45,7 +45,7 @@ export function volumeSetsOf(view: ClusterView, service: Readonly<Service>): str
       .flatMap(({ localVolume }) => localVolume ?? [])
       .filter((name) => !shared.includes(name) && !volumeHomes.rows(view).get(name)?.isShared);
     if (settingsOf(spec).backup.command === undefined) return [...new Set(names)];
-    return names.length === 0 ? [] : [dumpVolumeOf(view, names)!];
+    return names.length === 0 ? [] : [dumpVolumeOf(view, spec, names)!];
   });
   return [...new Map(sets.map((set) => [set.join(), set])).values()].filter((set) => set.length > 0);
 }
@@ -74,11 +74,16 @@ function slotsWithData(view: ClusterView, { id, spec, revisionId }: Readonly<Ser
 }
 
 /**
- * Returns the volumes and the service that a backup or drill of this volume covers. Prefers a service with a schedule,
- * and then one that writes to the volume.
+ * Returns the service that a backup or drill of this volume is for, with its volumes. Unless one is `preferred`, a
+ * service with a schedule comes first, and then one that writes to the volume.
  */
-export function setWith(view: ClusterView, volume: string): { volumes: string[]; service?: string } {
+export function setWith(
+  view: ClusterView,
+  volume: string,
+  preferred?: string,
+): { volumes: string[]; service?: string } {
   const rank = ({ spec }: Readonly<Service>): number =>
+    4 * Number(spec.Name === preferred) +
     2 * Number(settingsOf(spec).backup.schedule !== undefined) +
     Number(fixedVolumesOf(spec.TaskTemplate).get(volume) ?? true);
   for (const service of servicesMounting(view, volume).sort((a, b) => rank(b) - rank(a))) {

@@ -34,7 +34,7 @@ export interface BackupState {
   faults: Fault[];
   /** True if the current data has no backup yet. */
   isPending: boolean;
-  /** The cluster writes nothing to its target, which the status reports once for all volumes. */
+  /** The cluster writes nothing to its target. */
   isReadOnly?: true;
 }
 

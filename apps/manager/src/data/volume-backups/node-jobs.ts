@@ -13,9 +13,11 @@ import {
   type DrillResult,
   type Mount,
   type RestoreJob,
+  type Service,
   type StagedRestore,
   type TransferFacts,
   type VolumeBackup,
+  type BackupOwner,
 } from '#libs/model';
 import { forEachLimited } from '#libs/concurrency';
 import { isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
@@ -35,6 +37,7 @@ import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
 import { payloadsOf } from '../../cluster/sessions/assignment-items.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
 import { dataNodesOf, runningTasksWith, sourceNodeOf, whyUnusable } from './backup-sources.js';
+import { maxPauseMsOf, ownerOf } from './connected-volumes.js';
 import { exclusionsOf } from './exclusions.js';
 import { isPruneDue } from './operation-rules.js';
 import { chooseNode } from './restore-rules.js';
@@ -101,7 +104,7 @@ export class NodeJobs {
     requireWritable(view);
     const node = sourceNodeOf(view, volumes, await this.search(view, volumes[0]!));
     const service = view.serviceByName(operation.service ?? '');
-    const { command, maxPauseMs } = settingsOf(service?.spec ?? {}).backup;
+    const { command } = settingsOf(service?.spec ?? {}).backup;
     // An older node would remove the backups of other lines too.
     const knowsLines = view.nodes.get(node.id)?.description.features?.includes(backupLinesFeature);
     const job: BackupJob<RepositoryAccess> = {
@@ -109,6 +112,7 @@ export class NodeJobs {
         name,
         repository: repositoryOf(view, name),
         exclude: exclusionsOf(view, name),
+        owner: describeOwner(view, ownerOf(view, operation, name), name),
         ...retentionOf(view, name, operation, atMs),
         ...(operation.accepts === name && { isAccepted: true as const }),
         mayBeLocked: recordOf(view, name)?.isUnlocked !== true,
@@ -119,11 +123,9 @@ export class NodeJobs {
       writer: writerOf(requireCluster(view), node.hostname),
       isAppendOnly: stateBackupOf(view)?.access === 'append-only',
       isManual,
-      maxPauseMs,
+      maxPauseMs: maxPauseMsOf(view, operation),
       command,
-      service: service?.spec.Name,
-      image: service?.spec.TaskTemplate.ContainerSpec?.Image,
-      taskId: service && runningTasksWith(view, service, volumes)[0]?.id,
+      ...describeOwner(view, service, volumes[0]!),
     };
     const results = await this.#post<BackupResult[]>(node, `/${volumes[0]}/backup`, job, signal);
     for (const { volume, lostBackups, unrepaired } of knowsLines ? results : []) {
@@ -216,6 +218,18 @@ export class NodeJobs {
   #post<T>(node: NodeReference, path: string, body: object, signal: AbortSignal): Promise<T> {
     return this.nodes.ask({ node, method: 'POST', path, body, signal });
   }
+}
+
+function describeOwner(
+  view: ClusterView,
+  service: Readonly<Service> | undefined,
+  volume: string,
+): BackupOwner {
+  return {
+    service: service?.spec.Name,
+    image: service?.spec.TaskTemplate.ContainerSpec?.Image,
+    taskId: service && runningTasksWith(view, service, [volume])[0]?.id,
+  };
 }
 
 /** Returns the facts about the volume's repository that the cluster knows and the node does not. */

@@ -176,7 +176,7 @@ export function planEnd(
   outcome: Outcome,
   { target, startedAtMs, nowMs }: Attempt & { nowMs: number },
 ): Change[] {
-  const { error, backups = [], drill = { result: 'failed', detail: error } } = outcome;
+  const { error, backups = [] } = outcome;
   const { sources: _sources, ...stored } = outcome;
   const changes = [
     // A scheduled operation is deleted at once, because no client waits for its result.
@@ -190,10 +190,8 @@ export function planEnd(
       : backupOperations.delete(operation.id, operation.version),
   ];
   for (const id of operation.volumes) {
-    // A mistyped name, or a drill before the first backup, must not leave a problem behind.
+    // A mistyped name must not leave a problem behind.
     const record = recordOf(view, id);
-    if (operation.kind === 'drill' && (error === undefined || record?.lastBackup))
-      changes.push(changeRecord(view, { id, target, lastDrill: { ...drill, atMs: nowMs } }));
     if (operation.kind === 'backup' && error !== undefined && (record ?? operation.service))
       changes.push(changeRecord(view, { id, target, failure: { atMs: nowMs, error } }));
   }

@@ -27,6 +27,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
 import { catchUpState, requestStateBackup } from '../backup/catch-up.js';
+import { fingerprintOf } from '../backup/state-schedule.js';
 import { requireTarget, targetOf } from '../backup/target-table.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
@@ -36,6 +37,7 @@ import { VolumeLocks, type HeldLock, type Swap } from '../volumes/volume-locks.j
 import { operationAhead } from '../volumes/volume-queue.js';
 import { refusal } from './backup-sources.js';
 import { afterInspection, afterListing, beforeBackup } from './doubts.js';
+import { planDrillResult } from './drill-results.js';
 import { firstUsedAtMs } from './first-backup.js';
 import { NodeJobs, type Copy } from './node-jobs.js';
 import {
@@ -243,7 +245,7 @@ export class OperationRunner extends LeaderLoop {
     });
   }
 
-  #runOf({ id }: Operation, startedAtMs: number, signal: AbortSignal): Run {
+  #runOf({ id, kind, isManual }: Operation, startedAtMs: number, signal: AbortSignal): Run {
     const target = targetOf(this.store.view())?.address ?? '';
     const read = (): Operation | undefined => backupOperations.rows(this.store.view()).get(id);
     const isOurs = (): boolean => !signal.aborted && isActive(read());
@@ -252,13 +254,25 @@ export class OperationRunner extends LeaderLoop {
         if (!isOurs()) throw refusal('the operation was cancelled');
         return plan(this.store.view(), read()!);
       });
+    const insist: Run['write'] = async (plan) => {
+      while (isOurs())
+        try {
+          return await write(plan);
+        } catch (error) {
+          this.log('warn', 'cannot store the result of a volume operation', { error });
+          await sleep(retryMs);
+        }
+    };
     const end: Run['end'] = async (outcome) => {
       const attempt = { target, startedAtMs, nowMs: this.clock.nowMs() };
-      while (isOurs())
-        await write((view, current) => planEnd(view, current, outcome, attempt)).catch((error: unknown) => {
-          this.log('warn', 'cannot store the result of a volume operation', { error });
-          return sleep(retryMs);
-        });
+      if (kind === 'drill') {
+        const before = fingerprintOf(this.store.view());
+        await insist((view, current) => planDrillResult(view, current, outcome, attempt));
+        // Only the state tells `enxame restore --from` of a failed drill, and the user may run that next.
+        if (isManual && fingerprintOf(this.store.view()) !== before)
+          await catchUpState(this.store, signal).catch(() => undefined);
+      }
+      await insist((view, current) => planEnd(view, current, outcome, attempt));
     };
     return { signal, write, end };
   }

@@ -1,13 +1,18 @@
 /** Which backups a node may remove after it has made a new one. Pure. */
 import { settingsOf, type BackupJob, type ClusterView } from '#libs/model';
 import { collapseLimitOf, referenceOf, servicesMounting } from '#libs/orchestrator';
+import { servicesOf } from './connected-volumes.js';
 import { faultsOf, stopsRetention } from './protection.js';
 import { activeOperationsOn, recordOf, type BackupOperation } from './tables.js';
 
 export function retentionOf(
   view: ClusterView,
   volume: string,
-  { accepts, service = '' }: Pick<BackupOperation, 'accepts' | 'service'>,
+  {
+    accepts,
+    service = '',
+    volumes = [volume],
+  }: Partial<Pick<BackupOperation, 'accepts' | 'service' | 'volumes'>>,
   nowMs: number,
 ): Pick<BackupJob<unknown>['volumes'][number], 'keep' | 'keepsAllBelowBytes'> {
   const settings = servicesMounting(view, volume)
@@ -27,7 +32,13 @@ export function retentionOf(
   if (keepsAll) return { keep: [] };
   const { command } = settingsOf(view.serviceByName(service)?.spec ?? {}).backup;
   return {
-    keep: settings.map(({ keep }) => keep),
+    // Another service's more frequent backups must not shorten the history that "keep the latest ten" gives this one.
+    keep: settings.map(({ keep, schedule }) => {
+      const exceptFor = servicesOf(view, { volumes, service }).flatMap(({ spec }) =>
+        [schedule, undefined].includes(settingsOf(spec).backup.schedule) ? [] : spec.Name,
+      );
+      return exceptFor.length > 0 ? { ...keep, exceptFor } : keep;
+    }),
     keepsAllBelowBytes: isAccepted
       ? 0
       : collapseLimitOf(referenceOf(record), command === undefined ? 'files' : 'command'),

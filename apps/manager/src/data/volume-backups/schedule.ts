@@ -16,6 +16,7 @@ import { isLostVolume, nextTime, parseSchedule, resolveNode, type CronSchedule }
 import { whyReadOnly } from '#libs/restic';
 import { targetOf } from '../backup/target-table.js';
 import { dataNodesOf, volumeSetsOf, whyUnusable } from './backup-sources.js';
+import { servicesOf, withConnected } from './connected-volumes.js';
 import { firstBackupAtMs } from './first-backup.js';
 import {
   activeOperationsOn,
@@ -93,12 +94,12 @@ export function planSchedule(
     return { changes: [backupSchedules.patch(row, { ...start, drillAtMs: Math.min(row.drillAtMs, nowMs) })] };
   if (targetOf(view) === undefined || whyReadOnly(view) !== undefined) return { changes: [] };
 
-  const sets = volumeSetsOf(view, service).filter((set) =>
-    set.every((name) => dataNodesOf(view, name).length > 0 && !isLostVolume(view, name)),
-  );
+  const sets = setsWithData(view, service);
   const { Name: name } = service.spec;
-  const request = (kind: 'backup' | 'drill', volumes: string[]): Change[] =>
-    activeOperationsOn(view, volumes).some((other) => other.kind === kind && other.service === name)
+  const request = (kind: 'backup' | 'drill', volumes: string[], askers = [name]): Change[] =>
+    activeOperationsOn(view, volumes).some(
+      (other) => other.kind === kind && askers.includes(other.service ?? ''),
+    )
       ? []
       : [
           backupOperations.put({
@@ -111,13 +112,18 @@ export function planSchedule(
           }),
         ];
   const backupAtMs = nextBackupAtMs(view, service, row, nowMs);
-  if (backupAtMs <= nowMs)
+  if (backupAtMs <= nowMs) {
+    const joined = joinedSets(view, name, sets);
+    const peers = peersOf(view, service, joined);
+    const askers = [name, ...peers.map(({ spec }) => spec.Name)];
+    const rows = [row, ...peers.flatMap((peer) => backupSchedules.rows(view).get(peer.id) ?? [])];
     return {
       changes: [
-        backupSchedules.patch(row, { backupAtMs: nowMs }),
-        ...sets.flatMap((set) => request('backup', set)),
+        ...rows.map((each) => backupSchedules.patch(each, { backupAtMs: nowMs })),
+        ...joined.flatMap((set) => request('backup', set, askers)),
       ],
     };
+  }
   const { drill } = schedulesOf(service.spec);
   // A drill waits for the volume's own node. Any other node would receive the volume's key and the service's secrets
   // without the user's request.
@@ -134,4 +140,36 @@ export function planSchedule(
       ],
     };
   return { changes: [], wakeAtMs: Math.min(backupAtMs, drillAtMs) };
+}
+
+function setsWithData(view: ClusterView, service: Readonly<Service>): string[][] {
+  return volumeSetsOf(view, service).filter((set) =>
+    set.every((name) => dataNodesOf(view, name).length > 0 && !isLostVolume(view, name)),
+  );
+}
+
+/** Replicas that share a volume are connected too, so several of a service's sets may become one. */
+function joinedSets(view: ClusterView, service: string, sets: readonly string[][]): string[][] {
+  const joined: string[][] = [];
+  for (const volumes of sets)
+    if (!isCovered(volumes, joined)) joined.push(withConnected(view, { volumes, service }).volumes);
+  return joined;
+}
+
+const isCovered = (set: readonly string[], joined: readonly string[][]): boolean =>
+  joined.some((volumes) => set.every((name) => volumes.includes(name)));
+
+/** The other services that have the same schedule and need no backup besides these. */
+function peersOf(
+  view: ClusterView,
+  own: Readonly<Service>,
+  joined: readonly string[][],
+): Readonly<Service>[] {
+  const scheduleOf = ({ spec }: Readonly<Service>): string | undefined => settingsOf(spec).backup.schedule;
+  return servicesOf(view, { volumes: joined.flat(), service: own.spec.Name }).filter(
+    (other) =>
+      other.id !== own.id &&
+      scheduleOf(other) === scheduleOf(own) &&
+      setsWithData(view, other).every((set) => isCovered(set, joined)),
+  );
 }

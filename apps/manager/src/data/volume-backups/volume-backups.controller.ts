@@ -1,5 +1,5 @@
 import { EnxameError, type ClusterStore, type ClusterView } from '#libs/model';
-import { servicesMounting } from '#libs/orchestrator';
+import { drillOfBackup, servicesMounting } from '#libs/orchestrator';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
 import { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
@@ -17,7 +17,7 @@ import type { Clock } from '../../timing/clock.js';
 import { checkName } from '../volumes/volume-access.js';
 import { backupStates } from './backup-states.js';
 import { NodeJobs } from './node-jobs.js';
-import { backupOperations } from './tables.js';
+import { backupOperations, recordOf } from './tables.js';
 import { noticeVanished } from './target-survey.js';
 import {
   BackupQueryDto,
@@ -72,7 +72,12 @@ export class VolumeBackupsController {
     void noticeVanished(this.store, view, { volume: name, backups, nowMs: this.clock.nowMs() }).catch(
       () => undefined,
     );
-    return { backups: backups.map((backup) => presentBackup(name, backup)) };
+    return {
+      backups: backups.map((backup) => ({
+        ...presentBackup(name, backup),
+        drill: drillOfBackup(recordOf(view, name), backup),
+      })),
+    };
   }
 
   @Get('volumes/:name/data')
@@ -97,7 +102,7 @@ export class VolumeBackupsController {
   @HttpCode(202)
   @Permission('deployer', { scoped: true })
   @Operation({
-    summary: "Start a backup of a volume and of its service's other volumes",
+    summary: 'Start a backup of a volume and of the volumes that belong with it',
     response: VolumeOperationDto,
   })
   async backUpVolume(

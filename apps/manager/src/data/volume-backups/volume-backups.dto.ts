@@ -23,6 +23,12 @@ export class VolumeBackupDto extends BackupSummaryDto {
   })
   line!: string;
   @Field('string', { optional: true, description: 'The machine that made the backup' }) host?: string;
+  @Field('string', {
+    optional: true,
+    values: drillOutcomes,
+    description: 'In a list: the result of its last drill, if it is among the last ten that had one',
+  })
+  drill?: (typeof drillOutcomes)[number];
 }
 
 export class VolumeBackupListDto {
@@ -180,6 +186,8 @@ export class RestorePlanDto {
   undoes?: UndoDto[];
   @Field(['string'], { description: 'The services that are stopped for the swap' }) services!: string[];
   @Field(['string']) warnings!: string[];
+  @Field('boolean', { optional: true, description: 'The volumes have no present data that could be kept' })
+  isLost?: boolean;
 }
 
 export class BackupResultDto extends BackupSummaryDto {

@@ -11,7 +11,9 @@ import {
   type VolumeBackup,
 } from '#libs/model';
 import {
+  drillReasonOf,
   homeOf,
+  isLostVolume,
   isScheduled,
   lossOf,
   resolveNode,
@@ -50,7 +52,8 @@ function presentSummary({
   return { at: instant(atMs), kind, sizeBytes, addedBytes, pauseMs };
 }
 
-function presentDrill(access: Access, { result, wasOnlyRead, detail }: DrillResult, atMs: number): DrillDto {
+function presentDrill(access: Access, drill: DrillResult, atMs: number): DrillDto {
+  const [{ result, wasOnlyRead }, detail] = [drill, drillReasonOf(drill)];
   return { at: instant(atMs), result, wasOnlyRead, detail: detail && shownError(access, detail) };
 }
 
@@ -212,5 +215,6 @@ export function presentPlan(
   const undoes = planned.flatMap(({ volume, fromVolume, at }) =>
     fromVolume ? { volume, fromVolume, restoredAt: at } : [],
   );
-  return { node: node.hostname, nodeId: node.id, backups, undoes, services: [...services], warnings };
+  const isLost = planned.every(({ into }) => isLostVolume(view, into));
+  return { node: node.hostname, nodeId: node.id, backups, undoes, services: [...services], warnings, isLost };
 }

@@ -12,13 +12,13 @@ import {
   type IdSource,
   type VolumeBackup,
 } from '#libs/model';
-import { knownBackup, operationOn, referenceTo, restoreWarnings } from '#libs/orchestrator';
+import { failedDrillOf, knownBackup, operationOn, referenceTo, restoreWarnings } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
 import type { Access } from '../../api/routing/index.js';
-import { requireTarget } from '../backup/target-table.js';
+import { requireTarget, requireWritable } from '../backup/target-table.js';
 import type { Clock } from '../../timing/clock.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
 import { requireVolumeAccess } from '../volumes/volume-access.js';
@@ -26,6 +26,8 @@ import { waitingMoveOf } from '../volumes/volume-queue.js';
 import { findNode } from '../volumes/volumes.service.js';
 import { describeBackup } from './backup-plan.js';
 import { dataNodesOf, refusal, setWith } from './backup-sources.js';
+import { withConnected } from './connected-volumes.js';
+import { failingServiceOf } from './drill-results.js';
 import { answerWaitMs, NodeJobs } from './node-jobs.js';
 import {
   checkRestore,
@@ -47,7 +49,7 @@ import { earlierDataWarnings, planUndo, planUndoTo, type Undo } from './undo-rul
 import type { RestorePlanDto, RestoreRequestDto } from './volume-backups.dto.js';
 import { presentBackup, presentPlan } from './volume-backups.presenter.js';
 
-const volumesPerRestoreMax = 16;
+const volumesPerRestoreMax = 128;
 
 @Injectable()
 export class VolumeBackupsService {
@@ -67,8 +69,12 @@ export class VolumeBackupsService {
   ): Promise<string> {
     const accepts = isAccepted && volume;
     const view = this.store.view();
-    const set = setWith(view, volume);
+    const set =
+      kind === 'drill'
+        ? setWith(view, volume, failingServiceOf(view, volume))
+        : withConnected(view, setWith(view, volume));
     requireAccessAndTarget(view, access, [volume, ...set.volumes]);
+    if (kind === 'backup') requireWritable(view);
     const same = activeOperationsOn(view, [volume]).find(
       (other) =>
         other.kind === kind &&
@@ -87,7 +93,7 @@ export class VolumeBackupsService {
 
   async planBackup(access: Access, volume: string): Promise<ActionPlanDto> {
     const view = this.store.view();
-    const set = setWith(view, volume);
+    const set = withConnected(view, setWith(view, volume));
     requireAccessAndTarget(view, access, [volume, ...set.volumes]);
     const found = await this.jobs.search(view, set.volumes[0]!);
     return describeBackup(view, set, { found, nowMs: this.clock.nowMs() });
@@ -164,6 +170,8 @@ export class VolumeBackupsService {
           `this backup of volume ${volume} is a command's output, which cannot replace the volume's files. To get it as the file "${dumpFileName}" in a new volume: enxame volume restore ${volume} --as ${volume}-dump`,
         );
       warnings.push(...lossWarnings(view, volume, backup, { backups: all, writer }));
+      const failedDrill = failedDrillOf(volume, recordOf(view, volume), backup);
+      if (failedDrill !== undefined) warnings.push(failedDrill.text);
       if (as === undefined) warnings.push(...restoreWarnings(view, volume, backup));
       backups.push({ volume, backup, all });
     }

@@ -9,7 +9,15 @@ import {
   type ServiceSpec,
   type VolumeBackup,
 } from '#libs/model';
-import { formatInstant, referenceTo, replicaNodes, volumeHomes, restoreWarnings } from '#libs/orchestrator';
+import {
+  failedDrillOf,
+  formatInstant,
+  referenceTo,
+  replicaNodes,
+  volumeHomes,
+  restoreWarnings,
+} from '#libs/orchestrator';
+import { stateBackups } from '#libs/restic';
 import { expect } from 'chai';
 import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
 import { World } from '../../cluster/leader/testing/world.js';
@@ -19,6 +27,7 @@ import { backupRule } from './backup-rule.js';
 import { sourceNodeOf } from './backup-sources.js';
 import { backupStates, protectionOf } from './backup-states.js';
 import { afterListing } from './doubts.js';
+import { planDrillResult } from './drill-results.js';
 import { exclusionsOf } from './exclusions.js';
 import { planEnd, planRestored, planStart, startable, type Outcome } from './operation-rules.js';
 import { checkRestore, chooseNode, lossWarnings, restorePlanAtStart } from './restore-rules.js';
@@ -83,13 +92,12 @@ describe('volume backups on the leader', () => {
     const operation = activeOperations(world.view)[0]!;
     const backup = { atMs: nowMs, kind: 'files', sizeBytes, addedBytes: 5, pauseMs: 20 } as const;
     const backups = operation.volumes.map((volume) => ({ volume, backup }));
-    world.commit(
-      planEnd(world.view, operation, outcome ?? { backups }, {
-        target: '/backups',
-        startedAtMs: nowMs,
-        nowMs,
-      }),
-    );
+    const attempt = { target: '/backups', startedAtMs: nowMs, nowMs };
+    if (operation.kind === 'drill')
+      world.commit(
+        planDrillResult(world.view, operation, outcome ?? { drill: { result: 'healthy' } }, attempt),
+      );
+    world.commit(planEnd(world.view, operation, outcome ?? { backups }, attempt));
   }
 
   function loseNode(id: NodeId): void {
@@ -216,8 +224,20 @@ describe('volume backups on the leader', () => {
     finish({ error: 'no network' });
     world.updateService(db, specOf({ ...hourly, 'enxame.backup.drill': 'off' }));
     expect(findings()).to.deep.equal(['advice drill-failed/volume/data']);
-    const latest = { atMs: recordOf(world.view, 'data')!.lastBackup!.atMs } as VolumeBackup;
-    expect(restoreWarnings(world.view, 'data', latest).join()).to.match(/^this backup .* drill: no network/);
+    const record = recordOf(world.view, 'data')!;
+    expect(failedDrillOf('data', record, record.lastBackup!)?.text).to.match(
+      /drill of data failed: no network/,
+    );
+  });
+
+  it('reports a label that read-only credentials keep from working, until it is off', () => {
+    deploy(hourly);
+    finish();
+    world.commit([stateBackups.put({ id: targetId, requested: 0, answered: 0, access: 'read-only' })]);
+    expect([findings(), protection()]).to.deep.equal([['wrong backup-failed/volume/data'], 'read-only']);
+    world.updateService(db, specOf({ 'enxame.backup': 'off' }));
+    pass(1_000);
+    expect(findings()).to.deep.equal([]);
   });
 
   it("never backs up the empty volume of a task that was moved off its data's node", () => {
@@ -592,6 +612,6 @@ describe('volume backups on the leader', () => {
     deploy(hourly);
     expect(objections(specOf({}))).to.match(/^warning.*no longer backs up/);
     expect(objections({ ...specOf(hourly), Name: 'web' })).to.equal('');
-    expect(objections({ ...specOf(hourly, ['data', 'index']), Name: 'web' })).to.match(/db also backs up/);
+    expect(objections({ ...specOf(hourly, ['data', 'index']), Name: 'web' })).to.equal('');
   });
 });

@@ -7,6 +7,7 @@ import {
   volumeMoves,
   type Promotion,
   type VolumeMove,
+  drillReasonOf,
 } from '#libs/orchestrator';
 import {
   backupOperations,
@@ -72,9 +73,10 @@ function* ofRecord({ before, after }: RowChange<BackupRecord>): Generator<Volume
   if (failure && failure.atMs !== before?.failure?.atMs)
     yield { volume, message: `A backup of volume ${volume} failed.`, error: failure.error };
   if (lastDrill === undefined || lastDrill.atMs === before?.lastDrill?.atMs) return;
-  const { result, detail = '' } = lastDrill;
+  const { result } = lastDrill;
   const subject = `A drill of volume ${volume}`;
-  if (result === 'failed') yield { volume, message: `${subject} failed.`, error: detail };
+  if (result === 'failed')
+    yield { volume, message: `${subject} failed.`, error: drillReasonOf(lastDrill) ?? '' };
   else if (lastDrill.wasOnlyRead)
     yield { volume, message: `${subject} verified the backup, but had no room to restore it.` };
   else if (result === 'restored')

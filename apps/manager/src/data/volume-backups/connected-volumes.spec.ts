@@ -1,0 +1,186 @@
+import {
+  supportedFeatures,
+  type Mount,
+  type ServiceId,
+  type ServiceSpec,
+  type VolumeBackup,
+} from '#libs/model';
+import { lostVolumes, restoreWarnings } from '#libs/orchestrator';
+import { expiredInSet } from '#libs/restic';
+import { expect } from 'chai';
+import { World } from '../../cluster/leader/testing/world.js';
+import { backupTargets, targetId } from '../backup/target-table.js';
+import { backupFindings } from './backup-findings.js';
+import { backupRule } from './backup-rule.js';
+import { setWith, volumeSetsOf } from './backup-sources.js';
+import { maxPauseMsOf, ownerOf, withConnected } from './connected-volumes.js';
+import { planEnd } from './operation-rules.js';
+import { retentionOf } from './retention-rule.js';
+import { planSchedule } from './schedule.js';
+import { activeOperations, backupRecords } from './tables.js';
+
+const hourMs = 3_600_000;
+const every = (hours: number, more = {}) => ({
+  'enxame.backup': `@every ${hours}h`,
+  'enxame.backup.drill': 'off',
+  ...more,
+});
+const dumps = every(1, { 'enxame.backup.command': 'dump' });
+
+/** A mount is `NAME` or `NAME:ro`. */
+function specOf(
+  Name: string,
+  labels: object,
+  mounts: string,
+  { Replicas = 1, node = 'n1' } = {},
+): ServiceSpec {
+  const Mounts = mounts.split(' ').map((mount, index): Mount => {
+    const [Source, mode] = mount.split(':');
+    return { Type: 'volume', Source, Target: `/${index}`, ReadOnly: mode === 'ro' };
+  });
+  return {
+    Name,
+    Labels: { 'enxame.volumes': 'pinned', ...labels },
+    Mode: { Replicated: { Replicas } },
+    TaskTemplate: {
+      ContainerSpec: { Image: `${Name}:1`, Mounts },
+      Placement: { Constraints: [`node.hostname==${node}`] },
+    },
+  };
+}
+
+describe('volumes that services share', () => {
+  let world: World;
+  let stored: Map<string, VolumeBackup[]>;
+  const manual = (volume: string) => withConnected(world.view, setWith(world.view, volume));
+
+  function deploy(...spec: Parameters<typeof specOf>): void {
+    world.createService(specOf(...spec));
+    world.runFor(30_000);
+  }
+
+  /** Runs the backups that are due after this time, with the node's retention. Returns their volumes. */
+  function backUpAfter(ms: number): string[] {
+    world.runFor(ms);
+    for (let step = 0; step < 3; step++)
+      for (const { id } of world.view.services.all())
+        world.commit(planSchedule(world.view, id, world).changes);
+    return activeOperations(world.view).map((operation) => {
+      const { id, volumes } = operation;
+      const atMs = ++world.nowMs;
+      const backup = { atMs, kind: 'files', sizeBytes: 9, addedBytes: 5, pauseMs: 20 } as const;
+      const members = volumes.map((volume) => {
+        const service = ownerOf(world.view, operation, volume)?.spec.Name;
+        const made = { ...backup, service, set: { id, volumes } } as VolumeBackup;
+        const backups = [...(stored.get(volume) ?? []), made];
+        return { made, backups, ...retentionOf(world.view, volume, operation, atMs) };
+      });
+      for (const [index, expired] of expiredInSet(members).entries())
+        stored.set(
+          volumes[index]!,
+          members[index]!.backups.filter((each) => !expired.includes(each)),
+        );
+      const outcome = { backups: volumes.map((volume) => ({ volume, backup })) };
+      world.commit(
+        planEnd(world.view, operation, outcome, { target: '/backups', startedAtMs: atMs, nowMs: atMs }),
+      );
+      return volumes.join();
+    });
+  }
+
+  beforeEach(() => {
+    stored = new Map();
+    world = new World({ prepareMs: () => 100, startMs: () => 100, stopMs: () => 100, lifeMs: () => 100 });
+    for (const id of ['n1', 'n2'].map((name) => world.addNode(name))) {
+      const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
+      world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
+    }
+    world.commit([
+      backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' }),
+    ]);
+  });
+
+  it('are backed up with all volumes that services with a schedule connect them to', () => {
+    deploy('a', every(1), 'db files');
+    deploy('b', every(2), 'files:ro index');
+    deploy('c', every(3), 'index cache');
+    deploy('plain', {}, 'db:ro scratch');
+    deploy('dumper', dumps, 'rows files');
+    expect(['db', 'cache', 'scratch', 'rows'].map((name) => manual(name).volumes.join())).to.deep.equal([
+      'db,files,index,cache',
+      'index,cache,files,db',
+      'scratch,db,files,index,cache',
+      'rows',
+    ]);
+    const set = manual('cache');
+    expect(set.volumes.map((name) => ownerOf(world.view, set, name)!.spec.Name).join()).to.equal('c,c,b,a');
+  });
+
+  it('leave out a service whose other volumes are on another node, lost or not in use yet', () => {
+    deploy('a', every(1), 'db files');
+    deploy('away', every(1), 'far', { node: 'n2' });
+    world.updateService('away' as ServiceId, specOf('away', every(1), 'far files', { node: 'n2' }));
+    deploy('idle', every(1), 'files unused', { Replicas: 0 });
+    deploy('b', every(1), 'files index');
+    world.commit([lostVolumes.put({ id: 'index' })]);
+    expect(manual('db').volumes).to.deep.equal(['db', 'files']);
+  });
+
+  it('get one backup for replicas, and for services with the same schedule', () => {
+    deploy('a', every(1), 'data-{{.Task.Slot}} files', { Replicas: 2 });
+    backUpAfter(0);
+    expect(backUpAfter(60_000)).to.deep.equal(['data-1,files,data-2']);
+    deploy('b', every(1), 'files index');
+    backUpAfter(0);
+    expect(backUpAfter(60_000)).to.deep.equal(['files,index,data-1,data-2']);
+    const counts = Array.from({ length: 120 }, () => backUpAfter(60_000).length);
+    expect(counts.reduce((a, b) => a + b)).to.equal(2);
+    expect(backupFindings(world.view, world.nowMs)).to.deep.equal([]);
+  });
+
+  it("keep each service's number of its own backups, complete for every volume", () => {
+    deploy('daily', every(24, { 'enxame.backup.keep': '3' }), 'db files');
+    deploy('hourly', every(1, { 'enxame.backup.keep': '2' }), 'files index');
+    for (let hour = 0; hour < 110; hour++) backUpAfter(hourMs);
+    const ages = ['db', 'files', 'index'].map((name) =>
+      stored.get(name)!.map(({ atMs }) => Math.round((world.nowMs - atMs) / hourMs)),
+    );
+    expect(ages).to.deep.equal(Array(3).fill([60, 36, 12, 1, 0]));
+  });
+
+  it('are paused no longer than the lowest limit that is set', () => {
+    deploy('a', every(1, { 'enxame.backup.max-pause': '1m' }), 'db files');
+    deploy('b', every(1), 'files index');
+    expect(maxPauseMsOf(world.view, manual('index'))).to.equal(60_000);
+    deploy('c', every(1, { 'enxame.backup.max-pause': '2s' }), 'index');
+    expect(maxPauseMsOf(world.view, manual('db'))).to.equal(2_000);
+  });
+
+  it("are not said to need another service's image, which an older node has recorded", () => {
+    deploy('a', every(1), 'db files');
+    deploy('b', every(1), 'files index');
+    const backup = { service: 'b', image: { reference: 'b:1' }, set: { id: '', ...manual('index') } };
+    expect(restoreWarnings(world.view, 'db', backup as unknown as VolumeBackup)).to.deep.equal([]);
+  });
+
+  it('never get the dumps of two services', () => {
+    const holderOf = (name: string) => volumeSetsOf(world.view, world.view.serviceByName(name)!).join();
+    const objections = (labels: object, mounts: string): string =>
+      [...backupRule({ view: world.view, spec: specOf('new', labels, mounts), before: undefined })]
+        .map((each) => (typeof each === 'string' ? `warning: ${each}` : each.message))
+        .join('\n');
+    deploy('a', dumps, 'shared');
+    const listing = { atMs: 1, latest: { atMs: 1, kind: 'command', sizeBytes: 1 } } as const;
+    world.commit([backupRecords.put({ id: 'shared', target: '/backups', listing })]);
+    deploy('reader', dumps, 'shared:ro one');
+    deploy('writer', dumps, 'shared two');
+    expect(['a', 'reader', 'writer'].map(holderOf)).to.deep.equal(['shared', 'one', 'two']);
+    expect(objections(dumps, 'shared')).to.match(/^invalid .*service a already stores its dumps/);
+    expect(objections(every(1), 'shared')).to.match(/^warning: volume shared gets both/);
+    deploy('stored', dumps, 'shared');
+    for (const { id } of world.view.services.all()) world.commit(planSchedule(world.view, id, world).changes);
+    expect(backupFindings(world.view, world.nowMs).map(({ key }) => key)).to.include(
+      'backup-shared/service/stored',
+    );
+  });
+});

@@ -1,0 +1,109 @@
+import { supportedFeatures, type Mount } from '#libs/model';
+import { drillHistoryOf, drillOfBackup, drillReasonOf, failedDrillOf } from '#libs/orchestrator';
+import { expect } from 'chai';
+import { World } from '../../cluster/leader/testing/world.js';
+import { fingerprintOf } from '../backup/state-schedule.js';
+import { backupTargets, targetId } from '../backup/target-table.js';
+import { failingServiceOf, planDrillResult } from './drill-results.js';
+import type { Outcome } from './operation-rules.js';
+import { changeRecord, recordOf, type BackupOperation } from './tables.js';
+
+describe('the results of drills', () => {
+  let world: World;
+  const target = '/backups';
+  const passed: Outcome = { drill: { result: 'healthy' } };
+  const crashed: Outcome = { error: 'db exited with code 1 on the restored files. It ran without a network' };
+  const record = () => recordOf(world.view, 'data')!;
+  const verdictOn = (atMs: number) => failedDrillOf('data', record(), { atMs });
+
+  function backUp(atMs: number): void {
+    const listing = { atMs, latest: { atMs, kind: 'files', sizeBytes: 1 } } as const;
+    world.commit([changeRecord(world.view, { id: 'data', target, listing })]);
+  }
+
+  function drill(outcome: Outcome, service = 'db'): void {
+    const operation = { volumes: ['data'], service } as BackupOperation;
+    const nowMs = record().listing!.atMs + 500;
+    world.commit(planDrillResult(world.view, operation, outcome, { target, nowMs }));
+  }
+
+  beforeEach(() => {
+    world = new World({ prepareMs: () => 100, startMs: () => 100, stopMs: () => 100, lifeMs: () => 100 });
+    const id = world.addNode('n1');
+    const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
+    world.commit([
+      { op: 'patch', table: 'nodes', id, fields: { description } },
+      backupTargets.put({ id: targetId, address: target, variables: {}, recoveryKey: 'key' }),
+    ]);
+    const Mounts: Mount[] = [{ Type: 'volume', Source: 'data', Target: '/data' }];
+    for (const Name of ['db', 'sidecar'])
+      world.createService({
+        Name,
+        Labels: { 'enxame.backup': '@daily' },
+        Mode: { Replicated: { Replicas: 1 } },
+        TaskTemplate: { ContainerSpec: { Image: 'db:1', Mounts } },
+      });
+    backUp(1_000);
+  });
+
+  it('speak against the backup that failed for good, and against later ones until a drill passes', () => {
+    drill(passed);
+    backUp(2_000);
+    drill(crashed);
+    backUp(3_000);
+    expect([1_000, 2_000, 3_000].map((atMs) => verdictOn(atMs)?.isOwn)).to.deep.equal([
+      undefined,
+      true,
+      false,
+    ]);
+    expect(verdictOn(2_000)!.text).to.match(/failed its drill: db exited.* 1970-01-01T00:00:01Z passed one/);
+    expect(drillReasonOf(record().lastDrill!)).to.equal(crashed.error);
+    drill(passed);
+    expect([1_000, 2_000, 3_000].map((atMs) => verdictOn(atMs)?.isOwn)).to.deep.equal([
+      undefined,
+      true,
+      undefined,
+    ]);
+    expect(drillReasonOf(record().lastDrill!)).to.equal(undefined);
+  });
+
+  it('do not blame a backup for a target that was unreachable', () => {
+    drill({ error: 'cannot reach the backup target' });
+    expect([drillOfBackup(record(), { atMs: 1_000 }), verdictOn(1_000)?.isOwn]).to.deep.equal([
+      undefined,
+      false,
+    ]);
+  });
+
+  it('keep a failure until the same service passes', () => {
+    drill(crashed);
+    drill(passed, 'sidecar');
+    drill({ drill: { result: 'restored', wasOnlyRead: true } });
+    expect([record().lastDrill!.result, failingServiceOf(world.view, 'data')]).to.deep.equal([
+      'failed',
+      'db',
+    ]);
+    drill(passed);
+    expect([verdictOn(1_000), failingServiceOf(world.view, 'data')]).to.deep.equal([undefined, undefined]);
+  });
+
+  it('are limited to the last ten, and the last that passed', () => {
+    drill(passed);
+    for (let second = 2; second <= 20; second++) {
+      backUp(second * 1_000);
+      drill(crashed);
+    }
+    expect(drillHistoryOf(record().lastDrill).map(({ atMs }) => atMs / 1_000)).to.deep.equal([
+      1, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20,
+    ]);
+  });
+
+  it('lead to a backup of the state when a failure begins or ends', () => {
+    const changes = [passed, crashed, passed, passed].map((outcome) => {
+      const before = fingerprintOf(world.view);
+      drill(outcome);
+      return fingerprintOf(world.view) !== before;
+    });
+    expect(changes).to.deep.equal([false, true, true, false]);
+  });
+});
