@@ -6,6 +6,7 @@ import {
   parseTarget,
   prepareReupload,
   probeAccess,
+  RecentConnections,
   Repository,
   sharingConnections,
   withHostKey,
@@ -146,6 +147,9 @@ describe('backup targets', () => {
     const before = logins();
     await sharingConnections(() => roundTrip(open(target)));
     expect(logins() - before).to.equal(1);
+    const recent = new RecentConnections(1_000);
+    for (let count = 0; count < 3; count++) await recent.use(target, () => open(target).snapshots());
+    expect(logins() - before).to.equal(2);
     expect(await failure(withHostKey(parseTarget(address, readFileSync(hostKeyFile, 'utf8'))))).to.match(
       /^denied: /,
     );

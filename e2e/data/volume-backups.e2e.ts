@@ -96,7 +96,8 @@ describe('backups of a volume', function () {
         ...`--mount source=${own},target=/own --mount source=files,target=/files --health-cmd true`.split(
           ' ',
         ),
-        ...['--health-interval', '1s', busyboxImage, 'sh', '-c', script],
+        ...`--health-interval 1s ${busyboxImage} sh -c`.split(' '),
+        script,
       ]);
     await create('shop', 'orders', 'test -e /own/broken && exit 3; sleep 9999');
     await create('search', 'index', 'sleep 9999');
@@ -114,7 +115,7 @@ describe('backups of a volume', function () {
     const keyFile = join(db.directory, 'key');
     writeFileSync(keyFile, await db.enxame('backup key'));
     expect(await db.refused(`restore --from ${db.target} --key-file ${keyFile} --drill`))
-      .to.contain('this backup of orders failed its drill: shop exited')
+      .to.contain('this backup of orders failed its drill')
       .and.not.contain('may not match');
     await cluster.docker(['service', 'rm', 'shop', 'search']);
   });

@@ -91,6 +91,22 @@ export function ownBackups(backups: readonly VolumeBackup[], writer: Writer): Vo
   return byWriter(backups, writer).get(writer.id) ?? [];
 }
 
+/**
+ * Whether the user has gone back to a copy of the volume that this cluster has backed up before. `restoredFrom` is empty
+ * after the data was replaced on purpose.
+ */
+export function isEarlierCopy(
+  createdAtMs: number | undefined,
+  own: readonly VolumeBackup[],
+  restoredFrom: string | undefined,
+): boolean {
+  return (
+    restoredFrom === '' &&
+    createdAtMs !== undefined &&
+    own.some((each) => each.volumeCreatedAtMs === createdAtMs)
+  );
+}
+
 /** Returns the backups of the cluster's ancestors, from the most distant one on, and then its own. */
 export function familyBackups(backups: readonly VolumeBackup[], writer: Writer): VolumeBackup[] {
   const newestFirst = [writer.id, ...writer.ancestors].flatMap((id) =>

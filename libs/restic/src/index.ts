@@ -3,7 +3,7 @@ export { clusterRepository, createRecoveryKey, parseRecoveryKey, passwordOf } fr
 export { Repository, type BackupSource, type Snapshot } from './repository.js';
 export { ResticError, type ResticFailure } from './restic-error.js';
 export type { RepositoryAccess, ResticOptions, RunOptions } from './run-restic.js';
-export { hostKeyFingerprint, sharingConnections, withHostKey } from './ssh.js';
+export { hostKeyFingerprint, RecentConnections, sharingConnections, withHostKey } from './ssh.js';
 export { isDirectory, parseTarget, serverOf, type Target } from './target.js';
 export * from './cluster-snapshots.js';
 export * from './tables.js';

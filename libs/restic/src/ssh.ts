@@ -77,6 +77,43 @@ export async function sharingConnections<T>(work: () => Promise<T>): Promise<T> 
 }
 
 /**
+ * Like `sharingConnections`, for short requests that follow each other, such as the listings before a backup of several
+ * volumes. A connection stays open for `idleMs`, and serves only requests with the same credentials.
+ */
+export class RecentConnections {
+  readonly #jobs = new Map<string, Job & { users: number; timer?: NodeJS.Timeout }>();
+
+  constructor(readonly idleMs: number) {}
+
+  async use<T>(target: Target, work: () => Promise<T>): Promise<T> {
+    const key = JSON.stringify(target);
+    const job = this.#jobs.get(key) ?? {
+      connections: new Map(),
+      ended: new AbortController(),
+      users: 0,
+      timer: undefined,
+    };
+    const retire = (): void => void (this.#jobs.get(key) === job && this.#jobs.delete(key));
+    this.#jobs.set(key, job);
+    clearTimeout(job.timer);
+    job.users++;
+    try {
+      return await currentJob.run(job, work);
+    } catch (error) {
+      // The connection may hang, so the next request gets a new one.
+      retire();
+      throw error;
+    } finally {
+      if (--job.users === 0)
+        job.timer = setTimeout(() => {
+          retire();
+          job.ended.abort();
+        }, this.idleMs).unref();
+    }
+  }
+}
+
+/**
  * Returns the ssh options for using the job's shared connection. If that could not be opened or has ended, ssh opens
  * its own connection, and reports any error itself.
  */

@@ -212,12 +212,15 @@ export function hasVanished(
 }
 
 /**
- * Returns what stays true when the target's address changes: the doubt, and the backup to compare the next one with.
+ * Returns what stays true when the target's address changes: the doubt, a failed drill, and the backup to compare the
+ * next one with.
  * IDs and numbers are dropped, because they have a meaning only in one repository. The good backup counts as
  * absent until a listing finds it.
  */
-export function afterNewTarget(record: Knowledge): Pick<Knowledge, 'doubt' | 'baseline'> {
-  const { doubt, lastBackup, listing } = record;
+export function afterNewTarget(
+  record: Knowledge & Pick<BackupRecord, 'lastDrill'>,
+): Pick<BackupRecord, 'doubt' | 'baseline' | 'lastDrill'> {
+  const { doubt, lastBackup, listing, lastDrill } = record;
   const bare = ({ atMs, kind, sizeBytes, volumeCreatedAtMs }: KnownBackup): KnownBackup => ({
     atMs,
     kind,
@@ -230,6 +233,7 @@ export function afterNewTarget(record: Knowledge): Pick<Knowledge, 'doubt' | 'ba
   return {
     doubt: doubt && { ...doubt, good: { ...bare(doubt.good), id: '' } },
     baseline: baseline && bare(baseline),
+    ...(lastDrill?.result === 'failed' && { lastDrill }),
   };
 }
 
@@ -241,5 +245,14 @@ export function recordAt(
   if (record === undefined || record.target === target) return record;
   const { id, version, createdAtMs, updatedAtMs } = record;
   const kept = afterNewTarget(record);
-  return (kept.doubt ?? kept.baseline) && { id, version, createdAtMs, updatedAtMs, target, ...kept };
+  return (
+    (kept.doubt ?? kept.baseline ?? kept.lastDrill) && {
+      id,
+      version,
+      createdAtMs,
+      updatedAtMs,
+      target,
+      ...kept,
+    }
+  );
 }

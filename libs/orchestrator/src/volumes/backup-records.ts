@@ -25,7 +25,7 @@ export interface Doubt {
   good: KnownBackup;
 }
 
-/** Only `doubt` and `baseline` outlast a change of target. The leader deletes the record long after the volume has gone. */
+/** Only `doubt`, `baseline` and a failed drill outlast a change of target. The leader deletes the record long after the volume has gone. */
 export interface BackupRecord extends ObjectMeta {
   /** The volume's name. */
   id: string;
@@ -46,7 +46,7 @@ export interface BackupRecord extends ObjectMeta {
   doubt?: Doubt;
   /** The backup that the next one is compared with, if that is not the latest: after a restore, the restored one. */
   baseline?: KnownBackup;
-  /** When an import, a stack's undo or a failover last replaced the data. */
+  /** When an import, a stack's undo, a failover or the choice of another copy last replaced the data. */
   replacedAtMs?: number;
   /** The data from before the last restore is `replacedVolume` on `node`, or else still on `formerNode`. */
   lastRestore?: {

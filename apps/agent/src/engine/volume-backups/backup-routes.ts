@@ -1,7 +1,13 @@
 /** The node's part in volume backups. Only managers may call these routes, and a job stops when its request is closed. */
 import type { ApiRequest, Route } from '#libs/docker-api';
 import { EnxameError, type BackupJob, type DrillJob, type RestoreJob } from '#libs/model';
-import { backupsIn, Repository, sharingConnections, type RepositoryAccess } from '#libs/restic';
+import {
+  backupsIn,
+  RecentConnections,
+  Repository,
+  sharingConnections,
+  type RepositoryAccess,
+} from '#libs/restic';
 import { Limiter } from '#libs/concurrency';
 import { slowRoute } from '../volumes/slow-route.js';
 import { backUp, type BackupDependencies } from './back-up.js';
@@ -9,9 +15,11 @@ import { drill, stageRestore, type RestoreDependencies } from './restore.js';
 
 /** Limits concurrent listings, because any viewer can ask for one, and each run of restic takes tens of megabytes. */
 const listsAtOnce = 2;
+const connectionIdleMs = 5_000;
 
 export function backupRoutes(deps: BackupDependencies & RestoreDependencies): Route[] {
   const lists = new Limiter(listsAtOnce);
+  const connections = new RecentConnections(connectionIdleMs);
   const jobs = new Map<string, { controller: AbortController; ended: Promise<unknown> }>();
   // If a leader loses power, its connection stays open. So a new job on a volume must cancel the previous one.
   const replacing =
@@ -30,10 +38,9 @@ export function backupRoutes(deps: BackupDependencies & RestoreDependencies): Ro
     };
   return [
     slowRoute('POST', '/:name/backups', async (_name, request) => {
-      const repository = new Repository((await request.json()) as RepositoryAccess, {
-        signal: request.signal,
-      });
-      return backupsIn(await lists.run(() => repository.snapshots()));
+      const access = (await request.json()) as RepositoryAccess;
+      const repository = new Repository(access, { signal: request.signal });
+      return backupsIn(await lists.run(() => connections.use(access.target, () => repository.snapshots())));
     }),
     slowRoute(
       'POST',

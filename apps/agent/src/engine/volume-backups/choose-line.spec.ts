@@ -14,6 +14,7 @@ const old: VolumeBackup = {
   ...sizes,
 };
 const signed = { ...old, writer: writerNamed('prod'), line: 'prod.1', sequence: 1 };
+const elsewhere = { ...signed, id: 'c', atMs: 70, volumeCreatedAtMs: 60, line: 'prod.2', sequence: 2 };
 const copy = writerNamed('prod-copy', 'prod');
 const [same, created, moved] = [{ createdAtMs: 10 }, { createdAtMs: 60 }, { createdAtMs: 60, moveId: 'm' }];
 
@@ -32,6 +33,24 @@ describe('the next backup of a volume', () => {
       same,
       { backups: [], hasBackups: true },
       'prod.1, objects: vanished',
+    ],
+    [
+      'begins a line for an earlier copy that the user has chosen',
+      same,
+      { backups: [signed, elsewhere], restoredFrom: '' },
+      'prod.3',
+    ],
+    [
+      'objects to an earlier copy that nobody has chosen',
+      same,
+      { backups: [signed, elsewhere] },
+      'prod.3, objects: another copy',
+    ],
+    [
+      'objects to a chosen copy that was never backed up',
+      created,
+      { restoredFrom: '' },
+      'prod.2, objects: created after',
     ],
     ['continues the backups that version 0.6.0 made of this copy', same, { backups: [old] }, '0.6-a after b'],
     ['leaves those of another copy alone', moved, { backups: [old] }, 'prod.1'],

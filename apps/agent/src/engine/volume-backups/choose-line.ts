@@ -2,6 +2,7 @@
  * Decides which line of backups a new backup continues or starts, and whether a scheduled job may make it at all. Pure.
  */
 import {
+  isEarlierCopy,
   lineOf,
   nextSequence,
   ownBackups,
@@ -35,7 +36,8 @@ export interface Succession {
 
 export function chooseLineToWrite(situation: Situation): Succession {
   const { volume, backups, writer, restoredFrom, hasBackups } = situation;
-  const latest = ownBackups(backups, writer).at(-1);
+  const own = ownBackups(backups, writer);
+  const latest = own.at(-1);
   const sequence = nextSequence(backups);
   const continues = latest !== undefined && continuesData(situation, latest);
   const isSameCopy = latest?.volumeCreatedAtMs === volume.createdAtMs;
@@ -57,7 +59,9 @@ export function chooseLineToWrite(situation: Situation): Succession {
   const before = latest ?? restoreCandidates(backups, { writer }).at(-1);
   return {
     place,
-    objection: before && whyNotNext(volume, before, family),
+    objection: isEarlierCopy(volume.createdAtMs, own, restoredFrom)
+      ? undefined
+      : before && whyNotNext(volume, before, family),
     notice:
       latest && `this backup begins a new line. Those of line ${lineOf(latest)} stay until you remove them`,
   };

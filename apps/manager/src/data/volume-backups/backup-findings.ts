@@ -44,7 +44,7 @@ export function backupFindings(view: ClusterView, nowMs: number): Identified[] {
     const checks = [
       ...ofDoubt(view, state),
       ...(schedule ? ofScheduled(view, state, service, nowMs) : ofUnscheduled(view, state, service, nowMs)),
-      ...ofDrill(state, nowMs),
+      ...(targetOf(view) ? ofDrill(state, nowMs) : []),
     ];
     return checks.map(([check, found]) => about(check, { type: 'volume', name }, { ...found, service }));
   });

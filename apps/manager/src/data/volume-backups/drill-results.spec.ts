@@ -3,8 +3,9 @@ import { drillHistoryOf, drillOfBackup, drillReasonOf, failedDrillOf } from '#li
 import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
 import { fingerprintOf } from '../backup/state-schedule.js';
-import { backupTargets, targetId } from '../backup/target-table.js';
+import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
 import { failingServiceOf, planDrillResult } from './drill-results.js';
+import { planForgottenRecords } from './forgotten-records.js';
 import type { Outcome } from './operation-rules.js';
 import { changeRecord, recordOf, type BackupOperation } from './tables.js';
 
@@ -85,6 +86,15 @@ describe('the results of drills', () => {
     ]);
     drill(passed);
     expect([verdictOn(1_000), failingServiceOf(world.view, 'data')]).to.deep.equal([undefined, undefined]);
+  });
+
+  it('keep a failure through a change of target', () => {
+    drill(crashed);
+    for (const address of ['/other', target]) {
+      world.commit([backupTargets.patch(targetOf(world.view)!, { address })]);
+      world.commit(planForgottenRecords(world.view, world.nowMs));
+      expect(verdictOn(1_000)?.isOwn, address).to.equal(true);
+    }
   });
 
   it('are limited to the last ten, and the last that passed', () => {

@@ -5,7 +5,7 @@ import type { Outcome } from './operation-rules.js';
 import { changeRecord, recordOf, type BackupOperation } from './tables.js';
 
 /** Other errors, such as a target that does not answer, say nothing about the backup. */
-const faultOfBackup = / on the restored files\b|^the backup of volume \S+ does not contain /;
+const faultOfBackup = / on the restored files\b|the backup of volume \S+ does not contain /;
 
 /** The service that failed the volume's last drill, if that service still has drills of the volume. */
 export function failingServiceOf(view: ClusterView, volume: string): string | undefined {

@@ -7,6 +7,7 @@ import type { Log } from '#libs/log';
 import {
   describeError,
   errorCodeOf,
+  isEarlierCopy,
   ownBackups,
   settingsOf,
   type Change,
@@ -27,6 +28,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
 import { catchUpState, requestStateBackup } from '../backup/catch-up.js';
+import { repositoryNameOf, repositoryRecordOf } from '../backup/repository-records.js';
 import { fingerprintOf } from '../backup/state-schedule.js';
 import { requireTarget, targetOf } from '../backup/target-table.js';
 import type { Clock } from '../../timing/clock.js';
@@ -229,7 +231,10 @@ export class OperationRunner extends LeaderLoop {
     const [node] = reference && mayBeNew ? dataNodesOf(before, id) : [];
     const [copy] = node ? await this.jobs.copiesOn(node, [id], signal).catch(() => []) : [];
     const own = 'error' in listed ? [] : ownBackups(listed.backups, listed.writer);
-    const isOwn = own.some(({ atMs, writer }) => atMs === reference?.atMs && writer !== undefined);
+    const { restoredFrom } = repositoryRecordOf(before, repositoryNameOf(id)) ?? {};
+    const isOwn =
+      own.some(({ atMs, writer }) => atMs === reference?.atMs && writer !== undefined) &&
+      !isEarlierCopy(copy?.createdAtMs, own, restoredFrom);
     await run.write((view) => {
       const target = requireTarget(view).address;
       if (target !== targetOf(before)?.address) throw refusal('the backup target has changed');

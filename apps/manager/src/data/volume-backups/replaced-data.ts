@@ -1,8 +1,9 @@
 /**
  * Updates the backup records when a volume gets another copy of its data: by a move, an import, an unconfirmed restore,
- * a stack's undo or a failover. Pure.
+ * a stack's undo, a failover or `enxame volume use`. Pure.
  */
 import type { Change, ClusterView } from '#libs/model';
+import { dataNodesOf, isLostVolume, type NodeReference } from '#libs/orchestrator';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
 import { afterInspection } from './doubts.js';
 import { changeRecord, recordOf } from './tables.js';
@@ -27,6 +28,20 @@ export function planReplaced(view: ClusterView, id: string, nowMs: number, sourc
     // The empty ID matches no backup.
     ...changeRepository(view, repositoryNameOf(id), { restoredFrom: '' }),
   ];
+}
+
+/** The user has chosen the copy on `node`. Unless that was the only one in use, the latest backup is of other data. */
+export function planChosen(
+  view: ClusterView,
+  id: string,
+  { node, copy, nowMs }: { node: NodeReference; copy: Source; nowMs: number },
+): Change[] {
+  const isInUse =
+    !isLostVolume(view, id) &&
+    dataNodesOf(view, id)
+      .map((each) => each.id)
+      .join() === node.id;
+  return isInUse ? planInspected(view, id, copy) : planReplaced(view, id, nowMs, copy);
 }
 
 /** Judges the copy that a move takes the data from, because the new copy will not show how old that was. */

@@ -16,12 +16,13 @@ import {
   replicaNodes,
   volumeHomes,
   restoreWarnings,
+  type NodeReference,
 } from '#libs/orchestrator';
 import { stateBackups } from '#libs/restic';
 import { expect } from 'chai';
 import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
 import { World } from '../../cluster/leader/testing/world.js';
-import { planForgetting } from '../volumes/home-changes.js';
+import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { backupFindings, backupGauges } from './backup-findings.js';
 import { backupRule } from './backup-rule.js';
 import { sourceNodeOf } from './backup-sources.js';
@@ -31,7 +32,7 @@ import { planDrillResult } from './drill-results.js';
 import { exclusionsOf } from './exclusions.js';
 import { planEnd, planRestored, planStart, startable, type Outcome } from './operation-rules.js';
 import { checkRestore, chooseNode, lossWarnings, restorePlanAtStart } from './restore-rules.js';
-import { planReplaced } from './replaced-data.js';
+import { planChosen, planReplaced } from './replaced-data.js';
 import { retentionOf } from './retention-rule.js';
 import { planForgottenRecords } from './forgotten-records.js';
 import { changeRepository, repositoryRecordOf } from '../backup/repository-records.js';
@@ -442,6 +443,24 @@ describe('volume backups on the leader', () => {
     finish();
     pass(hourMs);
     expect([requested(), findings()]).to.deep.equal([[], []]);
+  });
+
+  it('backs up at once when the user chooses the copy on another node, and doubts one that is new', () => {
+    deploy({ 'enxame.backup': '@every 24h', 'enxame.backup.drill': 'off', ...pinned });
+    finish();
+    const after = (node: NodeReference, createdAtMs: number): string[][] => {
+      pass(60_000);
+      const chosen = planChosen(world.view, 'data', { node, copy: { createdAtMs }, nowMs: world.nowMs });
+      world.commit([...planNewHome(world.view, 'data', node), ...chosen]);
+      pass(60_000);
+      return [requested(), findings()];
+    };
+    const home = sourceNodeOf(world.view, ['data']);
+    const other = referenceTo([...world.view.nodes.all()].find(({ id }) => id !== home.id)!);
+    expect(after(home, 1)).to.deep.equal([[], []]);
+    expect(after(other, 1)).to.deep.equal([['backup data'], ['advice backup-pending/volume/data']]);
+    finish();
+    expect(after(home, world.nowMs + 1)[1]).to.deep.equal(['wrong backup-replaced/volume/data']);
   });
 
   it('reports a backup of 0.6.0 from the future, which a restore would prefer to newer ones', () => {

@@ -20,6 +20,7 @@ import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken, telemetryToken } from '../../api/edge/providers.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
+import { planReplaced } from '../volume-backups/replaced-data.js';
 
 export function planRemoval(view: ClusterView, volume: string, nodeId: NodeId): Change[] {
   const home = volumeHomes.rows(view).get(volume);
@@ -75,10 +76,19 @@ export class RemovedVolumes extends LeaderLoop {
     for (const removal of this.#pending) {
       // A failed write is not retried, because by then a task may have created the volume again.
       this.#pending.delete(removal);
-      const plan = (): Change[] =>
-        [planRemoval, planCopyRemoved, planDivergedRemoved].flatMap((each) =>
-          each(this.store.view(), removal.volume, removal.nodeId),
+      const plan = (): Change[] => {
+        const view = this.store.view();
+        const changes = [planRemoval, planCopyRemoved, planDivergedRemoved].flatMap((each) =>
+          each(view, removal.volume, removal.nodeId),
         );
+        const usesStandIn = changes.some(
+          (change) =>
+            change.op === 'patch' && change.table === volumeLocations.name && 'node' in change.fields,
+        );
+        return usesStandIn
+          ? [...changes, ...planReplaced(view, removal.volume, this.clock.nowMs())]
+          : changes;
+      };
       if (plan().length > 0) await proposeInSequence(this.store, plan);
     }
   }

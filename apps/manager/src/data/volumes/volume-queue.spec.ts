@@ -80,7 +80,7 @@ describe('the queue of operations on volumes', () => {
     } as unknown as NodeVolumes;
     const newId = countingIds();
     locks = new VolumeLocks(store, nodes, newId, clock);
-    volumes = new VolumesService(store, nodes, locks, newId);
+    volumes = new VolumesService(store, nodes, locks, newId, clock);
     moves = new WaitingMoves(store, volumes, clock, () => undefined);
     moves.start();
   });

@@ -21,7 +21,9 @@ import {
 } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
-import { idSourceToken, storeToken } from '../../api/edge/providers.js';
+import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
+import type { Clock } from '../../timing/clock.js';
+import { planChosen } from '../volume-backups/replaced-data.js';
 import { planForgetting, planNewHome } from './home-changes.js';
 import {
   canTransfer,
@@ -52,6 +54,7 @@ export class VolumesService {
     @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
     @Inject(VolumeLocks) private readonly locks: VolumeLocks,
     @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(clockToken) private readonly clock: Clock,
   ) {}
 
   async list(): Promise<VolumeListDto> {
@@ -212,7 +215,10 @@ export class VolumesService {
     const { volume: copy } = await this.nodes.facts(node, checkName(volume), signal);
     if (copy === undefined)
       throw new EnxameError('not-found', `node ${node.hostname} has no volume named ${volume}`);
-    const plan = (): Change[] => planNewHome(this.store.view(), volume, node);
+    const plan = (): Change[] => [
+      ...planNewHome(this.store.view(), volume, node),
+      ...planChosen(this.store.view(), volume, { node, copy, nowMs: this.clock.nowMs() }),
+    ];
     if (plan().length > 0) await proposeInSequence(this.store, plan);
     if (copy.movedTo !== undefined) await this.nodes.reinstate(node, volume, signal);
   }
