@@ -98,6 +98,11 @@ export interface BackupJob<Access> extends BackupOwner {
     keep: KeepRule[];
     /** Absent if the leader has version 0.8.0 or older. The job's service then mounts every volume. */
     owner?: BackupOwner;
+    /**
+     * The new backup's place in the repository. The leader assigns it, so that a job which goes on after the leader has
+     * lost its node cannot end up behind a later job. Absent if the leader is older or could not read the target.
+     */
+    sequence?: number | undefined;
     /** Paths from the top of the volume that are left out. */
     exclude?: string[];
     /** An earlier job may have died with a lock on the repository. */

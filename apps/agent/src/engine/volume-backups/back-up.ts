@@ -166,6 +166,13 @@ async function confirm(
   const backups = backupsIn(snapshots);
   const made = backups.find(({ set }) => set?.id === setId);
   if (made === undefined) throw refusal(`the target does not list the new backup of volume ${volume}`);
+  // The leader has given this job up, so it must remove nothing.
+  if (
+    backups.some(
+      ({ writer, sequence = 0 }) => writer?.id === made.writer?.id && sequence > (made.sequence ?? Infinity),
+    )
+  )
+    throw refusal(`a later job has backed up volume ${volume} meanwhile`);
   const lostBackups = damaged.filter((start) => backups.some(({ id }) => id.startsWith(start)));
   const repair =
     unrepaired === undefined

@@ -52,6 +52,12 @@ describe('the next backup of a volume', () => {
       { restoredFrom: '' },
       'prod.2, objects: created after',
     ],
+    [
+      'takes its number from the leader, whatever was stored since',
+      same,
+      { backups: [signed, { ...elsewhere, sequence: 3 }], restoredFrom: '', sequence: 2 },
+      'prod.2',
+    ],
     ['continues the backups that version 0.6.0 made of this copy', same, { backups: [old] }, '0.6-a after b'],
     ['leaves those of another copy alone', moved, { backups: [old] }, 'prod.1'],
     [

@@ -21,6 +21,7 @@ export interface Situation {
   nowMs: number;
   hasBackups?: boolean | undefined;
   restoredFrom?: string | undefined;
+  sequence?: number | undefined;
 }
 
 export interface Succession {
@@ -38,7 +39,7 @@ export function chooseLineToWrite(situation: Situation): Succession {
   const { volume, backups, writer, restoredFrom, hasBackups } = situation;
   const own = ownBackups(backups, writer);
   const latest = own.at(-1);
-  const sequence = nextSequence(backups);
+  const { sequence = nextSequence(backups) } = situation;
   const continues = latest !== undefined && continuesData(situation, latest);
   const isSameCopy = latest?.volumeCreatedAtMs === volume.createdAtMs;
   const place = {

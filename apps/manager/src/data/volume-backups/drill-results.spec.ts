@@ -76,6 +76,13 @@ describe('the results of drills', () => {
     ]);
   });
 
+  it('do not mark the backup of an emptied volume as passed', () => {
+    const doubt = { kind: 'collapsed', good: { atMs: 1, kind: 'files', sizeBytes: 9e6 } } as const;
+    world.commit([changeRecord(world.view, { id: 'data', target, doubt })]);
+    drill(passed);
+    expect(drillHistoryOf(record().lastDrill)).to.deep.equal([]);
+  });
+
   it('keep a failure until the same service passes', () => {
     drill(crashed);
     drill(passed, 'sidecar');

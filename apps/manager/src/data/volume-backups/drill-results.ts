@@ -1,6 +1,6 @@
 /** Stores the result of a drill in the records of its volumes. Pure. */
 import { settingsOf, type Change, type ClusterView, type DrillResult } from '#libs/model';
-import { drillHistoryOf, latestOf, servicesMounting, withHistory } from '#libs/orchestrator';
+import { drillHistoryOf, latestOf, lossOf, servicesMounting, withHistory } from '#libs/orchestrator';
 import type { Outcome } from './operation-rules.js';
 import { changeRecord, recordOf, type BackupOperation } from './tables.js';
 
@@ -35,7 +35,9 @@ export function planDrillResult(
     // A failure ends only when the same service passes, and not when another one does or the files are merely read.
     const failing = failingServiceOf(view, id);
     if (failing !== undefined && (failing !== service || drill.wasOnlyRead)) return [];
-    const tested = isAboutBackup ? latest && { atMs: latest.atMs, service } : undefined;
+    // A database is healthy on an emptied volume too, so that must not count as a backup that passed.
+    const isConclusive = isAboutBackup && (error !== undefined || lossOf(record) === undefined);
+    const tested = isConclusive ? latest && { atMs: latest.atMs, service } : undefined;
     const lastDrill = withHistory({ ...drill, atMs: nowMs }, record?.lastDrill, tested);
     return changeRecord(view, { id, target, lastDrill });
   });

@@ -1,10 +1,11 @@
-import { supportedFeatures } from '#libs/model';
+import { supportedFeatures, type BackupJob } from '#libs/model';
 import { expect } from 'chai';
 import type { SelfNode } from '../../api/edge/self-node.js';
 import { MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
 import { repositoryRecordOf, updateRepository } from '../backup/repository-records.js';
 import { backupTargets, targetId } from '../backup/target-table.js';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
+import type { Listed } from './doubts.js';
 import { NodeJobs } from './node-jobs.js';
 import type { BackupOperation } from './tables.js';
 
@@ -37,6 +38,34 @@ describe('damage that a check finds during a backup', () => {
       await jobs.backUp(store.view(), operation, 0, new AbortController().signal);
       expect(repositoryRecordOf(store.view(), 'volumes/data')?.damage).to.equal(expected);
     }
+  });
+});
+
+describe('a backup that a cut-off node finishes late', () => {
+  it('is listed before the first backup of the data that has replaced its own', async () => {
+    const store = await storeWithTarget();
+    const sequences: (number | undefined)[] = [];
+    const nodes = {
+      facts: async ({ id }: { id: string }) => (id === workerId ? { volume: {} } : {}),
+      async ask({ body }: { body: BackupJob<unknown> }) {
+        sequences.push(body.volumes[0]!.sequence);
+        return [];
+      },
+    };
+    const jobs = new NodeJobs(nodes as unknown as NodeVolumes, {} as SelfNode, store);
+    const listings = new Map([['data', { backups: [{ sequence: 7 }] } as unknown as Listed]]);
+    const backUp = () =>
+      jobs.backUp(
+        store.view(),
+        { volumes: ['data'] } as BackupOperation,
+        0,
+        new AbortController().signal,
+        listings,
+      );
+    await backUp();
+    await updateRepository(store, store.view(), 'volumes/data', { restoredFrom: '' });
+    await backUp();
+    expect(sequences).to.deep.equal([8, 9]);
   });
 });
 

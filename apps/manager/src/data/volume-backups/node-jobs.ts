@@ -3,6 +3,7 @@ import {
   backupLinesFeature,
   EnxameError,
   isJob,
+  nextSequence,
   settingsOf,
   writerOf,
   type ClusterStore,
@@ -38,6 +39,7 @@ import { payloadsOf } from '../../cluster/sessions/assignment-items.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
 import { dataNodesOf, runningTasksWith, sourceNodeOf, whyUnusable } from './backup-sources.js';
 import { maxPauseMsOf, ownerOf } from './connected-volumes.js';
+import type { Listed } from './doubts.js';
 import { exclusionsOf } from './exclusions.js';
 import { isPruneDue } from './operation-rules.js';
 import { chooseNode } from './restore-rules.js';
@@ -99,6 +101,7 @@ export class NodeJobs {
     operation: Readonly<BackupOperation>,
     atMs: number,
     signal: AbortSignal,
+    listings: ReadonlyMap<string, Listed> = new Map(),
   ): Promise<BackupResult[]> {
     const { volumes, isManual } = operation;
     requireWritable(view);
@@ -117,7 +120,7 @@ export class NodeJobs {
         ...(operation.accepts === name && { isAccepted: true as const }),
         mayBeLocked: recordOf(view, name)?.isUnlocked !== true,
         shouldPrune: isPruneDue(view, name, atMs),
-        ...historyOf(view, name),
+        ...historyOf(view, name, listings.get(name)),
         ...(!knowsLines && { keep: [] }),
       })),
       writer: writerOf(requireCluster(view), node.hostname),
@@ -129,10 +132,12 @@ export class NodeJobs {
     };
     const results = await this.#post<BackupResult[]>(node, `/${volumes[0]}/backup`, job, signal);
     for (const { volume, lostBackups, unrepaired } of knowsLines ? results : []) {
+      const isReplaced =
+        recordOf(this.store.view(), volume)?.replacedAtMs !== recordOf(view, volume)?.replacedAtMs;
       const fields = {
         ...repairedFields(view, `volumes/${volume}`, unrepaired),
         lostBackups,
-        restoredFrom: undefined,
+        ...(!isReplaced && { restoredFrom: undefined }),
       };
       await updateRepository(this.store, view, `volumes/${volume}`, fields);
     }
@@ -236,11 +241,15 @@ function describeOwner(
 function historyOf(
   view: ClusterView,
   volume: string,
-): Pick<BackupJob<unknown>['volumes'][number], 'hasBackups' | 'restoredFrom' | 'isSuspect'> {
+  listed: Listed | undefined,
+): Pick<BackupJob<unknown>['volumes'][number], 'sequence' | 'hasBackups' | 'restoredFrom' | 'isSuspect'> {
   const { lastBackup, lastDrill, doubt } = recordOf(view, volume) ?? {};
   const { damage, restoredFrom } = repositoryRecordOf(view, `volumes/${volume}`) ?? {};
   const hasFailedDrill = lastDrill?.result === 'failed' && lastDrill.atMs > (lastBackup?.atMs ?? 0);
+  // After the data was replaced, leave one number out. A cut-off node may still be storing the former data under it.
+  const skipped = restoredFrom === undefined ? 0 : 1;
   return {
+    sequence: listed && 'backups' in listed ? nextSequence(listed.backups) + skipped : undefined,
     hasBackups: lastBackup !== undefined,
     // A volume that was created again continues no backup, even if a move has since made it look like a faithful copy.
     restoredFrom: doubt?.kind === 'replaced' ? '' : restoredFrom,

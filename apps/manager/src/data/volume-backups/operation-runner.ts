@@ -38,7 +38,7 @@ import { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks, type HeldLock, type Swap } from '../volumes/volume-locks.js';
 import { operationAhead } from '../volumes/volume-queue.js';
 import { refusal } from './backup-sources.js';
-import { afterInspection, afterListing, beforeBackup } from './doubts.js';
+import { afterInspection, afterListing, beforeBackup, type Listed } from './doubts.js';
 import { planDrillResult } from './drill-results.js';
 import { firstUsedAtMs } from './first-backup.js';
 import { NodeJobs, type Copy } from './node-jobs.js';
@@ -196,12 +196,13 @@ export class OperationRunner extends LeaderLoop {
 
   async #backUp(operation: Operation, startedAtMs: number, { signal }: HeldLock, run: Run): Promise<void> {
     await run.write((_view, current) => [backupOperations.patch(current, { state: 'running' })]);
+    const listings = new Map<string, Listed>();
     for (const volume of canJudge(this.store.view()) ? operation.volumes : [])
-      await this.#examine(operation, volume, signal, run);
+      listings.set(volume, await this.#examine(operation, volume, signal, run));
     // Read before the start is stored, because that marks the repositories as possibly locked.
     const view = this.store.view();
     await run.write(planStart);
-    const backups = await this.jobs.backUp(view, operation, startedAtMs, signal);
+    const backups = await this.jobs.backUp(view, operation, startedAtMs, signal, listings);
     if (operation.isManual) await catchUpState(this.store, signal);
     await run.end({ backups });
     // Once the accepted backup has expired, only the state tells a restore that the smaller size is no loss.
@@ -210,9 +211,14 @@ export class OperationRunner extends LeaderLoop {
 
   /**
    * Checks for signs of data loss before a backup, because the new backup would hide them, and its retention would make
-   * the loss permanent.
+   * the loss permanent. Returns what the target has.
    */
-  async #examine({ isManual, service }: Operation, id: string, signal: AbortSignal, run: Run): Promise<void> {
+  async #examine(
+    { isManual, service }: Operation,
+    id: string,
+    signal: AbortSignal,
+    run: Run,
+  ): Promise<Listed> {
     const before = this.store.view();
     const listed = await Promise.race([readTarget(this.jobs, before, id), untilAborted(signal)]);
     if (!listed) throw signal.reason;
@@ -224,7 +230,7 @@ export class OperationRunner extends LeaderLoop {
     const { lastBackup, doubt } = known(before);
     const reference = referenceOf(known(before));
     // A mistyped name must not leave a record behind.
-    if (reference === undefined && recordOf(before, id) === undefined && service === undefined) return;
+    if (reference === undefined && recordOf(before, id) === undefined && service === undefined) return listed;
     // The node must measure the volume to answer, so it is not asked before every scheduled backup.
     const mayBeNew =
       isManual || doubt?.kind === 'replaced' || firstUsedAtMs(before, id) >= (lastBackup?.atMs ?? 0);
@@ -248,6 +254,7 @@ export class OperationRunner extends LeaderLoop {
       );
       return [changeRecord(view, { id, target, ...fields, ...inspected, ...compared })];
     });
+    return listed;
   }
 
   #runOf({ id, kind, isManual }: Operation, startedAtMs: number, signal: AbortSignal): Run {

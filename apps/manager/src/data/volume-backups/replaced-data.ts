@@ -6,7 +6,7 @@ import type { Change, ClusterView } from '#libs/model';
 import { dataNodesOf, isLostVolume, type NodeReference } from '#libs/orchestrator';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
 import { afterInspection } from './doubts.js';
-import { changeRecord, recordOf } from './tables.js';
+import { activeOperationsOn, backupOperations, changeRecord, recordOf } from './tables.js';
 
 /** The copy that the data is taken from. */
 type Source = Parameters<typeof afterInspection>[1];
@@ -41,7 +41,16 @@ export function planChosen(
     dataNodesOf(view, id)
       .map((each) => each.id)
       .join() === node.id;
-  return isInUse ? planInspected(view, id, copy) : planReplaced(view, id, nowMs, copy);
+  if (isInUse) return planInspected(view, id, copy);
+  return [...planReplaced(view, id, nowMs, copy), ...planAbandonedBackups(view, id, nowMs)];
+}
+
+/** Ends a running backup of a copy that the user has given up. It would count as a backup of the data that follows. */
+export function planAbandonedBackups(view: ClusterView, id: string, endedAtMs: number): Change[] {
+  const error = `volume ${id} was given other data meanwhile`;
+  return activeOperationsOn(view, [id])
+    .filter(({ kind, state }) => kind === 'backup' && state === 'running')
+    .map((operation) => backupOperations.patch(operation, { state: 'failed', error, endedAtMs }));
 }
 
 /** Judges the copy that a move takes the data from, because the new copy will not show how old that was. */

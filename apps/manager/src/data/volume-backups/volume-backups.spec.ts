@@ -458,7 +458,10 @@ describe('volume backups on the leader', () => {
     const home = sourceNodeOf(world.view, ['data']);
     const other = referenceTo([...world.view.nodes.all()].find(({ id }) => id !== home.id)!);
     expect(after(home, 1)).to.deep.equal([[], []]);
+    const running = { id: 'of the former copy', kind: 'backup', isManual: true, state: 'running' } as const;
+    world.commit([backupOperations.put({ ...running, volumes: ['data'] })]);
     expect(after(other, 1)).to.deep.equal([['backup data'], ['advice backup-pending/volume/data']]);
+    expect(backupOperations.rows(world.view).get(running.id)!.state).to.equal('failed');
     finish();
     expect(after(home, world.nowMs + 1)[1]).to.deep.equal(['wrong backup-replaced/volume/data']);
   });

@@ -23,7 +23,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
 import type { Clock } from '../../timing/clock.js';
-import { planChosen } from '../volume-backups/replaced-data.js';
+import { planAbandonedBackups, planChosen } from '../volume-backups/replaced-data.js';
 import { planForgetting, planNewHome } from './home-changes.js';
 import {
   canTransfer,
@@ -202,7 +202,10 @@ export class VolumesService {
   }
 
   forget(volume: string): Promise<void> {
-    return proposeInSequence(this.store, () => planForgetting(this.store.view(), checkName(volume)));
+    return proposeInSequence(this.store, () => [
+      ...planForgetting(this.store.view(), checkName(volume)),
+      ...planAbandonedBackups(this.store.view(), volume, this.clock.nowMs()),
+    ]);
   }
 
   async use(volume: string, reference: string): Promise<void> {
