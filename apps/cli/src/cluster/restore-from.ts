@@ -362,13 +362,14 @@ async function restoreLostVolume(
     recovery.obstacles.push(
       `Volume ${name} also has a backup of its files, from ${ageOf(files.atMs)}. If the dump does not contain them, run this instead of "volume forget": enxame volume restore ${name} --id ${files.id.slice(0, 8)}`,
     );
+  const command = execCommandFor(state, name, backup);
   return (
     `The backup of volume ${name} is a command's output (${size}, from ${ageOf(at)}), which you must load yourself. ` +
     (isRehearsal
       ? ''
       : `Scheduled backups wait until you have done so, and run "enxame volume backup ${name}". `) +
-    `Stop the database's clients, start it empty with "enxame volume forget ${name}", and run a client such as psql: ` +
-    `${execCommandFor(state, name, backup)} CLIENT < ${dumpFile}`
+    `Stop the database's clients, start it empty with "enxame volume forget ${name}", and run a client such as psql${command.startsWith('docker') ? " on its task's node" : ''}: ` +
+    `${command} CLIENT < ${dumpFile}`
   );
 }
 

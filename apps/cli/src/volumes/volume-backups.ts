@@ -184,7 +184,7 @@ export async function restoreVolumes(
     );
   if (services.length > 0)
     console.log(
-      `${undo ? 'Then' : 'Once the files are verified,'} ${services.join(', ')} will restart on ${undo ? 'it' : 'them'}.${isLost ? '' : ' The present data is kept.'}`,
+      `${undo ? 'Then' : 'Once the files are verified,'} ${services.join(', ')} will restart on ${undo ? 'it' : 'them'}.${isLost ? '' : ' Any present files are kept.'}`,
     );
   for (const warning of warnings) warn(warning);
   // Restoring into a new volume (`--as`) replaces nothing, so it needs no confirmation.
@@ -207,7 +207,7 @@ export async function restoreVolumes(
     console.log(
       `The previous data is kept. Once you have checked the new data, you can remove it on ${operation.node ?? node}: docker volume rm ${name}`,
     );
-  if (operation.undoCommand) console.log(`To go back to it: ${operation.undoCommand}`);
+  if (operation.undoCommand) console.log(`To go back to the previous data: ${operation.undoCommand}`);
 }
 
 /**

@@ -41,7 +41,7 @@ export function VolumeActions({ state, hasTarget }: { state: VolumeBackupState; 
         icon="upload"
         run={() => askWhenPlanned(reviewBackup(state.volume))}
       />
-      <Action {...shared} label="Restore" icon="undo" run={() => ask(chooseBackup(state.volume))} />
+      <Action {...shared} label="Restore" icon="undo" run={() => ask(chooseBackup(state))} />
     </>
   );
 }
@@ -56,8 +56,9 @@ async function reviewBackup(name: string): Promise<Question> {
 }
 
 /** What sets a backup apart. The list also has the backups of other clusters, and of data that a restore has replaced. */
-function notesOn({ kind, drill, line }: Backup, all: readonly Backup[]): string[] {
+function notesOn({ at, kind, drill, line }: Backup, all: readonly Backup[], goodAt?: string): string[] {
   return [
+    at === goodAt && 'the last good one',
     kind === 'command' && 'dump',
     drill && drillNotes[drill],
     all.some((other) => other.line !== line) && `line ${line}`,
@@ -65,7 +66,7 @@ function notesOn({ kind, drill, line }: Backup, all: readonly Backup[]): string[
 }
 
 /** Loads the volume's backups while the dialog is already open, because the backup target may be slow. */
-function BackupChoice({ volume }: { volume: string }) {
+function BackupChoice({ volume, goodAt }: { volume: string; goodAt: string | undefined }) {
   const [list, setList] = useState<Operations['listVolumeBackups']['response'] | Error>();
   useEffect(
     () => void api.call('listVolumeBackups', { params: { name: volume } }).then(setList, setList),
@@ -81,7 +82,7 @@ function BackupChoice({ volume }: { volume: string }) {
           {list === undefined && <option disabled>Reading the others…</option>}
           {backups.toReversed().map((backup) => (
             <option key={backup.id} value={backup.id}>
-              {[described(backup), ...notesOn(backup, backups)].join(', ')}
+              {[described(backup), ...notesOn(backup, backups, goodAt)].join(', ')}
             </option>
           ))}
           {backups.length > 0 && <option value={undoChoice}>The data from before the last restore</option>}
@@ -92,13 +93,14 @@ function BackupChoice({ volume }: { volume: string }) {
   );
 }
 
-function chooseBackup(volume: string): Question {
+function chooseBackup({ volume, doubt, restorable, protection }: VolumeBackupState): Question {
+  const goodAt = doubt !== undefined && protection !== 'vanished' ? restorable?.at : undefined;
   return {
     title: `Restore ${volume}`,
     text: 'You will see the plan before anything changes.',
     field: (
       <>
-        <BackupChoice volume={volume} />
+        <BackupChoice volume={volume} goodAt={goodAt} />
         <label class="field">
           Into a new volume (optional)
           <input

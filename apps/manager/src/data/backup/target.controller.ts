@@ -81,7 +81,11 @@ export class TargetController {
     const granted = await sharingConnections(async () => {
       // A cluster from `enxame restore --rehearse` must not write to the target, not even a lock.
       if (this.store.view().cluster?.rehearsal)
-        return void (await repository.run(['cat', 'config', '--no-lock']));
+        return void (await repository.run(['cat', 'config', '--no-lock']).catch((error: unknown) => {
+          if (error instanceof ResticError && error.kind === 'no-repository')
+            requireWritable(this.store.view());
+          throw error;
+        }));
       if (givenKey === undefined) await createIfMissing(repository, target);
       return probeAccess(repository);
     });

@@ -1,15 +1,8 @@
-import {
-  supportedFeatures,
-  type Mount,
-  type ServiceId,
-  type ServiceSpec,
-  type VolumeBackup,
-} from '#libs/model';
+import { type Mount, type ServiceId, type ServiceSpec, type VolumeBackup } from '#libs/model';
 import { lostVolumes, restoreWarnings } from '#libs/orchestrator';
 import { expiredInSet } from '#libs/restic';
 import { expect } from 'chai';
-import { World } from '../../cluster/leader/testing/world.js';
-import { backupTargets, targetId } from '../backup/target-table.js';
+import type { World } from '../../cluster/leader/testing/world.js';
 import { backupFindings } from './backup-findings.js';
 import { backupRule } from './backup-rule.js';
 import { setWith, volumeSetsOf } from './backup-sources.js';
@@ -18,6 +11,7 @@ import { planEnd } from './operation-rules.js';
 import { retentionOf } from './retention-rule.js';
 import { planSchedule } from './schedule.js';
 import { activeOperations, backupRecords } from './tables.js';
+import { backupWorld } from './testing/backup-world.js';
 
 const hourMs = 3_600_000;
 const every = (hours: number, more = {}) => ({
@@ -90,14 +84,7 @@ describe('volumes that services share', () => {
 
   beforeEach(() => {
     stored = new Map();
-    world = new World({ prepareMs: () => 100, startMs: () => 100, stopMs: () => 100, lifeMs: () => 100 });
-    for (const id of ['n1', 'n2'].map((name) => world.addNode(name))) {
-      const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
-      world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
-    }
-    world.commit([
-      backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' }),
-    ]);
+    world = backupWorld();
   });
 
   it('are backed up with all volumes that services with a schedule connect them to', () => {

@@ -1,13 +1,14 @@
-import { supportedFeatures, type Mount } from '#libs/model';
+import type { Mount } from '#libs/model';
 import { drillHistoryOf, drillOfBackup, drillReasonOf, failedDrillOf } from '#libs/orchestrator';
 import { expect } from 'chai';
-import { World } from '../../cluster/leader/testing/world.js';
+import type { World } from '../../cluster/leader/testing/world.js';
 import { fingerprintOf } from '../backup/state-schedule.js';
-import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
+import { backupTargets, targetOf } from '../backup/target-table.js';
 import { failingServiceOf, planDrillResult } from './drill-results.js';
 import { planForgottenRecords } from './forgotten-records.js';
 import type { Outcome } from './operation-rules.js';
 import { changeRecord, recordOf, type BackupOperation } from './tables.js';
+import { backupWorld } from './testing/backup-world.js';
 
 describe('the results of drills', () => {
   let world: World;
@@ -29,13 +30,7 @@ describe('the results of drills', () => {
   }
 
   beforeEach(() => {
-    world = new World({ prepareMs: () => 100, startMs: () => 100, stopMs: () => 100, lifeMs: () => 100 });
-    const id = world.addNode('n1');
-    const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
-    world.commit([
-      { op: 'patch', table: 'nodes', id, fields: { description } },
-      backupTargets.put({ id: targetId, address: target, variables: {}, recoveryKey: 'key' }),
-    ]);
+    world = backupWorld();
     const Mounts: Mount[] = [{ Type: 'volume', Source: 'data', Target: '/data' }];
     for (const Name of ['db', 'sidecar'])
       world.createService({

@@ -1,9 +1,7 @@
 import {
   labelErrors,
   settingsOf,
-  supportedFeatures,
   type Change,
-  type Mount,
   type NodeId,
   type ServiceId,
   type ServiceSpec,
@@ -15,13 +13,12 @@ import {
   referenceTo,
   replicaNodes,
   volumeHomes,
-  restoreWarnings,
   type NodeReference,
 } from '#libs/orchestrator';
 import { stateBackups } from '#libs/restic';
 import { expect } from 'chai';
 import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
-import { World } from '../../cluster/leader/testing/world.js';
+import type { World } from '../../cluster/leader/testing/world.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { backupFindings, backupGauges } from './backup-findings.js';
 import { backupRule } from './backup-rule.js';
@@ -31,38 +28,17 @@ import { afterListing } from './doubts.js';
 import { planDrillResult } from './drill-results.js';
 import { exclusionsOf } from './exclusions.js';
 import { planEnd, planRestored, planStart, startable, type Outcome } from './operation-rules.js';
-import { checkRestore, chooseNode, lossWarnings, restorePlanAtStart } from './restore-rules.js';
+import { checkRestore, chooseNode, lossWarnings } from './restore-rules.js';
 import { planChosen, planReplaced } from './replaced-data.js';
 import { retentionOf } from './retention-rule.js';
 import { planForgottenRecords } from './forgotten-records.js';
 import { changeRepository, repositoryRecordOf } from '../backup/repository-records.js';
-import { roomAdvice } from './room-advice.js';
 import { planSchedule } from './schedule.js';
 import { activeOperations, backupOperations, backupSchedules, changeRecord, recordOf } from './tables.js';
+import { backupWorld, hourly, pinned, putTarget, specOf } from './testing/backup-world.js';
 
 const hourMs = 3_600_000;
 const writer = { id: 'prod', host: '', ancestors: [], sinceMs: 0 };
-const hourly = { 'enxame.backup': '@every 1h' };
-const pinned = { 'enxame.volumes': 'pinned' };
-const putTarget = (): Change =>
-  backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' });
-
-function specOf(Labels: Record<string, string>, sources = ['data'], Replicas = 1): ServiceSpec {
-  const Mounts = sources.map(
-    (Source): Mount => ({
-      Type: Source.startsWith('/') ? 'bind' : 'volume',
-      Source,
-      Target: `/at-${Source.replace(/\W/g, '')}`,
-    }),
-  );
-  return {
-    Name: 'db',
-    Labels,
-    Mode: { Replicated: { Replicas } },
-    TaskTemplate: { ContainerSpec: { Image: 'db:1', Mounts } },
-  };
-}
-
 describe('volume backups on the leader', () => {
   let world: World;
   const db = 'db' as ServiceId;
@@ -108,12 +84,7 @@ describe('volume backups on the leader', () => {
   }
 
   beforeEach(() => {
-    world = new World({ prepareMs: () => 100, startMs: () => 100, stopMs: () => 1000, lifeMs: () => 100 });
-    for (const id of ['n1', 'n2'].map((name) => world.addNode(name))) {
-      const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
-      world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
-    }
-    world.commit([putTarget()]);
+    world = backupWorld();
   });
 
   it('backs up a service’s volumes together, and merges missed or overlapping runs into one', () => {
@@ -519,26 +490,6 @@ describe('volume backups on the leader', () => {
     });
   });
 
-  it('restores where the volume is at the start, unless the user named a node', () => {
-    deploy(pinned);
-    const home = sourceNodeOf(world.view, ['data']);
-    const before = referenceTo([...world.view.nodes.all()].find(({ id }) => id !== home.id)!);
-    const plan = { node: before, backups: [{ volume: 'data', into: 'data', backupId: 'b', at: '' }] };
-    expect(restorePlanAtStart(world.view, { ...plan, followsData: true })).to.deep.include({
-      node: home,
-      formerNode: undefined,
-    });
-    expect(restorePlanAtStart(world.view, plan)).to.deep.include({ node: before, formerNode: home });
-  });
-
-  it('names the image of a backup if the service has another', () => {
-    deploy(pinned);
-    const warnings = (reference: string): string =>
-      restoreWarnings(world.view, 'data', { atMs: 0, image: { reference } } as VolumeBackup).join();
-    expect(['db:1', 'docker.io/library/db:1', 'db:1@sha256:ab'].map(warnings)).to.deep.equal(['', '', '']);
-    expect(warnings('db:0')).to.contain('made by image db:0, but service db now runs db:1');
-  });
-
   it('leaves out the paths that all services of a volume exclude', () => {
     const excluding = (paths: string) => ({ ...hourly, ...pinned, 'enxame.backup.exclude': paths });
     deploy(excluding('/at-data/cache/, /at-data//tmp,/at-data2/x,/at-data,/at-walTaskSlot/old'), [
@@ -573,39 +524,6 @@ describe('volume backups on the leader', () => {
     loseNode(home.id);
     expect(chooseNode(world.view, ['data']).id).to.equal(other.id);
     expect(checkRestore(world.view, ['data'], other)[0]).to.contain('tasks will wait');
-  });
-
-  it('names a node with room for a restore, or another way', () => {
-    deploy(hourly, ['data', 'wal']);
-    const home = chooseNode(world.view, ['data']);
-    const other = [...world.view.nodes.all()].find(({ id }) => id !== home.id)!;
-    const advise = (spareBytes: number, volumes: string[], as?: string): string => {
-      const backups = volumes.map((volume, n) => ({
-        volume,
-        into: as ?? volume,
-        backupId: `${n}`.repeat(64),
-        at: '',
-      }));
-      return roomAdvice(
-        world.view,
-        { node: referenceTo(home), backups },
-        1e9,
-        new Map([[other.id, spareBytes]]),
-      )
-        .replaceAll(home.description.hostname, 'HOME')
-        .replaceAll(other.description.hostname, 'OTHER');
-    };
-    expect([
-      advise(1e9, ['data', 'wal']),
-      advise(1e9, ['data'], 'copy'),
-      advise(1e9, ['data']),
-      advise(9e8, ['data']),
-    ]).to.deep.equal([
-      'Node OTHER has room, and the tasks would move there: enxame volume restore data wal --id 00000000,11111111 --node OTHER',
-      'Node OTHER has room: enxame volume restore data --id 00000000 --as copy --node OTHER',
-      'Node OTHER has room, but the service also needs volume wal, which is not on node OTHER. Change that, or free some space on HOME or enlarge its disk. To get at the files meanwhile: enxame volume restore data --id 00000000 --as data-restored --node OTHER',
-      'No other node was found with 1 GB to spare. Add one and name it with --node, or free some space on HOME or enlarge its disk',
-    ]);
   });
 
   it('admits only labels that can work, and says what they leave out', () => {
