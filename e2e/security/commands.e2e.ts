@@ -255,6 +255,7 @@ describe('exec, run, forward and private ports', function () {
       await settlesAt(...allowed);
 
       await shell(root, 'docker service rollback -d vpn_web');
+      await start(root, `enxame exec shop_db -- sh -c 'echo up; sleep 602 | sleep 602'`);
       const agent = cluster.agentPid(2);
       process.kill(agent, 'SIGKILL');
       expect(await openWays()).to.deep.equal(allowed);
@@ -264,6 +265,11 @@ describe('exec, run, forward and private ports', function () {
         async () => (await cluster.ask(2, 'GET', '/version')).status === 200,
       );
       expect(await openWays()).to.deep.equal(allowed);
+      await eventually(
+        'the new agent has ended the exec',
+        60_000,
+        async () => !(await shell(root, 'enxame exec shop_db -- ps -o args')).includes('sleep 602'),
+      );
 
       await shell(root, `${update}=0.0.0.0/0`);
       await settlesAt(`${allowed[0]} ${allowed[0]?.replaceAll('7>', '8>')}`, '');

@@ -55,6 +55,7 @@ import { Swarm } from './swarm/swarm.js';
 import { clearWorkload, idleProgram } from './swarm/workload.js';
 import { TrafficCounter } from './traffic/traffic-counter.js';
 import { channelRoute, wakeRoute } from './commands/command-routes.js';
+import { RunningCommands } from './commands/running-commands.js';
 
 export interface NodeAgentOptions {
   config: NodeConfig;
@@ -98,11 +99,13 @@ export class NodeAgent {
   readonly #gateway: Gateway;
   readonly #metricsServer: MetricsServer | undefined;
   readonly #swarm: Swarm;
+  readonly #commands: RunningCommands;
   #ending: Promise<void> | undefined;
 
   constructor(options: NodeAgentOptions) {
     this.#options = options;
     const { config, runtime, images, network, manager, telemetry, log, faults } = options;
+    this.#commands = new RunningCommands(config.runDir);
     this.#events = new NodeEvents({
       nodeId: () => this.#swarm.member?.nodeId,
       runtime,
@@ -154,7 +157,12 @@ export class NodeAgent {
       timing: (routes) => this.#metrics.timing(routes),
       peerRoutes: [
         ...this.#engine.peerRoutes,
-        channelRoute({ runtime, cluster: this.#cluster, linkLocalGateway: config.network.linkLocalGateway }),
+        channelRoute({
+          runtime,
+          cluster: this.#cluster,
+          commands: this.#commands,
+          linkLocalGateway: config.network.linkLocalGateway,
+        }),
         leaderRoute((address, history) => this.#cluster.session?.leaderIs(address, history)),
       ],
       local: this.#engine.local,
@@ -293,6 +301,7 @@ export class NodeAgent {
     // Without a cluster, no leader sends a network program, but containers still need the node's own network.
     if (this.#swarm.status().state === 'inactive')
       await Promise.all([network.apply(idleProgram()), this.#gateway.apply(undefined)]);
+    await this.#commands.endLeftovers();
     await this.#frontDoor.start();
     void this.#selfTest.removeLeftovers();
     this.#metricsServer?.start();

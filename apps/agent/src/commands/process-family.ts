@@ -79,6 +79,11 @@ export class ProcessFamily {
   }
 }
 
+/** Undefined if the process is gone. */
+export async function startTimeOf(pid: number): Promise<string | undefined> {
+  return (await readProcess(pid))?.startedAt;
+}
+
 async function listProcesses(): Promise<Process[]> {
   const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name)).map(Number);
   const found: (Process | undefined)[] = [];

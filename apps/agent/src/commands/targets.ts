@@ -11,11 +11,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterAccess } from '../node/cluster-access.js';
 import { hasAddress } from '../node/own-interfaces.js';
 import { taskAddressOf } from '../node/reported-number.js';
-import { ProcessFamily } from './process-family.js';
+import type { RunningCommands } from './running-commands.js';
 
 export interface TargetDependencies {
   runtime: ContainerRuntime;
   cluster: ClusterAccess;
+  commands: RunningCommands;
   /**
    * The source address for connections to tasks. It reaches containers even if the node's LAN has the same addresses.
    */
@@ -30,7 +31,6 @@ export interface Target {
   exited: Promise<ChannelExit>;
 }
 
-const hangUpGraceMs = 10_000;
 const connectTimeoutMs = 10_000;
 /** Connections to a task younger than this are retried, because it may not be listening yet. */
 const youngTaskMs = 10_000;
@@ -53,7 +53,7 @@ export function openTarget(
 }
 
 async function execute(
-  { runtime }: TargetDependencies,
+  { runtime, commands }: TargetDependencies,
   { config }: ContainerState,
   { command: argv, env = [], user = '', terminal: size }: Extract<ChannelRequest, { kind: 'exec' }>,
   clientGone: AbortSignal,
@@ -69,12 +69,8 @@ async function execute(
     attachStdin: true,
     privileged: false,
   });
-  const family = new ProcessFamily(session.pid);
-  const hangUp = async (): Promise<void> => {
-    if (!(await Promise.race([session.exited, untilAborted(clientGone)]))) await family.end(hangUpGraceMs);
-  };
-  // The container may be gone already.
-  hangUp().catch(() => undefined);
+  const hasExited = Promise.race([session.exited, untilAborted(clientGone)]).then(Boolean, () => true);
+  commands.supervise(session.pid, hasExited).catch(() => undefined);
   const { stdin, stdout, stderr } = session;
   const exited = session.exited.then(({ exitCode: code }) => ({ code }));
   return { stdin, stdout, stderr, exited, resize: (next) => session.resize(next) };
