@@ -210,10 +210,19 @@ describe('machines over ssh', function () {
     ).to.not.contain('machine-2');
   });
 
+  itForRelease('keeps a machine while a service can run on no other node', async () => {
+    await laptop.sh(`enxame up --yes --name prod root@10.0.1.12
+      docker service create -q --no-resolve-image --name edge --constraint node.hostname==machine-2 enxame/demo:1`);
+    expect(await failureOf('enxame machine rm --yes root@10.0.1.12')).to.contain(
+      'service edge goes down and stays down',
+    );
+    expect(await nodes('{{.Availability}}')).to.deep.equal(['machine-2 Active', 'machine-3 Active']);
+    await laptop.sh('docker service rm edge');
+  });
+
   itForRelease(
     'keeps a machine whose node is stopped while a service needs its volume, and then removes it',
     async () => {
-      await laptop.sh('enxame up --yes --name prod root@10.0.1.12');
       await laptop.sh(`docker swarm update --dispatcher-heartbeat 3s
       docker service create -q --no-resolve-image --name db -l enxame.volumes=pinned --mount src=rows,dst=/data \\
         --constraint node.hostname==machine-2 enxame/demo:1`);

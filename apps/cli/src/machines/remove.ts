@@ -2,7 +2,7 @@
  * `enxame machine rm HOST`: moves the machine's tasks to other nodes, removes it from the cluster and uninstalls
  * Enxame.
  */
-import type { StandbyList, VolumeHomeList } from '#libs/api-client';
+import type { ActionPlan, StandbyList, VolumeHomeList } from '#libs/api-client';
 import { describeError } from '#libs/model';
 import { currentContextName } from '../endpoint/docker-contexts.js';
 import { otherManagersOf } from '../endpoint/managers-of-context.js';
@@ -12,6 +12,7 @@ import { dropFromContext } from './docker-context.js';
 import { clusterEndpoint, defaultContext, hasLocalNode, inspect, loginOf } from './find-cluster.js';
 import type { MachineFacts } from './machine-facts.js';
 import { callNode, hostNameOf, machineAt, sshArgumentsOf, userPrefixOf } from './machine.js';
+import { listTasks, unsettledServicesOf } from './moved-services.js';
 import { dataLeftOn, leftToUser, planDeadRemoval, planRemoval, standingOf } from './removal-plan.js';
 import type { RemovalPlan, Standing } from './removal-plan.js';
 import { confirm, refusal, runStep } from './run-steps.js';
@@ -50,6 +51,7 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
   // A node that has already been removed may still have the volume that a service waits for.
   if (manager !== undefined && standing !== undefined && (standing.state !== 'removed' || options.purge))
     await checkVolumes(standing, manager);
+  if (manager !== undefined) await checkServices(plan, manager);
   if (byHand !== undefined) console.error(`Warning: ${byHand}`);
   const names = [machine.name, (machine.node ?? machine.silentNode)?.address ?? ''];
   const warnings = await carryOutRemoval(plan, { host, manager, names }, options);
@@ -62,19 +64,43 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
 
 /** Throws if the removal would leave a service waiting for a volume, which could then no longer be moved. */
 async function checkVolumes(standing: Standing, manager: MachineFacts): Promise<void> {
-  const { name } = standing;
-  const read = <List>(path: string): Promise<List | undefined> =>
-    callNode<List>(machineAt(manager.host), 'GET', `/enxame/v1/${path}`).catch((error: unknown) => {
-      // Managers before 0.5.0 have no homes, and those before 0.7.0 no standbys.
-      if (describeError(error).includes('page not found')) return undefined;
-      throw refusal([`cannot check whether services have volumes on ${name}: ${describeError(error)}`]);
-    });
-  const { homes = [] } = (await read<VolumeHomeList>('volume-homes')) ?? {};
+  const { homes = [] } = (await ask<VolumeHomeList>(manager, 'volume-homes')) ?? {};
   const hasStandbys = homes.some(({ standby }) => standby !== undefined);
-  const { standbys = [] } = (hasStandbys && (await read<StandbyList>('volume-standbys'))) || {};
+  const { standbys = [] } = (hasStandbys && (await ask<StandbyList>(manager, 'volume-standbys'))) || {};
   const { problems, warnings } = dataLeftOn(standing, homes, standbys);
   if (problems.length > 0) throw refusal(problems);
   for (const warning of warnings) console.error(`Warning: ${warning}`);
+}
+
+/** Throws if a service can run on no other node, and warns of lesser effects. */
+async function checkServices({ steps }: RemovalPlan, manager: MachineFacts): Promise<void> {
+  const forget = steps.find((step) => step.do === 'forget');
+  if (forget === undefined || !('nodeId' in forget)) return;
+  const { nodeId, name } = forget;
+  const plan = steps.some((step) => step.do === 'drain')
+    ? await ask<ActionPlan>(manager, `nodes/${nodeId}/plan`, { availability: 'drain' })
+    : undefined;
+  // `checkVolumes` has already named the volumes.
+  const effects = plan?.warnings.filter((warning) => !warning.includes(' the data in volume ')) ?? [];
+  const outages = effects.filter((warning) => warning.includes(' goes down and stays down: '));
+  if (outages.length > 0)
+    throw refusal([...outages, `Let these services run on another node than ${name}, or remove them, first`]);
+  // The plan does not know the services that an earlier drain, or the node's failure, has stopped.
+  const at = machineAt(manager.host);
+  const unwell = await unsettledServicesOf(at, await listTasks(at, { node: [nodeId] }));
+  for (const warning of [...effects, ...unwell.map((line) => `${line}. It has run on ${name}`)])
+    console.error(`Warning: ${warning}`);
+}
+
+/** Undefined if the manager's version lacks the route. Any other failure stops the removal. */
+function ask<Answer>(manager: MachineFacts, path: string, body?: object): Promise<Answer | undefined> {
+  const method = body === undefined ? 'GET' : 'POST';
+  return callNode<Answer>(machineAt(manager.host), method, `/enxame/v1/${path}`, body).catch(
+    (error: unknown) => {
+      if (describeError(error).includes('page not found')) return undefined;
+      throw refusal([`cannot check what the removal would do to services: ${describeError(error)}`]);
+    },
+  );
 }
 
 async function removeDeadMachine(host: string, options: RemovalOptions): Promise<void> {

@@ -7,6 +7,7 @@ import { waitFor } from '../dev/engine-client.js';
 import { whenAptIsFree } from './apt-lock.js';
 import { clusterPorts, packageFolder } from './machine-facts.js';
 import { callNode, sshArgumentsOf, type Machine } from './machine.js';
+import { listTasks, unsettledServicesOf, type ListedTask } from './moved-services.js';
 import type { Step } from './step.js';
 
 export interface Reach {
@@ -87,10 +88,6 @@ trap 'rm -f "$log"' EXIT
 apt-get "$1" -qq -y -o DPkg::Lock::Timeout=120 enxame < /dev/null > "$log" 2>&1 || { tail -n 20 "$log" >&2; exit 1; }
 ${warningsInLog}`;
 
-interface Task {
-  Status: { State: string };
-}
-
 /** Returns the step's warnings, one in each line. */
 export async function runPlanStep(step: Step, reach: Reach): Promise<string | void> {
   switch (step.do) {
@@ -124,9 +121,7 @@ export async function runPlanStep(step: Step, reach: Reach): Promise<string | vo
       await changeNode(reach.manager(), step.nodeId, { Role: 'worker' });
       return untilNode(reach.manager(), step.nodeId, 'the demotion', ({ ManagerStatus }) => !ManagerStatus);
     case 'drain':
-      await changeNode(reach.manager(), step.nodeId, { Availability: 'drain' });
-      await untilEmpty(reach.manager(), step.nodeId);
-      return untilHandedOver(reach.manager(), step.nodeId);
+      return drain(reach.manager(), step);
     case 'leave':
       await callNode(reach.machine(step.host), 'POST', '/swarm/leave?force=1');
       return;
@@ -212,33 +207,43 @@ async function untilNode(
   );
 }
 
+/** Ends only when the node's services run elsewhere, because the node can still take them back until it leaves. */
+async function drain(manager: Machine, { nodeId, name }: { nodeId: string; name: string }): Promise<void> {
+  const running = async (): Promise<ListedTask[]> =>
+    (await listTasks(manager, { node: [nodeId] })).filter(({ Status }) => Status.State === 'running');
+  const leaving = await running();
+  await changeNode(manager, nodeId, { Availability: 'drain' });
+  try {
+    await waitFor("the node's tasks to stop", drainWaitMs, async () =>
+      (await running()).length > 0 ? undefined : true,
+    );
+    await untilHandedOver(manager, name);
+    await waitFor('the services to run on other nodes', drainWaitMs, async () => {
+      const left = await unsettledServicesOf(manager, leaving);
+      if (left.length > 0) throw new Error(left.join('; '));
+      return true;
+    });
+  } catch (error) {
+    const undo = `docker node update --availability active ${name}`;
+    throw new UserError(`${describeError(error)}\nThe node stays drained. To use it again, run: ${undo}`);
+  }
+}
+
 /**
  * Waits until the standbys have taken over the node's volumes. A volume's last changes are sent after its tasks have
  * stopped, and would be lost if the node left earlier.
  */
-async function untilHandedOver(manager: Machine, nodeId: string): Promise<void> {
+async function untilHandedOver(manager: Machine, name: string): Promise<void> {
   type List = Operations['listVolumeStandbys']['response'];
   const list = (): Promise<List> => callNode(manager, 'GET', '/enxame/v1/volume-standbys');
   // Managers before 0.7.0 do not have the route.
   if (!(await list().catch(() => undefined))?.standbys.length) return;
-  const { Description } = await callNode<DockerNode>(manager, 'GET', `/nodes/${nodeId}`);
   await waitFor("the standbys to take over the node's volumes", drainWaitMs, async () => {
     const left = (await list()).standbys.find(
-      ({ home, node, condition }) => home === Description.Hostname && node && condition !== 'needed',
+      ({ home, node, condition }) => home === name && node && condition !== 'needed',
     );
     if (left === undefined) return true;
     // The timeout reports the last error.
     throw new Error(`${left.volumes.join(', ')}: ${left.reason ?? 'not handed over yet'}`);
-  }).catch((error: unknown) => {
-    const undo = `docker node update --availability active ${Description.Hostname}`;
-    throw new UserError(`${describeError(error)}\nThe node stays drained. To use it again, run: ${undo}`);
-  });
-}
-
-async function untilEmpty(manager: Machine, nodeId: string): Promise<void> {
-  const filters = encodeURIComponent(JSON.stringify({ node: [nodeId] }));
-  await waitFor("the node's tasks to stop", drainWaitMs, async () => {
-    const tasks = await callNode<Task[]>(manager, 'GET', `/tasks?filters=${filters}`);
-    return tasks.some(({ Status }) => Status.State === 'running') ? undefined : true;
   });
 }
