@@ -99,6 +99,13 @@ describe('package on a machine', function () {
     expect(await machine.sh('dpkg --configure enxame', 120_000)).to.contain('is running on machine-1');
   });
 
+  it('says that autolock has locked a manager', async () => {
+    await machine.sh('docker swarm init --autolock');
+    const said = await machine.sh('dpkg -i /root/enxame.deb 2>&1', 120_000);
+    await machine.sh('docker swarm leave --force');
+    expect(said).to.contain('run here: docker swarm unlock').and.not.contain('ready to use');
+  });
+
   it('is purged by "enxame machine rm" after a plain removal, which says what it has kept', async () => {
     // The command must outlive the package.
     await machine.sh('cp -a /usr/lib/enxame /root/client');

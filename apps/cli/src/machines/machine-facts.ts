@@ -68,6 +68,8 @@ export interface NodeFacts {
   containers: number;
   /** The setting for encrypting traffic between nodes. Set only if the node is a manager. */
   encryption?: TrafficEncryption;
+  /** A restart locks a manager. Set only if the node is a manager. */
+  hasAutolock?: true;
 }
 
 export interface ClusterNode {
@@ -220,6 +222,7 @@ function nodeIn({ ContainersRunning, Swarm }: Info): NodeFacts {
     address: Swarm.NodeAddr,
     managers: (Swarm.RemoteManagers ?? []).map(({ Addr }) => Addr),
     containers: ContainersRunning,
+    ...(Swarm.Cluster?.Spec.EncryptionConfig?.AutoLockManagers ? { hasAutolock: true } : {}),
     ...(Swarm.Cluster === undefined ? {} : { encryption: trafficEncryptionOf({ spec: Swarm.Cluster.Spec }) }),
   };
 }

@@ -6,6 +6,7 @@ import { factsIn, type ClusterNode, type MachineFacts } from './machine-facts.js
 import {
   dataLeftOn,
   leftToUser,
+  managerCountWarning,
   planDeadRemoval,
   planRemoval,
   standingOf,
@@ -288,6 +289,13 @@ describe('plans for machines', () => {
     });
   }
 
+  it('warns if an even number of managers remains', () => {
+    const warningOf = (nodes: ClusterNode[]): string | undefined =>
+      managerCountWarning(planRemoval({ machine: member(3, nodes), nodes, withState: false }).steps, nodes);
+    expect(warningOf(nodesOf(3, 3))).to.contain('2 managers will remain');
+    expect(warningOf(nodesOf(3, 4))).to.equal(undefined);
+  });
+
   it('refuses a removal if no other manager can carry it out', () => {
     const only = planRemoval({ machine: member(1, nodesOf(1, 2)), withState: false });
     expect(only).to.deep.equal({
@@ -513,6 +521,7 @@ describe('the data that a removed machine would take away', () => {
     ['is not pinned', { isPinned: false }, 1],
     ['is split over two nodes', { node: 'm1', copies: [{ node: 'm1' }, { node: 'm2' }] }, 1],
     ['is on another node', { node: 'm1' }, 0],
+    ['has its standby there', { node: 'm1', standby: { node: 'm2', at: '', command: '' } }, 1],
     ['has no data yet', { hasData: false }, 0],
     ['belongs to no service', { services: [] }, 0],
     ['has a standby that takes over', { standby: { node: 'm3' } as NonNullable<VolumeHome['standby']> }, 0],

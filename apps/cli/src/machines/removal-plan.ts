@@ -137,9 +137,14 @@ export function dataLeftOn(
   const usedBy = ({ volume, services }: VolumeHome): string => `volume ${volume} of ${services.join(', ')}`;
   return {
     problems: left.filter(blocks).map((home) => `${usedBy(home)} is on ${name}, and ${advice(home)}`),
-    warnings: left
-      .filter((home) => !blocks(home))
-      .map((home) => `${usedBy(home)} has data on ${name}, which does not move with the tasks`),
+    warnings: [
+      ...left
+        .filter((home) => !blocks(home))
+        .map((home) => `${usedBy(home)} has data on ${name}, which does not move with the tasks`),
+      ...homes
+        .filter(({ standby }) => standby?.node === name)
+        .map((home) => `${usedBy(home)} loses its standby on ${name}`),
+    ],
   };
 }
 
@@ -165,6 +170,17 @@ function forgetting(node: ClusterNode, nodes: ClusterNode[]): Step[] {
   // Demote first: promoting while a dead manager still counts would raise the quorum.
   const demotion: Step[] = node.isManager ? [{ do: 'demote', ...target }] : [];
   return [...demotion, { do: 'forget', ...target }, ...replacement(node, others)];
+}
+
+/** Warns if no worker can replace a manager, so that an even number remains. */
+export function managerCountWarning(
+  steps: readonly Step[],
+  nodes: readonly ClusterNode[],
+): string | undefined {
+  const count = (what: Step['do']): number => steps.filter((step) => step.do === what).length;
+  const left = nodes.filter(({ isManager }) => isManager).length - count('demote') + count('promote');
+  if (count('demote') === 0 || left % 2 === 1) return undefined;
+  return `${left} managers will remain, which tolerate the loss of ${left === 2 ? 'none' : `only ${left / 2 - 1}`}. Add a machine with "enxame up"`;
 }
 
 /** Promotes a worker if removing a manager would leave an even number of managers. */

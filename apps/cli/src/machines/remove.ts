@@ -13,7 +13,14 @@ import { clusterEndpoint, defaultContext, hasLocalNode, inspect, loginOf } from 
 import type { MachineFacts } from './machine-facts.js';
 import { callNode, hostNameOf, machineAt, sshArgumentsOf, userPrefixOf } from './machine.js';
 import { listTasks, unsettledServicesOf } from './moved-services.js';
-import { dataLeftOn, leftToUser, planDeadRemoval, planRemoval, standingOf } from './removal-plan.js';
+import {
+  dataLeftOn,
+  leftToUser,
+  managerCountWarning,
+  planDeadRemoval,
+  planRemoval,
+  standingOf,
+} from './removal-plan.js';
 import type { RemovalPlan, Standing } from './removal-plan.js';
 import { confirm, refusal, runStep } from './run-steps.js';
 
@@ -126,6 +133,8 @@ async function carryOutRemoval(
   options: RemovalOptions,
 ): Promise<string[]> {
   if (problem !== undefined) throw refusal([problem]);
+  const managerCount = managerCountWarning(steps, manager?.nodes ?? []);
+  if (managerCount !== undefined) console.error(`Warning: ${managerCount}`);
   await confirm(steps, options);
   const reach = { machine: machineAt, manager: () => machineAt(manager?.host ?? host) };
   const warnings: string[] = [];

@@ -45,6 +45,10 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   const judge = new ClusterJudge(managers);
   const wrong = await judge.begin();
   if (wrong.length > 0) console.log(`Existing problems, which the upgrade ignores\n${wrong.join('\n')}\n`);
+  if (members.some(({ machine }) => typeof machine !== 'string' && machine.node?.hasAutolock))
+    console.error(
+      'Warning: autolock is on. Run "docker swarm unlock" on each manager as soon as it is upgraded.',
+    );
   await confirm(steps, options);
   for (const step of steps) await upgradeNode(step, judge, rollbackHint(step, options));
   console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);

@@ -1,6 +1,7 @@
 /** `enxame installed`: the last step of an installation. Waits for the node, says how to use it, and tests it. */
 import { spawnSync } from 'node:child_process';
 import { machineNode, productName, productVersion, usualSocket } from '#libs/configuration';
+import { managerLoops } from '#libs/model';
 import { socketClient } from '../api.js';
 import { readEngine, waitFor } from '../dev/engine-client.js';
 import { readContext, writeContext } from '../endpoint/docker-contexts.js';
@@ -9,15 +10,21 @@ import { selfTestLines, testNode } from './self-test.js';
 
 /** Long enough for an emulated or overloaded machine. A node that crashes is noticed sooner. */
 const startTimeoutMs = 300_000;
+const managerWaitMs = 60_000;
 const restartsMax = 3;
 
 interface Info {
-  Swarm: { LocalNodeState: string };
+  Swarm: { LocalNodeState: string; ControlAvailable: boolean };
 }
 
 export async function finishInstallation({ selfTest }: { selfTest: boolean }): Promise<void> {
   const { config } = machineNode();
   const { Swarm } = await waitForNode(config.apiSocket);
+  // This is no failure of the package: configuring it again would restart the node, and so lock it again.
+  if (await isLocked(config.apiSocket))
+    return console.error(
+      `enxame: ${config.nodeName} has ${productName} ${productVersion}, but autolock has locked it, so it is out of its cluster. Before you upgrade another manager, run here: docker swarm unlock`,
+    );
   console.log(`${productName} ${productVersion} is running on ${config.nodeName} (${config.address}).`);
   console.log(await dockerHint(config.apiSocket));
   if (!selfTest) return;
@@ -51,6 +58,16 @@ async function waitForNode(socket: string): Promise<Info> {
       ? error
       : failure(`it did not respond within ${startTimeoutMs / 1000} s`);
   });
+}
+
+/** The agent answers before its manager has started, and only the manager finds out that it is locked. */
+function isLocked(socket: string): Promise<boolean> {
+  return waitFor('the manager', managerWaitMs, async () => {
+    const { LocalNodeState, ControlAvailable } = (await readEngine<Info>(socket, '/info')).Swarm;
+    if (LocalNodeState === 'pending') return undefined;
+    if (ControlAvailable) await readEngine(socket, managerLoops);
+    return LocalNodeState === 'locked';
+  }).catch(() => false);
 }
 
 /** Returns the node's latest error. A program that could not even load has logged none, so its last lines stand in. */

@@ -137,7 +137,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
   const { volumes, group, source, standby, condition, reason, failover } = state;
   const subject = `${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')}`;
   const [hostname, node] = [standby?.node?.hostname, standby?.node && resolveNode(view, standby.node)];
-  const age = standby?.copy && formatSpan(Math.max(0, nowMs - standby.copy.atMs));
+  const age = node && standby?.copy && formatSpan(Math.max(0, nowMs - standby.copy.atMs));
   const details = [age ? `The copy on ${hostname} is ${age} old.` : 'There is no complete copy.'];
   const list = 'enxame volume ls';
   const downNode =
