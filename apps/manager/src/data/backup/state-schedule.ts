@@ -3,6 +3,7 @@
  * restore would need. Pure.
  */
 import {
+  coreTableNames,
   featureOfTable,
   isStatusTable,
   type AppliedChange,
@@ -20,8 +21,13 @@ const settleMs = 10_000;
 const pauseMs = 60_000;
 const retryMs = 300_000;
 
+/** The core tables that hold no settings, or have a rule of their own below. */
+const otherTables = ['clusters', 'revisions', 'tasks', 'attachments'] as const;
 /** In these tables, only spec changes trigger a backup. Writes by the leader's loops do not. */
-const specTables = ['services', 'networks', 'secrets', 'configs', 'nodes'] as const;
+const specTables = coreTableNames.filter(
+  (name): name is Exclude<typeof name, (typeof otherTables)[number]> =>
+    !otherTables.some((other) => other === name),
+);
 
 const holdsSettings = (table: string): boolean =>
   featureOfTable(table) !== undefined && !isStatusTable(table);
