@@ -168,6 +168,16 @@ describe("the plans that the dashboard's dialogs show", function () {
     );
   });
 
+  it('name a scheduled service that a drain leaves without a node', async () => {
+    const warns = async (Constraints: string[]): Promise<boolean> => {
+      const TaskTemplate = { ContainerSpec: { Image: 'web:1' }, Placement: { Constraints } };
+      const { Name } = await running(0, { TaskTemplate, Labels: { 'enxame.cron': '@daily' } });
+      const { warnings } = await plan(`POST nodes/${managerId}/plan`, { availability: 'drain' });
+      return warnings.join().includes(`service ${Name} can no longer start`);
+    };
+    expect([await warns([`node.id==${managerId}`]), await warns([])]).to.deep.equal([true, false]);
+  });
+
   it("name the downtime of a stack's undo", async () => {
     const spec = await running(1);
     const name = spec.Name;

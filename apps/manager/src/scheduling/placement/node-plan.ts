@@ -88,6 +88,18 @@ export function planNodeChange(input: Input, node: Readonly<Node>, spec: NodeSpe
     ...dataWarnings(view, service, departures, name),
     outageOf(view, service, departures),
   ]);
+  // A sleeping or scheduled service has no task that could be seen to find no node.
+  for (const service of view.services.all()) {
+    if (byService.has(service) || !admits(node, service) || admits(next, service)) continue;
+    const startsItself = isScheduled(view, service) || settingsOf(service.spec).scale.range !== undefined;
+    if (
+      startsItself &&
+      ![...view.nodes.all()].some((other) => other.id !== node.id && admits(other, service))
+    )
+      warnings.push(
+        `service ${service.spec.Name} can no longer start: no other active node meets its constraints`,
+      );
+  }
   return {
     effects: effects.filter((each) => typeof each === 'string'),
     warnings: [...new Set(warnings.filter((each) => typeof each === 'string'))],
