@@ -16,11 +16,15 @@ export function listTasks(manager: Machine, filters: Record<string, string[]>): 
   return callNode(manager, 'GET', `/tasks?filters=${encodeURIComponent(JSON.stringify(filters))}`);
 }
 
-/** Describes each of these tasks' services that is down, or that has a task on its way. */
-export async function unsettledServicesOf(manager: Machine, tasks: readonly ListedTask[]): Promise<string[]> {
+export async function servicesOf(manager: Machine, tasks: readonly ListedTask[]): Promise<ListedService[]> {
   const ids = new Set(tasks.map(({ ServiceID }) => ServiceID));
   const all = await callNode<ListedService[]>(manager, 'GET', '/services?status=true');
-  const services = all.filter(({ ID }) => ids.has(ID));
+  return all.filter(({ ID }) => ids.has(ID));
+}
+
+/** Describes each of these tasks' services that is down, or that has a task on its way. */
+export async function unsettledServicesOf(manager: Machine, tasks: readonly ListedTask[]): Promise<string[]> {
+  const services = await servicesOf(manager, tasks);
   if (services.length === 0) return [];
   const filters = { service: services.map(({ ID }) => ID), 'desired-state': ['running', 'ready'] };
   return unsettled(services, await listTasks(manager, filters));

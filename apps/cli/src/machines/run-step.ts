@@ -7,7 +7,7 @@ import { waitFor } from '../dev/engine-client.js';
 import { whenAptIsFree } from './apt-lock.js';
 import { clusterPorts, packageFolder } from './machine-facts.js';
 import { callNode, sshArgumentsOf, type Machine } from './machine.js';
-import { listTasks, unsettledServicesOf, type ListedTask } from './moved-services.js';
+import { listTasks, servicesOf, unsettledServicesOf, type ListedTask } from './moved-services.js';
 import type { Step } from './step.js';
 
 export interface Reach {
@@ -214,9 +214,12 @@ async function drain(manager: Machine, { nodeId, name }: { nodeId: string; name:
   const leaving = await running();
   await changeNode(manager, nodeId, { Availability: 'drain' });
   try {
-    await waitFor("the node's tasks to stop", drainWaitMs, async () =>
-      (await running()).length > 0 ? undefined : true,
-    );
+    await waitFor("the node's tasks to stop", drainWaitMs, async () => {
+      const left = await running();
+      if (left.length === 0) return true;
+      const names = (await servicesOf(manager, left)).map(({ Spec }) => Spec.Name).join(', ');
+      throw new Error(`${names} still runs there. To see why its replacement does not: enxame why SERVICE`);
+    });
     await untilHandedOver(manager, name);
     await waitFor('the services to run on other nodes', drainWaitMs, async () => {
       const left = await unsettledServicesOf(manager, leaving);
