@@ -41,24 +41,38 @@ export function drillReasonOf(drill: DrillResult): string | undefined {
   );
 }
 
+/** A backup has failed if any of the services that share the volume has failed on it. */
 export function drillOfBackup(
   record: Pick<BackupRecord, 'lastDrill'> | undefined,
   backup: Pick<KnownBackup, 'atMs'>,
 ): DrillResult['result'] | undefined {
-  return drillHistoryOf(record?.lastDrill).find(({ atMs }) => atMs === backup.atMs)?.result;
+  const own = drillHistoryOf(record?.lastDrill).filter(({ atMs }) => atMs === backup.atMs);
+  return (own.find(({ result }) => result === 'failed') ?? own.at(-1))?.result;
 }
 
-/** `tested` is absent if the drill has shown nothing about a backup. The last backup that passed is never dropped. */
+/** The failures that no later drill of the same service has followed. */
+export function openFailuresIn(history: readonly DrilledBackup[]): DrilledBackup[] {
+  const last = new Map(history.map((each) => [each.service, each]));
+  return [...last.values()].filter(({ result }) => result === 'failed');
+}
+
+/**
+ * `tested` is absent if the drill has shown nothing about a backup. The last backup that passed is never dropped, and
+ * neither are the latest open failures.
+ */
 export function withHistory(
   drill: LastDrill,
   before: DrillResult | undefined,
-  tested?: Omit<DrilledBackup, 'result'>,
+  tested?: DrilledBackup,
 ): LastDrill {
-  const all = drillHistoryOf(before).filter(({ atMs }) => atMs !== tested?.atMs);
-  if (tested !== undefined) all.push({ ...tested, result: drill.result });
+  const all = drillHistoryOf(before).filter(
+    ({ atMs, service }) => atMs !== tested?.atMs || service !== tested.service,
+  );
+  if (tested !== undefined) all.push(tested);
   const passed = all.findLast(({ result }) => result === 'healthy');
+  const kept = [passed, ...openFailuresIn(all).slice(-entriesMax)];
   const lines = all
-    .filter((each, index) => each === passed || index >= all.length - entriesMax)
+    .filter((each, index) => kept.includes(each) || index >= all.length - entriesMax)
     .map(
       ({ atMs, service, result }) =>
         `Drill of the backup of ${instant(atMs)}${service && ` for ${service}`}: ${result}`,
@@ -88,7 +102,9 @@ export function failedDrillOf(
   const what = isOwn
     ? `this backup of ${volume} failed its drill${reason}`
     : `the last drill of ${volume} failed${reason}`;
-  const passed = history.findLast(({ atMs, result }) => result === 'healthy' && atMs !== backup.atMs);
+  const passed = history.findLast(
+    (each) => each.atMs !== backup.atMs && drillOfBackup(record, each) === 'healthy',
+  );
   const hint = passed ? `The backup of ${instant(passed.atMs).replace(/\.\d+/, '')} passed one. ` : '';
   return { isOwn, text: `${what}. ${hint}For other backups, see: enxame volume backups ${volume}` };
 }

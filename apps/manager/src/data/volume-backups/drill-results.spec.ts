@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import type { World } from '../../cluster/leader/testing/world.js';
 import { fingerprintOf } from '../backup/state-schedule.js';
 import { backupTargets, targetOf } from '../backup/target-table.js';
-import { failingServiceOf, planDrillResult } from './drill-results.js';
+import { failingServicesOf, planDrillResult } from './drill-results.js';
 import { planForgottenRecords } from './forgotten-records.js';
 import type { Outcome } from './operation-rules.js';
 import { changeRecord, recordOf, type BackupOperation } from './tables.js';
@@ -82,12 +82,27 @@ describe('the results of drills', () => {
     drill(crashed);
     drill(passed, 'sidecar');
     drill({ drill: { result: 'restored', wasOnlyRead: true } });
-    expect([record().lastDrill!.result, failingServiceOf(world.view, 'data')]).to.deep.equal([
+    expect([record().lastDrill!.result, failingServicesOf(world.view, 'data')]).to.deep.equal([
       'failed',
-      'db',
+      ['db'],
     ]);
     drill(passed);
-    expect([verdictOn(1_000), failingServiceOf(world.view, 'data')]).to.deep.equal([undefined, undefined]);
+    expect([verdictOn(1_000), failingServicesOf(world.view, 'data')]).to.deep.equal([undefined, []]);
+  });
+
+  it("keep each service's failure until that service passes", () => {
+    const state = () => [record().lastDrill!.result, drillOfBackup(record(), { atMs: 1_000 })];
+    drill(crashed);
+    drill(crashed, 'sidecar');
+    drill(passed);
+    expect([...state(), failingServicesOf(world.view, 'data')]).to.deep.equal([
+      'failed',
+      'failed',
+      ['sidecar'],
+    ]);
+    expect(drillReasonOf(record().lastDrill!)).to.equal('sidecar failed on the restored files');
+    drill(passed, 'sidecar');
+    expect(state()).to.deep.equal(['healthy', 'healthy']);
   });
 
   it('keep a failure through a change of target', () => {

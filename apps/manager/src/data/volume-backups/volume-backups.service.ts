@@ -27,7 +27,7 @@ import { findNode } from '../volumes/volumes.service.js';
 import { describeBackup } from './backup-plan.js';
 import { dataNodesOf, refusal, setWith } from './backup-sources.js';
 import { withConnected } from './connected-volumes.js';
-import { failingServiceOf } from './drill-results.js';
+import { failingServicesOf } from './drill-results.js';
 import { answerWaitMs, NodeJobs } from './node-jobs.js';
 import {
   checkRestore,
@@ -71,7 +71,7 @@ export class VolumeBackupsService {
     const view = this.store.view();
     const set =
       kind === 'drill'
-        ? setWith(view, volume, failingServiceOf(view, volume))
+        ? setWith(view, volume, failingServicesOf(view, volume)[0])
         : withConnected(view, setWith(view, volume));
     requireAccessAndTarget(view, access, [volume, ...set.volumes]);
     if (kind === 'backup') requireWritable(view);
