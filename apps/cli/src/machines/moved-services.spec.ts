@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { unsettled } from './moved-services.js';
+import { Steadiness, unsettled } from './moved-services.js';
 
 describe('a service of a drained node', () => {
   const cases: [what: string, desired: number, states: string[], line?: string][] = [
@@ -24,4 +24,19 @@ describe('a service of a drained node', () => {
       expect(unsettled(services, tasks)).to.deep.equal(line ? [`service web has ${line}`] : []);
     });
   }
+});
+
+describe('a moved task', () => {
+  /** Returns the first second at which a task is proven, if each runs for `lifeSeconds`. */
+  function provenAt(lifeSeconds: number): number | undefined {
+    const steadiness = new Steadiness();
+    return Array.from({ length: 120 }, (_, second) => second).find((second) => {
+      const ID = String(Math.floor(second / lifeSeconds));
+      return steadiness.unproven([{ ID, Status: { State: 'running' } }], second * 1_000).length === 0;
+    });
+  }
+
+  it('counts once it has stayed up, and never in a crash loop', () => {
+    expect([Infinity, 3, 9].map(provenAt)).to.deep.equal([10, undefined, undefined]);
+  });
 });

@@ -2,7 +2,10 @@
 import { callNode, type Machine } from './machine.js';
 
 export interface ListedTask {
+  ID: string;
   ServiceID: string;
+  Slot?: number;
+  DesiredState: string;
   Status: { State: string; Err?: string };
 }
 
@@ -30,8 +33,42 @@ export async function unsettledServicesOf(manager: Machine, tasks: readonly List
   return unsettled(services, await listTasks(manager, filters));
 }
 
+/** How long the moved tasks must stay up. Once one of them has ended, a short run proves less. */
+const steadyMs = { first: 10_000, afterExit: 45_000 };
+
+/** Tells tasks that keep running from those of a crash loop, which also run for a moment. */
+export class Steadiness {
+  #sinceMs = new Map<string, number>();
+  #hasExited = false;
+
+  /** Takes the tasks that are wanted now, and returns those that have not yet run for long enough. */
+  unproven<Task extends Pick<ListedTask, 'ID' | 'Status'>>(tasks: readonly Task[], nowMs: number): Task[] {
+    const running = tasks.filter(({ Status }) => Status.State === 'running');
+    const before = this.#sinceMs;
+    this.#sinceMs = new Map(running.map(({ ID }) => [ID, before.get(ID) ?? nowMs]));
+    this.#hasExited ||= [...before.keys()].some((id) => !this.#sinceMs.has(id));
+    const neededMs = this.#hasExited ? steadyMs.afterExit : steadyMs.first;
+    return tasks.filter(({ ID }) => nowMs - (this.#sinceMs.get(ID) ?? nowMs) < neededMs);
+  }
+}
+
+/** The tasks that replace these and have a node. A global service's task, and a job's, is not replaced. */
+export async function successorsOf(manager: Machine, tasks: readonly ListedTask[]): Promise<ListedTask[]> {
+  const placeOf = ({ ServiceID, Slot }: ListedTask): string => `${ServiceID} ${Slot}`;
+  const places = new Set(tasks.filter(({ Slot }) => Slot).map(placeOf));
+  if (places.size === 0) return [];
+  const wanted = await listTasks(manager, { 'desired-state': ['running', 'ready'] });
+  return wanted.filter(
+    (task) =>
+      places.has(placeOf(task)) && task.DesiredState !== 'complete' && task.Status.State !== 'pending',
+  );
+}
+
 /** A replica for which no node has room does not count while another one runs, because the drain's plan names it. */
-export function unsettled(services: readonly ListedService[], wanted: readonly ListedTask[]): string[] {
+export function unsettled(
+  services: readonly ListedService[],
+  wanted: readonly Pick<ListedTask, 'ServiceID' | 'Status'>[],
+): string[] {
   return services.flatMap(({ ID, Spec, ServiceStatus: { RunningTasks, DesiredTasks } }) => {
     if (Spec.Mode?.ReplicatedJob ?? Spec.Mode?.GlobalJob) return [];
     const waiting = wanted.filter(({ ServiceID, Status }) => ServiceID === ID && Status.State !== 'running');

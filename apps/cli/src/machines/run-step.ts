@@ -7,7 +7,14 @@ import { waitFor } from '../dev/engine-client.js';
 import { whenAptIsFree } from './apt-lock.js';
 import { clusterPorts, packageFolder } from './machine-facts.js';
 import { callNode, sshArgumentsOf, type Machine } from './machine.js';
-import { listTasks, servicesOf, unsettledServicesOf, type ListedTask } from './moved-services.js';
+import {
+  listTasks,
+  servicesOf,
+  Steadiness,
+  successorsOf,
+  unsettledServicesOf,
+  type ListedTask,
+} from './moved-services.js';
 import type { Step } from './step.js';
 
 export interface Reach {
@@ -221,10 +228,14 @@ async function drain(manager: Machine, { nodeId, name }: { nodeId: string; name:
       throw new Error(`${names} still runs there. To see why its replacement does not: enxame why SERVICE`);
     });
     await untilHandedOver(manager, name);
+    const steadiness = new Steadiness();
     await waitFor('the services to run on other nodes', drainWaitMs, async () => {
+      const young = steadiness.unproven(await successorsOf(manager, leaving), performance.now());
       const left = await unsettledServicesOf(manager, leaving);
       if (left.length > 0) throw new Error(left.join('; '));
-      return true;
+      if (young.length === 0) return true;
+      const names = (await servicesOf(manager, young)).map(({ Spec }) => Spec.Name).join(', ');
+      throw new Error(`${names} has not stayed up. To see why: enxame why SERVICE`);
     });
   } catch (error) {
     const undo = `docker node update --availability active ${name}`;
