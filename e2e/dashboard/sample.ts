@@ -152,6 +152,8 @@ export async function deployFailures(cluster: TestCluster, note = ''): Promise<(
 async function enxame(cluster: TestCluster, ...args: string[]): Promise<void> {
   const { code, stderr } = await run(process.execPath, [enxameMain, ...args], {
     env: cluster.dockerEnvironment(),
+    // restic runs at a low priority, so a backup takes long beside the browser and other tests.
+    timeoutMs: 180_000,
   });
   if (code !== 0) throw new Error(`enxame ${args.join(' ')}: ${stderr}`);
 }
