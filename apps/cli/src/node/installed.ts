@@ -20,7 +20,7 @@ interface Info {
 export async function finishInstallation({ selfTest }: { selfTest: boolean }): Promise<void> {
   const { config } = machineNode();
   const { Swarm } = await waitForNode(config.apiSocket);
-  // This is no failure of the package: configuring it again would restart the node, and so lock it again.
+  // A locked node does not fail the installation, because a retry would restart the node and lock it again.
   if (await isLocked(config.apiSocket))
     return console.error(
       `enxame: ${config.nodeName} has ${productName} ${productVersion}, but autolock has locked it, so it is out of its cluster. Before you upgrade another manager, run here: docker swarm unlock`,
