@@ -21,7 +21,7 @@ type Token = FeatureRow & { name: string; role: string; expiresAtMs?: number; is
 
 type Deployment = FeatureRow & { stack: string; number: number; state: string; steps: { state: string }[] };
 
-type Inherited = Knowledge & Pick<BackupRecord, 'lastDrill'>;
+type Inherited = Knowledge & Pick<BackupRecord, 'lastDrill' | 'drills'>;
 
 const tokenTable = 'api-tokens/token';
 const deploymentTable = 'deployments/deployment';
@@ -55,9 +55,21 @@ export function returningTokens(view: ClusterView, nowMs: number): string[] {
 }
 
 /** A restored cluster starts its own lines of backups. It keeps only what it needs to judge the earlier ones. */
-export function inheritedFrom({ listing, doubt, baseline, lastDrill }: Inherited): Inherited | undefined {
+export function inheritedFrom({
+  listing,
+  doubt,
+  baseline,
+  lastDrill,
+  drills,
+}: Inherited): Inherited | undefined {
   return (
-    (listing?.latest ?? doubt ?? baseline) && { listing, doubt, baseline, ...(lastDrill && { lastDrill }) }
+    (listing?.latest ?? doubt ?? baseline) && {
+      listing,
+      doubt,
+      baseline,
+      ...(lastDrill && { lastDrill }),
+      ...(drills && { drills }),
+    }
   );
 }
 

@@ -11,6 +11,7 @@ import {
   type Writer,
 } from '#libs/model';
 import { latestOf, type BackupRecord, type Doubt, type KnownBackup } from './backup-records.js';
+import { withDrillsOfDetail } from './drill-history.js';
 
 /** What a cluster knows about a volume's backups. */
 export type Knowledge = Pick<BackupRecord, 'lastBackup' | 'listing' | 'doubt' | 'baseline' | 'lastRestore'>;
@@ -218,9 +219,9 @@ export function hasVanished(
  * absent until a listing finds it.
  */
 export function afterNewTarget(
-  record: Knowledge & Pick<BackupRecord, 'lastDrill'>,
-): Pick<BackupRecord, 'doubt' | 'baseline' | 'lastDrill'> {
-  const { doubt, lastBackup, listing, lastDrill } = record;
+  record: Knowledge & Pick<BackupRecord, 'lastDrill' | 'drills'>,
+): Pick<BackupRecord, 'doubt' | 'baseline' | 'lastDrill' | 'drills'> {
+  const { doubt, lastBackup, listing, lastDrill, drills } = record;
   const bare = ({ atMs, kind, sizeBytes, volumeCreatedAtMs }: KnownBackup): KnownBackup => ({
     atMs,
     kind,
@@ -233,15 +234,16 @@ export function afterNewTarget(
   return {
     doubt: doubt && { ...doubt, good: { ...bare(doubt.good), id: '' } },
     baseline: baseline && bare(baseline),
-    ...(lastDrill?.result === 'failed' && { lastDrill }),
+    ...(lastDrill?.result === 'failed' && { lastDrill, ...(drills && { drills }) }),
   };
 }
 
 /** Returns the record as it applies to the target with this address. A stored record may be about an earlier one. */
 export function recordAt(
-  record: Readonly<BackupRecord> | undefined,
+  stored: Readonly<BackupRecord> | undefined,
   target: string,
 ): Readonly<BackupRecord> | undefined {
+  const record = stored && withDrillsOfDetail(stored);
   if (record === undefined || record.target === target) return record;
   const { id, version, createdAtMs, updatedAtMs } = record;
   const kept = afterNewTarget(record);

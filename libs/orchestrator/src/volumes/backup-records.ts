@@ -25,6 +25,16 @@ export interface Doubt {
   good: KnownBackup;
 }
 
+export interface PastDrill {
+  /** The backup's time, which unlike its ID never changes. Absent if the drill has shown nothing about a backup. */
+  backupAtMs?: number;
+  /** Empty if no service mounted the volume. */
+  service: string;
+  result: DrillResult['result'];
+  /** The first line of a failure's reason. */
+  error?: string;
+}
+
 /** Only `doubt`, `baseline` and a failed drill outlast a change of target. The leader deletes the record long after the volume has gone. */
 export interface BackupRecord extends ObjectMeta {
   /** The volume's name. */
@@ -36,8 +46,10 @@ export interface BackupRecord extends ObjectMeta {
   /** Set until a backup succeeds. */
   failure?: { atMs: number; error: string };
   cleanupError?: string;
-  /** Its `detail` ends with the results of earlier drills. See `drill-history.ts`. */
+  /** A failure stays here until its service passes, even if other services have passed since. */
   lastDrill?: DrillResult & { atMs: number };
+  /** The latest results, oldest first, with one for each backup and service. */
+  drills?: PastDrill[];
   prunedAtMs?: number;
   /** The last job on the repository succeeded, so it left no lock. */
   isUnlocked?: true;

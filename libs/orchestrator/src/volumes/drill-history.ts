@@ -1,84 +1,50 @@
-/**
- * Remembers which backups have passed or failed a drill. The history is kept as the last lines of the last drill's
- * `detail`, in words, because earlier versions show that text. A backup is named by its time, which unlike its ID
- * never changes. Pure.
- */
-import { drillOutcomes, type DrillResult } from '#libs/model';
-import { latestOf, type BackupRecord, type KnownBackup } from './backup-records.js';
+/** Remembers which backups have passed or failed a drill, and with which service. Pure. */
+import type { DrillResult } from '#libs/model';
+import { latestOf, type BackupRecord, type KnownBackup, type PastDrill } from './backup-records.js';
 
-export interface DrilledBackup {
-  atMs: number;
-  /** Empty if no service mounted the volume. */
-  service: string;
-  result: DrillResult['result'];
-}
+type Drilled = Pick<BackupRecord, 'drills' | 'lastDrill' | 'listing' | 'lastBackup'>;
 
-type LastDrill = NonNullable<BackupRecord['lastDrill']>;
-type Drilled = Pick<BackupRecord, 'lastDrill' | 'listing' | 'lastBackup'>;
-
-const entriesMax = 10;
-const entryPattern = new RegExp(
-  `^Drill of the backup of (\\S+Z)(?: for (\\S+))?: (${drillOutcomes.join('|')})$`,
-);
-
-const instant = (atMs: number): string => new Date(atMs).toISOString();
-const linesOf = (drill: DrillResult | undefined): string[] => drill?.detail?.split('\n') ?? [];
-
-/** In the order of the drills. */
-export function drillHistoryOf(drill: DrillResult | undefined): DrilledBackup[] {
-  return linesOf(drill).flatMap((line) => {
-    const [, at, service = '', result] = entryPattern.exec(line) ?? [];
-    return at ? { atMs: Date.parse(at), service, result: result as DrillResult['result'] } : [];
-  });
-}
-
-/** Why the drill failed or started nothing, without the history. */
-export function drillReasonOf(drill: DrillResult): string | undefined {
-  return (
-    linesOf(drill)
-      .filter((line) => !entryPattern.test(line))
-      .join('\n') || undefined
-  );
-}
+const drillsMax = 10;
 
 /** A backup has failed if any of the services that share the volume has failed on it. */
 export function drillOfBackup(
-  record: Pick<BackupRecord, 'lastDrill'> | undefined,
+  record: Pick<BackupRecord, 'drills'> | undefined,
   backup: Pick<KnownBackup, 'atMs'>,
 ): DrillResult['result'] | undefined {
-  const own = drillHistoryOf(record?.lastDrill).filter(({ atMs }) => atMs === backup.atMs);
+  const own = record?.drills?.filter(({ backupAtMs }) => backupAtMs === backup.atMs) ?? [];
   return (own.find(({ result }) => result === 'failed') ?? own.at(-1))?.result;
 }
 
-/** The failures that no later drill of the same service has followed. */
-export function openFailuresIn(history: readonly DrilledBackup[]): DrilledBackup[] {
-  const last = new Map(history.map((each) => [each.service, each]));
-  return [...last.values()].filter(({ result }) => result === 'failed');
+/** The failures that no later drill of the same service has followed, oldest first. */
+export function openFailuresIn(drills: readonly PastDrill[] = []): PastDrill[] {
+  const last = new Map(drills.map((each) => [each.service, each]));
+  return drills.filter((each) => each.result === 'failed' && last.get(each.service) === each);
 }
 
-/**
- * `tested` is absent if the drill has shown nothing about a backup. The last backup that passed is never dropped, and
- * neither are the latest open failures.
- */
-export function withHistory(
-  drill: LastDrill,
-  before: DrillResult | undefined,
-  tested?: DrilledBackup,
-): LastDrill {
-  const all = drillHistoryOf(before).filter(
-    ({ atMs, service }) => atMs !== tested?.atMs || service !== tested.service,
+/** Adds a drill, and drops old ones. The last backup that passed is never dropped, nor are the latest open failures. */
+export function withDrill(before: readonly PastDrill[] | undefined, drill: PastDrill): PastDrill[] {
+  const others = (before ?? []).filter(
+    ({ backupAtMs, service }) => backupAtMs !== drill.backupAtMs || service !== drill.service,
   );
-  if (tested !== undefined) all.push(tested);
-  const passed = all.findLast(({ result }) => result === 'healthy');
-  const kept = [passed, ...openFailuresIn(all).slice(-entriesMax)];
-  const lines = all
-    .filter((each, index) => kept.includes(each) || index >= all.length - entriesMax)
-    .map(
-      ({ atMs, service, result }) =>
-        `Drill of the backup of ${instant(atMs)}${service && ` for ${service}`}: ${result}`,
-    );
-  const detail = [drillReasonOf(drill) ?? [], lines].flat().join('\n');
-  return { ...drill, ...(detail && { detail }) };
+  const all = [...others, drill];
+  const passed = all.findLast(({ result, backupAtMs }) => result === 'healthy' && backupAtMs !== undefined);
+  const kept = [passed, ...openFailuresIn(all).slice(-drillsMax)];
+  return all.filter((each, index) => kept.includes(each) || index >= all.length - drillsMax);
+}
+
+/** Version 0.8.0 has no `drills`, and ends the last drill's `detail` with a line for each instead. */
+export function withDrillsOfDetail(record: Readonly<BackupRecord>): Readonly<BackupRecord> {
+  const { lastDrill } = record;
+  let { drills } = record;
+  const detail = lastDrill?.detail?.replace(
+    /\n?^Drill of the backup of (\S+Z)(?: for (\S+))?: (healthy|restored|failed)$/gm,
+    (_line, at: string, service: string | undefined, result: PastDrill['result']) => {
+      drills = withDrill(drills, { backupAtMs: Date.parse(at), service: service ?? '', result });
+      return '';
+    },
+  );
+  if (drills === record.drills) return record;
+  return { ...record, drills, lastDrill: { ...lastDrill!, detail: detail || undefined } };
 }
 
 /**
@@ -90,21 +56,23 @@ export function failedDrillOf(
   record: Drilled | undefined,
   backup: Pick<KnownBackup, 'atMs'>,
 ): { text: string; isOwn: boolean } | undefined {
-  const { lastDrill } = record ?? {};
-  if (lastDrill === undefined) return undefined;
-  const history = drillHistoryOf(lastDrill);
-  const isOwn = drillOfBackup(record, backup) === 'failed';
-  const hasFailed = lastDrill.result === 'failed';
-  const isLast = hasFailed && backup.atMs >= Math.min(lastDrill.atMs, latestOf(record)?.atMs ?? Infinity);
-  if (!isOwn && !isLast) return undefined;
-  const knowsReason = isLast || (hasFailed && history.at(-1)?.atMs === backup.atMs);
-  const reason = knowsReason ? `: ${linesOf(lastDrill)[0]}` : '';
-  const what = isOwn
-    ? `this backup of ${volume} failed its drill${reason}`
-    : `the last drill of ${volume} failed${reason}`;
-  const passed = history.findLast(
-    (each) => each.atMs !== backup.atMs && drillOfBackup(record, each) === 'healthy',
-  );
-  const hint = passed ? `The backup of ${instant(passed.atMs).replace(/\.\d+/, '')} passed one. ` : '';
-  return { isOwn, text: `${what}. ${hint}For other backups, see: enxame volume backups ${volume}` };
+  const { lastDrill, drills = [] } = record ?? {};
+  const own = drills.findLast(({ backupAtMs, result }) => backupAtMs === backup.atMs && result === 'failed');
+  const isLast =
+    lastDrill?.result === 'failed' &&
+    backup.atMs >= Math.min(lastDrill.atMs, latestOf(record)?.atMs ?? Infinity);
+  if (own === undefined && !isLast) return undefined;
+  const reason = own?.error ?? (isLast ? lastDrill.detail?.split('\n')[0] : undefined);
+  const what = own ? `this backup of ${volume} failed its drill` : `the last drill of ${volume} failed`;
+  const passedAtMs = drills
+    .flatMap(({ backupAtMs }) => backupAtMs ?? [])
+    .findLast((atMs) => atMs !== backup.atMs && drillOfBackup(record, { atMs }) === 'healthy');
+  const hint =
+    passedAtMs === undefined
+      ? ''
+      : `The backup of ${new Date(passedAtMs).toISOString().replace(/\.\d+/, '')} passed one. `;
+  return {
+    isOwn: own !== undefined,
+    text: `${what}${reason ? `: ${reason}` : ''}. ${hint}For other backups, see: enxame volume backups ${volume}`,
+  };
 }

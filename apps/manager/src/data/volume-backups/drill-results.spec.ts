@@ -1,5 +1,5 @@
 import type { Mount } from '#libs/model';
-import { drillHistoryOf, drillOfBackup, drillReasonOf, failedDrillOf } from '#libs/orchestrator';
+import { drillOfBackup, failedDrillOf } from '#libs/orchestrator';
 import { expect } from 'chai';
 import type { World } from '../../cluster/leader/testing/world.js';
 import { fingerprintOf } from '../backup/state-schedule.js';
@@ -53,14 +53,14 @@ describe('the results of drills', () => {
       false,
     ]);
     expect(verdictOn(2_000)!.text).to.match(/failed its drill: db exited.* 1970-01-01T00:00:01Z passed one/);
-    expect(drillReasonOf(record().lastDrill!)).to.equal(crashed.error);
+    expect(record().lastDrill!.detail).to.equal(crashed.error);
     drill(passed);
     expect([1_000, 2_000, 3_000].map((atMs) => verdictOn(atMs)?.isOwn)).to.deep.equal([
       undefined,
       true,
       undefined,
     ]);
-    expect(drillReasonOf(record().lastDrill!)).to.equal(undefined);
+    expect(record().lastDrill!.detail).to.equal(undefined);
   });
 
   it('do not blame a backup for a target that was unreachable', () => {
@@ -75,7 +75,7 @@ describe('the results of drills', () => {
     const doubt = { kind: 'collapsed', good: { atMs: 1, kind: 'files', sizeBytes: 9e6 } } as const;
     world.commit([changeRecord(world.view, { id: 'data', target, doubt })]);
     drill(passed);
-    expect(drillHistoryOf(record().lastDrill)).to.deep.equal([]);
+    expect(drillOfBackup(record(), { atMs: 1_000 })).to.equal(undefined);
   });
 
   it('keep a failure until the same service passes', () => {
@@ -93,16 +93,43 @@ describe('the results of drills', () => {
   it("keep each service's failure until that service passes", () => {
     const state = () => [record().lastDrill!.result, drillOfBackup(record(), { atMs: 1_000 })];
     drill(crashed);
-    drill(crashed, 'sidecar');
+    drill({ error: 'sidecar failed on the restored files' }, 'sidecar');
     drill(passed);
     expect([...state(), failingServicesOf(world.view, 'data')]).to.deep.equal([
       'failed',
       'failed',
       ['sidecar'],
     ]);
-    expect(drillReasonOf(record().lastDrill!)).to.equal('sidecar failed on the restored files');
+    expect(record().lastDrill!.detail).to.equal('sidecar failed on the restored files');
     drill(passed, 'sidecar');
     expect(state()).to.deep.equal(['healthy', 'healthy']);
+  });
+
+  it("keep a failure that blames no backup through another service's pass, but not through a read", () => {
+    drill({ error: 'no such image' });
+    drill(passed, 'sidecar');
+    expect([record().lastDrill!.detail, failingServicesOf(world.view, 'data')]).to.deep.equal([
+      'no such image',
+      ['db'],
+    ]);
+    drill({ drill: { result: 'restored', wasOnlyRead: true } });
+    expect(record().lastDrill!.result).to.equal('restored');
+  });
+
+  it('include the failures that version 0.8.0 stored as text', () => {
+    const detail = [
+      crashed.error,
+      'Drill of the backup of 1970-01-01T00:00:00.500Z: failed',
+      'Drill of the backup of 1970-01-01T00:00:01.000Z for db: failed',
+    ].join('\n');
+    const lastDrill = { atMs: 1_200, result: 'failed', detail } as const;
+    world.commit([changeRecord(world.view, { id: 'data', target, lastDrill })]);
+    const state = () => [verdictOn(500)?.isOwn, verdictOn(1_000)?.isOwn, record().lastDrill!.detail];
+    expect(state()).to.deep.equal([true, true, crashed.error]);
+    drill(passed, 'sidecar');
+    expect(state()).to.deep.equal([true, true, crashed.error]);
+    drill(passed);
+    expect(state()).to.deep.equal([true, undefined, undefined]);
   });
 
   it('keep a failure through a change of target', () => {
@@ -120,7 +147,7 @@ describe('the results of drills', () => {
       backUp(second * 1_000);
       drill(crashed);
     }
-    expect(drillHistoryOf(record().lastDrill).map(({ atMs }) => atMs / 1_000)).to.deep.equal([
+    expect(record().drills!.map(({ backupAtMs }) => backupAtMs! / 1_000)).to.deep.equal([
       1, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20,
     ]);
   });

@@ -1,13 +1,12 @@
 /** Stores the result of a drill in the records of its volumes. Pure. */
 import { settingsOf, type Change, type ClusterView, type DrillResult } from '#libs/model';
 import {
-  drillHistoryOf,
-  drillReasonOf,
   latestOf,
   lossOf,
   openFailuresIn,
   servicesMounting,
-  withHistory,
+  withDrill,
+  type PastDrill,
 } from '#libs/orchestrator';
 import type { Outcome } from './operation-rules.js';
 import { changeRecord, recordOf, type BackupOperation } from './tables.js';
@@ -17,9 +16,9 @@ const faultOfBackup = / on the restored files\b|the backup of volume \S+ does no
 
 /** The services that failed their last drill of the volume, and still have drills of it. */
 export function failingServicesOf(view: ClusterView, volume: string): string[] {
-  const { lastDrill } = recordOf(view, volume) ?? {};
+  const { lastDrill, drills } = recordOf(view, volume) ?? {};
   if (lastDrill?.result !== 'failed') return [];
-  const failed = openFailuresIn(drillHistoryOf(lastDrill)).map(({ service }) => service);
+  const failed = openFailuresIn(drills).map(({ service }) => service);
   return servicesMounting(view, volume).flatMap(({ spec }) => {
     const { schedule, drill } = settingsOf(spec).backup;
     return failed.includes(spec.Name) && schedule !== undefined && drill !== undefined ? spec.Name : [];
@@ -42,20 +41,26 @@ export function planDrillResult(
     if (error !== undefined && (record?.lastBackup ?? latest) === undefined) return [];
     // A database is healthy on an emptied volume too, so that must not count as a backup that passed.
     const isConclusive = isAboutBackup && (error !== undefined || lossOf(record) === undefined);
-    const tested = isConclusive ? latest && { atMs: latest.atMs, service, result: drill.result } : undefined;
-    // A failure ends only when the same service passes, and not when another one does or the files are merely read.
     const failing = failingServicesOf(view, id);
-    const others = failing.filter((name) => name !== service);
-    if (failing.length > 0 && (drill.wasOnlyRead || (others.length > 0 && tested === undefined))) return [];
-    const own = { ...drill, atMs: nowMs };
-    const before = record?.lastDrill;
-    if (error !== undefined || others.length === 0)
-      return changeRecord(view, { id, target, lastDrill: withHistory(own, before, tested) });
+    const isOpen = (each: PastDrill): boolean => failing.includes(each.service);
+    // Reading the files does not show that a service can now start on them.
+    const conclusive = record?.drills?.filter(({ backupAtMs }) => backupAtMs !== undefined);
+    if (drill.wasOnlyRead && openFailuresIn(conclusive).some(isOpen)) return [];
+    const drills = withDrill(record?.drills, {
+      ...(isConclusive && latest && { backupAtMs: latest.atMs }),
+      service,
+      result: drill.result,
+      ...(error !== undefined && { error: error.split('\n')[0] }),
+    });
+    // A failure ends only when the same service passes.
+    const open = error === undefined ? openFailuresIn(drills).findLast(isOpen) : undefined;
+    if (open === undefined)
+      return changeRecord(view, { id, target, drills, lastDrill: { ...drill, atMs: nowMs } });
+    const before = record!.lastDrill!;
     // The stored reason may be that of the service that has now passed.
     const detail = failing.includes(service)
-      ? `${others.join(', ')} failed on the restored files`
-      : drillReasonOf(before!);
-    const lastDrill = withHistory({ ...before!, detail }, before, tested);
-    return changeRecord(view, { id, target, lastDrill });
+      ? (open.error ?? `${open.service} failed on the restored files`)
+      : before.detail;
+    return changeRecord(view, { id, target, drills, lastDrill: { ...before, detail } });
   });
 }

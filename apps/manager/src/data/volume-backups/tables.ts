@@ -69,6 +69,7 @@ export function changeRecord(view: ClusterView, { id, ...all }: Draft<BackupReco
     failure: undefined,
     cleanupError: undefined,
     lastDrill: undefined,
+    drills: undefined,
     prunedAtMs: undefined,
     isUnlocked: undefined,
     ...sinceProtection,

@@ -11,7 +11,6 @@ import {
   type VolumeBackup,
 } from '#libs/model';
 import {
-  drillReasonOf,
   homeOf,
   isLostVolume,
   isScheduled,
@@ -52,8 +51,7 @@ function presentSummary({
   return { at: instant(atMs), kind, sizeBytes, addedBytes, pauseMs };
 }
 
-function presentDrill(access: Access, drill: DrillResult, atMs: number): DrillDto {
-  const [{ result, wasOnlyRead }, detail] = [drill, drillReasonOf(drill)];
+function presentDrill(access: Access, { result, wasOnlyRead, detail }: DrillResult, atMs: number): DrillDto {
   return { at: instant(atMs), result, wasOnlyRead, detail: detail && shownError(access, detail) };
 }
 

@@ -7,7 +7,7 @@ import {
   volumeMoves,
   type Promotion,
   type VolumeMove,
-  drillReasonOf,
+  withDrillsOfDetail,
 } from '#libs/orchestrator';
 import {
   backupOperations,
@@ -67,7 +67,7 @@ function ofPromotion({ before, after }: RowChange<Promotion>): VolumeWork[] {
 /** A scheduled operation is deleted when it ends, so only the volume's record shows its outcome. */
 function* ofRecord({ before, after }: RowChange<BackupRecord>): Generator<VolumeWork> {
   if (after === undefined) return;
-  const { id: volume, lastBackup, failure, lastDrill } = after;
+  const { id: volume, lastBackup, failure, lastDrill } = withDrillsOfDetail(after);
   if (lastBackup && lastBackup.atMs !== before?.lastBackup?.atMs)
     yield { volume, message: `Volume ${volume} was backed up.` };
   if (failure && failure.atMs !== before?.failure?.atMs)
@@ -75,8 +75,7 @@ function* ofRecord({ before, after }: RowChange<BackupRecord>): Generator<Volume
   if (lastDrill === undefined || lastDrill.atMs === before?.lastDrill?.atMs) return;
   const { result } = lastDrill;
   const subject = `A drill of volume ${volume}`;
-  if (result === 'failed')
-    yield { volume, message: `${subject} failed.`, error: drillReasonOf(lastDrill) ?? '' };
+  if (result === 'failed') yield { volume, message: `${subject} failed.`, error: lastDrill.detail ?? '' };
   else if (lastDrill.wasOnlyRead)
     yield { volume, message: `${subject} verified the backup, but had no room to restore it.` };
   else if (result === 'restored')
