@@ -299,7 +299,12 @@ describe('the dispatcher', () => {
       }
     });
 
-  for (const end of ['its successor runs', 'the time is up', 'its agent is given up'] as const)
+  for (const end of [
+    'its successor runs',
+    'the time is up',
+    'its agent is given up',
+    'a new leader gives its node up',
+  ] as const)
     it(`keeps a service's last task on a node that is down with its agent away, until ${end}`, async () => {
       const ofGateways: ItemKind = {
         kind: 'zoo/kept',
@@ -308,7 +313,7 @@ describe('the dispatcher', () => {
         audience: () => true,
         reaches: () => [],
       };
-      const { store, lead, awayAgents, time } = await newCluster(1_000, [notes, ofGateways]);
+      const { store, lead, awayAgents, unheard, time } = await newCluster(1_000, [notes, ofGateways]);
       let leader = await lead();
       const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
       const [host, other] = [followers[0]!, followers[1]!];
@@ -339,15 +344,16 @@ describe('the dispatcher', () => {
         await store.propose([put(0, 'running'), put(1, 'starting')]);
         await settled(store, followers);
         host.disconnect();
-        awayAgents.add(host.nodeId);
+        const missing = end === 'a new leader gives its node up' ? unheard : awayAgents;
+        missing.add(host.nodeId);
         await declare('down');
         await store.propose(stopped(store, 't0'));
         await delay(20 * roundMs);
         expect(endpoints()).to.deep.equal(['t0']);
         const isKeptForGateways = () => other.items.some(({ kind }) => kind === 'zoo/kept');
         await eventually(isKeptForGateways);
-        awayAgents.clear();
-        if (end === 'its agent is given up') {
+        missing.clear();
+        if (end === 'its agent is given up' || end === 'a new leader gives its node up') {
           leader.checkGates();
           await eventually(() => endpoints().length === 0 && !isKeptForGateways());
           return;

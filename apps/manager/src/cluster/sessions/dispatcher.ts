@@ -244,7 +244,7 @@ export class Dispatcher {
   #newLastEndpoints(): LastEndpoints {
     return new LastEndpoints({
       nowMs: () => this.#clock.nowMs(),
-      isMachineUp: (nodeId) => this.#feeds.has(nodeId) || this.#isAgentAway(nodeId),
+      mayBeUp: (nodeId) => this.#feeds.has(nodeId) || this.#isAgentAway(nodeId) || this.#isUnheard(nodeId),
       mayBeStopping: (taskId) => this.#gate.isOpen(taskId),
     });
   }

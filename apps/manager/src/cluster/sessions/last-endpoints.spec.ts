@@ -18,7 +18,7 @@ function keptIn({ spec, hasVolume, isOnHost, next }: Story): boolean[] {
   const base = { serviceId: 'web', revisionId: 'r', slot: 1, networks: isOnHost ? [] : [{}] };
   const old = { ...base, id: 'old', nodeId: 'a', desiredState: 'shutdown', status: { state: 'running' } };
   const successor = { ...base, id: 'next', desiredState: 'running', status: { state: 'pending' }, ...next };
-  const last = new LastEndpoints({ nowMs: () => 0, isMachineUp: () => true, mayBeStopping: () => false });
+  const last = new LastEndpoints({ nowMs: () => 0, mayBeUp: () => true, mayBeStopping: () => false });
   return ['down', 'ready'].map((state) => {
     const view = {
       services: new Map([['web', service]]),

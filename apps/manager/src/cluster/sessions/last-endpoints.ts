@@ -26,8 +26,8 @@ const placingMs = 5_000;
 
 export interface LastEndpointsOptions {
   nowMs(): number;
-  /** True if the node's agent is connected or expected back. */
-  isMachineUp(nodeId: NodeId): boolean;
+  /** True if the node's agent is connected or expected back, or if a new leader cannot tell yet. */
+  mayBeUp(nodeId: NodeId): boolean;
   /** True if the task's node may have been told to stop it. */
   mayBeStopping(taskId: TaskId): boolean;
 }
@@ -61,7 +61,7 @@ export class LastEndpoints {
 
   /** Call when a node has been declared down. */
   nodeWentDown(view: ClusterView, nodeId: NodeId): void {
-    if (this.#options.isMachineUp(nodeId)) this.#addTasksOf(view, nodeId, false);
+    if (this.#options.mayBeUp(nodeId)) this.#addTasksOf(view, nodeId, false);
   }
 
   #addTasksOf(view: ClusterView, nodeId: NodeId, isInherited: boolean): void {
@@ -130,7 +130,7 @@ export class LastEndpoints {
   /** True if the task's container can still serve requests, although the task no longer counts as an endpoint. */
   #serves(task: Readonly<Task>, { isInherited }: Candidate, isDown: boolean): boolean {
     if (task.status.state !== 'running' || task.nodeId === undefined) return false;
-    if (!isInherited && !this.#options.isMachineUp(task.nodeId)) return false;
+    if (!isInherited && !this.#options.mayBeUp(task.nodeId)) return false;
     return isDown || (!isWanted(task) && !this.#options.mayBeStopping(task.id));
   }
 }

@@ -140,6 +140,27 @@ describe('node states', () => {
       { startedAtMs: 10_000, nowMs: 40_000, heartbeatPeriodMs: 5_000 },
       'down: heartbeat failure',
     ],
+    ...(
+      [
+        [59_999, 'nothing'],
+        [60_000, 'down: heartbeat failure'],
+      ] as const
+    ).map(([nowMs, expected]): (typeof table)[number] => [
+      `announced a restart to the leader before this one, which has led for ${nowMs} ms`,
+      stored('disconnected', {
+        status: { ...stored('disconnected').status, message: "the node's daemon is restarting" },
+      }),
+      undefined,
+      { startedAtMs: 0, nowMs, heartbeatPeriodMs: 5_000 },
+      expected,
+    ]),
+    [
+      'hung up on the leader before this one without an announcement',
+      stored('disconnected'),
+      undefined,
+      { startedAtMs: 0, nowMs: 30_000, heartbeatPeriodMs: 5_000 },
+      'down: heartbeat failure',
+    ],
     [
       'joined lately, under an old leader',
       stored('unknown', { createdAtMs: 9_500 }),

@@ -70,6 +70,8 @@ export const graceMissedPeriodsMax = 6;
 export const restartGraceMs = 10_000;
 /** The grace period for an agent that announced its restart. An upgrade on a slow machine takes longer. */
 export const announcedRestartGraceMs = 60_000;
+/** The stored message of a node that has announced its restart. A new leader reads it, also from older leaders. */
+const restartingMessage = "the node's daemon is restarting";
 /** How long to wait for a rebooting machine. Tasks whose volumes are on it wait that long too. */
 export const rebootWaitMs = 5 * 60_000;
 
@@ -177,15 +179,18 @@ function observedStatus(
     return silentMs < Math.max(missedPeriodsMax * times.heartbeatPeriodMs, graceOf(observation))
       ? status(
           'disconnected',
-          observation.restarting
-            ? "the node's daemon is restarting"
-            : "the node's connection to the leader was closed",
+          observation.restarting ? restartingMessage : "the node's connection to the leader was closed",
         )
       : status('down', heartbeatFailure);
   }
-  const graceMs = Math.max(graceMissedPeriodsMax * times.heartbeatPeriodMs, restartGraceMs);
+  // Only an earlier leader has heard the announcement, as always when the leader's own daemon restarts.
+  const isRestarting = node.status.state === 'disconnected' && node.status.message === restartingMessage;
+  const graceMs = Math.max(
+    graceMissedPeriodsMax * times.heartbeatPeriodMs,
+    isRestarting ? announcedRestartGraceMs : restartGraceMs,
+  );
   if (silentMs >= graceMs) return status('down', heartbeatFailure);
-  return node.status.state === 'unknown'
+  return isRestarting || node.status.state === 'unknown'
     ? node.status
     : status('unknown', 'the node has not connected to the new leader yet');
 }
