@@ -1,10 +1,10 @@
 /** Checks that a change to one node has caused no new problems in the cluster. */
 import { managerLoops, nodeHealth, type NodeHealth } from '#libs/model';
 import { clusterIn, clusterPaths, findingsOf, type ClusterFacts, type Finding } from '#libs/status';
-import { waitFor } from '../dev/engine-client.js';
 import { findingLines } from '../status/screen.js';
 import { UserError } from '../user-error.js';
 import { callNode, type Machine } from './machine.js';
+import { waitForNode } from './wait-for-node.js';
 
 const wholeWaitMs = 120_000;
 const answerWaitMs = 30_000;
@@ -22,7 +22,7 @@ export class ClusterJudge {
 
   /** Records existing problems, which are ignored from now on. Returns their lines. */
   async begin(): Promise<string[]> {
-    const facts = await waitFor('a manager to respond', answerWaitMs, () => this.#look()).catch(
+    const facts = await waitForNode('a manager to respond', answerWaitMs, () => this.#look()).catch(
       (cause: Error) => {
         throw new UserError(`${cause.message}. See "enxame status".`, { cause });
       },
@@ -39,7 +39,7 @@ export class ClusterJudge {
   async untilWhole(machine: Machine, name: string): Promise<void> {
     const build = await machine.run('enxame --version');
     const shown = build.replace('+', '.');
-    await waitFor('the cluster to be healthy', wholeWaitMs, async () => {
+    await waitForNode('the cluster to be healthy', wholeWaitMs, async () => {
       // Another manager may answer for the cluster before this one has started its API and tried its HTTPS port.
       if (this.#managers.includes(machine)) await callNode(machine, 'GET', managerLoops);
       const facts = await this.#look();
@@ -50,8 +50,7 @@ export class ClusterJudge {
         throw new Error(`${name} has not rejoined the cluster with version ${build}`);
       return true;
     });
-    const { startFault } = await callNode<NodeHealth>(machine, 'GET', `${nodeHealth}?start=1`);
-    if (startFault !== undefined) throw new Error(`the node cannot start containers: ${startFault}`);
+    await requireContainersStart(machine);
   }
 
   /** Queries the managers in turn, because one of them may be restarting. */
@@ -67,6 +66,11 @@ export class ClusterJudge {
     }
     return undefined;
   }
+}
+
+export async function requireContainersStart(machine: Machine): Promise<void> {
+  const { startFault } = await callNode<NodeHealth>(machine, 'GET', `${nodeHealth}?start=1`);
+  if (startFault !== undefined) throw new Error(`the node cannot start containers: ${startFault}`);
 }
 
 const wrongIn = (facts: ClusterFacts): Finding[] => findingsOf(facts).filter(({ kind }) => kind === 'wrong');

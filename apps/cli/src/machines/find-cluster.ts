@@ -52,17 +52,48 @@ export async function managerAt(endpoint: Endpoint | undefined): Promise<Machine
   const login = endpoint === undefined ? undefined : loginOf(endpoint);
   if (login === undefined && !hasLocalNode()) return undefined;
   const first = await inspectOrError(login ?? 'localhost');
-  if (!(first instanceof LoginError) && first.silentNode === undefined)
+  if (!(first instanceof LoginError) && first.silentNode === undefined) {
+    requireOnlyManagerUp([first]);
     return isManager(first) ? first : undefined;
+  }
   for (const other of endpoint?.context === undefined ? [] : otherManagersOf(endpoint.context)) {
     const facts = await inspectOrError(sshUrlOf(other));
     if (!(facts instanceof LoginError) && isManager(facts)) return facts;
   }
   if (first instanceof LoginError) throw endpoint === undefined ? first : unreachable(endpoint, first);
+  requireOnlyManagerUp([first]);
   throw new UserError(
-    `the node on ${first.host} does not respond, and no other manager was found. Start it (see journalctl -u enxame), or add a working manager to the command as USER@MANAGER`,
+    `the node on ${first.host} does not respond, and no other manager was found. ${remedyFor(first)}, or add a working manager to the command as USER@MANAGER`,
   );
 }
+
+const remedyFor = ({ host, version }: MachineFacts): string =>
+  version === undefined
+    ? `Install Enxame there again with "enxame up ${host}"`
+    : 'Start it (see journalctl -u enxame)';
+
+/** No other manager can describe the cluster, so a command can go on only after it has repaired this one. */
+export class OnlyManagerDown extends UserError {
+  readonly machine: MachineFacts;
+
+  constructor(machine: MachineFacts) {
+    super(`the cluster's only manager, on ${machine.host}, does not respond. ${remedyFor(machine)}`);
+    this.machine = machine;
+  }
+}
+
+/** Throws if one of the machines is its cluster's only manager and does not respond. A locked one only needs its key. */
+export function requireOnlyManagerUp(machines: readonly MachineFacts[]): void {
+  if (machines.some(({ nodes }) => nodes !== undefined)) return;
+  for (const machine of machines) {
+    const { address, managers = [] } = machine.node ?? machine.silentNode ?? {};
+    const isOnly = managers.length > 0 && managers.every((one) => hostOfManager(one) === address);
+    if (isOnly && machine.node?.state !== 'locked') throw new OnlyManagerDown(machine);
+  }
+}
+
+/** Takes the port, and the brackets of IPv6, off a manager's address. */
+export const hostOfManager = (address: string): string => address.replace(/^\[|\]?:\d+$/g, '');
 
 const inspectOrError = (host: string): Promise<MachineFacts | LoginError> =>
   inspect(host).catch((error: unknown) => (error instanceof LoginError ? error : Promise.reject(error)));

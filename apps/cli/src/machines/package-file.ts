@@ -1,11 +1,13 @@
 /** Finds the .deb package for an architecture. */
 import { productVersion } from '#libs/configuration';
+import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { UserError } from '../user-error.js';
+import { readFileOf, UserError } from '../user-error.js';
 import { packageFolder } from './machine-facts.js';
+import type { Target } from './upgrade-plan.js';
 
 /**
  * The version without its `+COMMIT` suffix, so a release and the commits that follow it have the same package version.
@@ -44,4 +46,25 @@ export function packageFinder(
 /** Version in a package's name: `enxame_0.2.0_amd64.deb`. */
 export function versionOfPackage(given?: string): string {
   return /^enxame_([^_]+)_/.exec(basename(given ?? ''))?.[1] ?? packageVersion;
+}
+
+/** The version to install: `to`, or else that of the given package, or else this program's. */
+export function targetOf({ package: given, to }: { package?: string; to?: string }): Target {
+  const version = to ?? versionOfPackage(given);
+  const find = packageFinder(given, version);
+  const known = new Map<string, { file: string; sum: string }>();
+  return {
+    version,
+    build: given === undefined && version === packageVersion ? productVersion : version,
+    packageFor(architecture) {
+      const file = find(architecture);
+      if (file === undefined) return undefined;
+      const found = known.get(file) ?? {
+        file,
+        sum: createHash('sha256').update(readFileOf(file)).digest('hex'),
+      };
+      known.set(file, found);
+      return found;
+    },
+  };
 }

@@ -508,6 +508,24 @@ describe('the data that a removed machine would take away', () => {
     expect(problemOf('removed', ready)).to.contain('--purge would delete it');
   });
 
+  it('only warns if the machine is unreachable', () => {
+    const { problems, warnings } = dataLeftOn({ name: 'm2', state: 'unreachable' }, [pinned], []);
+    expect(problems).to.deep.equal([]);
+    expect(warnings.join()).to.match(/^volume data of db is on m2, and its services stay down without it/);
+  });
+
+  it('is checked on a machine that has left, unless a running node has its name', () => {
+    const machine = factsIn('m2', 'name=m2\nversion=0.8.0\ndpkg=installed');
+    const plan = planRemoval({ machine, withState: true });
+    const stateIf = (isUp: boolean): string | undefined =>
+      standingOf(
+        machine,
+        plan,
+        nodesOf(1, 2).map((node) => ({ ...node, isUp })),
+      )?.state;
+    expect([false, true].map(stateIf)).to.deep.equal(['removed', undefined]);
+  });
+
   it('stops the removal if a service would wait for it', () => {
     expect(dataLeftOn(running, [pinned], [])).to.deep.equal({
       problems: [

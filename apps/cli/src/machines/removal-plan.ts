@@ -83,10 +83,11 @@ export function leftToUser(
 export interface Standing {
   /** The node's name in its cluster. */
   name: string;
-  state: 'running' | 'silent' | 'removed';
+  /** `silent`: ssh works, but the node does not respond. `removed`: it has left its cluster, or was removed from it. */
+  state: 'running' | 'silent' | 'unreachable' | 'removed';
 }
 
-/** Undefined if the plan is refused, or if the machine was removed and another node now has its name. */
+/** Undefined if the plan is refused, or if the machine was removed and a running node now has its name. */
 export function standingOf(
   { name, silentNode }: MachineFacts,
   { problem, steps }: RemovalPlan,
@@ -95,13 +96,14 @@ export function standingOf(
   const forget = steps.find((step) => step.do === 'forget');
   if (forget !== undefined)
     return { name: forget.name, state: silentNode === undefined ? 'running' : 'silent' };
-  if (problem !== undefined || nodes.some((node) => node.name === name)) return undefined;
+  if (problem !== undefined || nodes.some((node) => node.name === name && node.isUp)) return undefined;
   return { name, state: 'removed' };
 }
 
 /**
  * Describes the services' data that a removal would leave on the node. The services of a pinned volume would stay down,
  * so that is a problem, unless a drain hands it to a standby. Other services start again without their data.
+ * An unreachable machine gets only warnings, because it may never come back.
  */
 export function dataLeftOn(
   { name, state }: Standing,
@@ -127,6 +129,8 @@ export function dataLeftOn(
     const start = 'Start it (see journalctl -u enxame)';
     if (state === 'removed')
       return `--purge would delete it. Leave that out, or give the data up first: ${standby?.command ?? `enxame volume forget ${volume}`}`;
+    if (state === 'unreachable')
+      return `its services stay down without it. Keep the machine's disk and add the machine again with "enxame up", or ${standby === undefined ? 'see the other choices in "enxame status"' : `give up the writes since ${standby.at}: ${standby.command}`}`;
     if (state === 'silent' && standby !== undefined)
       return `the node does not respond. ${start}, or give up the writes since ${standby.at}: ${standby.command}`;
     if (state === 'silent') return `the node does not respond. ${start}, then move the volume: ${move}`;
@@ -135,9 +139,11 @@ export function dataLeftOn(
   };
   const blocks = ({ isPinned, node }: VolumeHome): boolean => isPinned && node === name;
   const usedBy = ({ volume, services }: VolumeHome): string => `volume ${volume} of ${services.join(', ')}`;
+  const stranded = left.filter(blocks).map((home) => `${usedBy(home)} is on ${name}, and ${advice(home)}`);
   return {
-    problems: left.filter(blocks).map((home) => `${usedBy(home)} is on ${name}, and ${advice(home)}`),
+    problems: state === 'unreachable' ? [] : stranded,
     warnings: [
+      ...(state === 'unreachable' ? stranded : []),
       ...left
         .filter((home) => !blocks(home))
         .map((home) => `${usedBy(home)} has data on ${name}, which does not move with the tasks`),

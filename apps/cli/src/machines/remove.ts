@@ -9,7 +9,14 @@ import { otherManagersOf } from '../endpoint/managers-of-context.js';
 import { LoginError } from '../ssh.js';
 import { UserError } from '../user-error.js';
 import { dropFromContext } from './docker-context.js';
-import { clusterEndpoint, defaultContext, hasLocalNode, inspect, loginOf } from './find-cluster.js';
+import {
+  clusterEndpoint,
+  defaultContext,
+  hasLocalNode,
+  hostOfManager,
+  inspect,
+  loginOf,
+} from './find-cluster.js';
 import type { MachineFacts } from './machine-facts.js';
 import { callNode, hostNameOf, machineAt, sshArgumentsOf, userPrefixOf } from './machine.js';
 import { listTasks, unsettledServicesOf } from './moved-services.js';
@@ -54,10 +61,12 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
     if (byHand !== undefined) throw new UserError(byHand);
     return console.log(`Enxame is not installed on ${host}.`);
   }
-  const standing = standingOf(machine, plan, manager?.nodes ?? []);
-  // A node that has already been removed may still have the volume that a service waits for.
-  if (manager !== undefined && standing !== undefined && (standing.state !== 'removed' || options.purge))
-    await checkVolumes(standing, manager);
+  // A node that has left its cluster, or was removed from it, may still have the volume that a service waits for.
+  const mayPurgeData = options.purge && !isInCluster(machine);
+  const asked = mayPurgeData ? await managerOfContext(host, options.name) : manager;
+  const standing = standingOf(machine, plan, asked?.nodes ?? []);
+  if (asked !== undefined && standing !== undefined && (standing.state !== 'removed' || options.purge))
+    await checkVolumes(standing, asked);
   if (manager !== undefined) await checkServices(plan, manager);
   if (byHand !== undefined) console.error(`Warning: ${byHand}`);
   const names = [machine.name, (machine.node ?? machine.silentNode)?.address ?? ''];
@@ -111,14 +120,15 @@ function ask<Answer>(manager: MachineFacts, path: string, body?: object): Promis
 }
 
 async function removeDeadMachine(host: string, options: RemovalOptions): Promise<void> {
-  const candidates = knownManagers(options.name).filter((other) => !isSameLogin(other, host));
-  const manager = await firstMachine(candidates, ({ nodes }) => nodes !== undefined);
+  const manager = await managerOfContext(host, options.name);
   if (manager?.nodes === undefined) {
     throw refusal([
       `${host} is unreachable, and no working manager was found to remove it from the cluster. Run this command on a manager, or switch to the cluster's Docker context first. If most managers are down, see "enxame status".`,
     ]);
   }
   const plan = planDeadRemoval(hostNameOf(host), manager.nodes);
+  if (plan.node !== undefined) await checkVolumes({ name: plan.node.name, state: 'unreachable' }, manager);
+  await checkServices(plan, manager);
   const names = [plan.node?.name ?? '', plan.node?.address ?? ''];
   await carryOutRemoval(plan, { host, manager, names }, options);
   console.log(
@@ -152,15 +162,24 @@ async function otherManager(
   name: string | undefined,
 ): Promise<MachineFacts | undefined> {
   const node = machine.node ?? machine.silentNode;
-  if (node === undefined || machine.node?.state === 'inactive') return undefined;
+  if (node === undefined || !isInCluster(machine)) return undefined;
   const ownId = machine.node?.id;
-  const addresses = node.managers.map((address) => address.replace(/^\[|\]?:\d+$/g, ''));
+  const addresses = node.managers.map(hostOfManager);
   const guesses = addresses.map((address) => `${userPrefixOf(machine.host)}${address}`);
   const hosts = [...knownManagers(name), ...guesses].filter((host) => !isSameLogin(host, machine.host));
   return firstMachine(hosts, (other) => {
     if (other.node === undefined || other.nodes === undefined || other.node.id === ownId) return false;
     return other.nodes.some(({ id }) => id === ownId) || addresses.includes(other.node.address);
   });
+}
+
+const isInCluster = ({ node, silentNode }: MachineFacts): boolean =>
+  silentNode !== undefined || (node !== undefined && node.state !== 'inactive');
+
+/** A working manager of the Docker context's cluster, other than `host`. */
+function managerOfContext(host: string, name: string | undefined): Promise<MachineFacts | undefined> {
+  const candidates = knownManagers(name).filter((other) => !isSameLogin(other, host));
+  return firstMachine(candidates, ({ nodes }) => nodes !== undefined);
 }
 
 function knownManagers(name: string | undefined): string[] {

@@ -3,7 +3,6 @@ import type { DockerNode, Operations } from '#libs/api-client';
 import { describeError, type TrafficEncryption } from '#libs/model';
 import { disconnect } from '../ssh.js';
 import { UserError, readFileOf } from '../user-error.js';
-import { waitFor } from '../dev/engine-client.js';
 import { whenAptIsFree } from './apt-lock.js';
 import { clusterPorts, packageFolder } from './machine-facts.js';
 import { callNode, sshArgumentsOf, type Machine } from './machine.js';
@@ -16,6 +15,7 @@ import {
   type ListedTask,
 } from './moved-services.js';
 import type { Step } from './step.js';
+import { waitForNode } from './wait-for-node.js';
 
 export interface Reach {
   machine(host: string): Machine;
@@ -157,7 +157,7 @@ async function enterSwarm(machine: Machine, how: 'init' | 'join', body: object):
     await callNode(machine, 'POST', `/swarm/${how}`, body);
   } catch (error) {
     if (!wasAlone) throw error;
-    const settled = await waitFor('the node to join', roleWaitMs, async () => {
+    const settled = await waitForNode('the node to join', roleWaitMs, async () => {
       const current = await state();
       return current === 'pending' ? undefined : current;
     }).catch(() => undefined);
@@ -209,7 +209,7 @@ async function untilNode(
   what: string,
   isSo: (node: DockerNode) => boolean,
 ): Promise<void> {
-  await waitFor(what, roleWaitMs, async () =>
+  await waitForNode(what, roleWaitMs, async () =>
     isSo(await callNode<DockerNode>(manager, 'GET', `/nodes/${id}`)) ? true : undefined,
   );
 }
@@ -221,7 +221,7 @@ async function drain(manager: Machine, { nodeId, name }: { nodeId: string; name:
   const leaving = await running();
   await changeNode(manager, nodeId, { Availability: 'drain' });
   try {
-    await waitFor("the node's tasks to stop", drainWaitMs, async () => {
+    await waitForNode("the node's tasks to stop", drainWaitMs, async () => {
       const left = await running();
       if (left.length === 0) return true;
       const names = (await servicesOf(manager, left)).map(({ Spec }) => Spec.Name).join(', ');
@@ -229,7 +229,7 @@ async function drain(manager: Machine, { nodeId, name }: { nodeId: string; name:
     });
     await untilHandedOver(manager, name);
     const steadiness = new Steadiness();
-    await waitFor('the services to run on other nodes', drainWaitMs, async () => {
+    await waitForNode('the services to run on other nodes', drainWaitMs, async () => {
       const young = steadiness.unproven(await successorsOf(manager, leaving), performance.now());
       const left = await unsettledServicesOf(manager, leaving);
       if (left.length > 0) throw new Error(left.join('; '));
@@ -252,7 +252,7 @@ async function untilHandedOver(manager: Machine, name: string): Promise<void> {
   const list = (): Promise<List> => callNode(manager, 'GET', '/enxame/v1/volume-standbys');
   // Managers before 0.7.0 do not have the route.
   if (!(await list().catch(() => undefined))?.standbys.length) return;
-  await waitFor("the standbys to take over the node's volumes", drainWaitMs, async () => {
+  await waitForNode("the standbys to take over the node's volumes", drainWaitMs, async () => {
     const left = (await list()).standbys.find(
       ({ home, node, condition }) => home === name && node && condition !== 'needed',
     );

@@ -2,20 +2,27 @@
 import type { DockerNode } from '#libs/api-client';
 import type { TrafficEncryption } from '#libs/model';
 import { aligned, warningLine } from '../output.js';
-import { waitFor } from '../dev/engine-client.js';
 import { checkContextName, readContext } from '../endpoint/docker-contexts.js';
 import { managersIn } from '../endpoint/managers-of-context.js';
 import { counted } from '../status/screen.js';
 import { UserError } from '../user-error.js';
 import type { Reach } from './run-step.js';
 import { provideContext } from './docker-context.js';
-import { clusterEndpoint, inspectAll, managerAt } from './find-cluster.js';
+import {
+  clusterEndpoint,
+  inspectAll,
+  managerAt,
+  OnlyManagerDown,
+  requireOnlyManagerUp,
+} from './find-cluster.js';
 import { isManager, planGrowth } from './growth-plan.js';
 import type { MachineFacts } from './machine-facts.js';
 import { callNode, hostNameOf, machineAt, userPrefixOf, type Machine } from './machine.js';
-import { packageFinder, versionOfPackage } from './package-file.js';
+import { reinstallOnlyManager } from './only-manager.js';
+import { packageFinder, targetOf, versionOfPackage } from './package-file.js';
 import { confirm, refusal, runStep } from './run-steps.js';
 import type { Step } from './step.js';
+import { waitForNode } from './wait-for-node.js';
 
 export interface UpOptions {
   name: string;
@@ -29,8 +36,13 @@ const readyWaitMs = 180_000;
 export async function growCluster(hosts: string[], options: UpOptions): Promise<void> {
   checkContextName(options.name);
   const packageFor = packageFinder(options.package);
-  const machines = await inspectAll(hosts);
-  const known = machines.some(isManager) ? undefined : await managerAt(clusterEndpoint(options.name));
+  const { machines, known } = await survey(hosts, options.name).catch(async (error: unknown) => {
+    if (!(error instanceof OnlyManagerDown)) throw error;
+    // `enxame up` installs Enxame only on the named machines that lack it.
+    if (error.machine.version !== undefined || !hosts.includes(error.machine.host)) throw error;
+    await reinstallOnlyManager(error, targetOf(options), options);
+    return survey(hosts, options.name);
+  });
   const { problems, steps } = planGrowth({
     machines,
     ...(known === undefined ? {} : { known }),
@@ -58,6 +70,19 @@ export async function growCluster(hosts: string[], options: UpOptions): Promise<
     throw new UserError(
       'the cluster was set up, but failed the checks above. After fixing the problems, run: enxame check',
     );
+}
+
+/** `known` is the context's manager, if none of the machines is a manager. */
+async function survey(
+  hosts: string[],
+  context: string,
+): Promise<{ machines: MachineFacts[]; known: MachineFacts | undefined }> {
+  const machines = await inspectAll(hosts);
+  requireOnlyManagerUp(machines);
+  return {
+    machines,
+    known: machines.some(isManager) ? undefined : await managerAt(clusterEndpoint(context)),
+  };
 }
 
 function machineTable(machines: readonly MachineFacts[]): string[] {
@@ -88,7 +113,7 @@ async function prepareAll(steps: readonly Step[], reach: Reach): Promise<void> {
 }
 
 function waitUntilReady(manager: Machine): Promise<DockerNode[]> {
-  return waitFor('all nodes to be ready', readyWaitMs, async () => {
+  return waitForNode('all nodes to be ready', readyWaitMs, async () => {
     const all = await callNode<DockerNode[]>(manager, 'GET', '/nodes');
     const late = all.filter(({ Status }) => Status.State !== 'ready');
     if (late.length === 0) return all;

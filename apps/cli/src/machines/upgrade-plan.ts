@@ -48,12 +48,18 @@ function stepOf(
 ): UpgradePlan['steps'][number] | string | undefined {
   if (typeof machine === 'string')
     return `${node.name}: ${machine}\n  If the machine's ssh address is not ${node.address}, pass the correct address: enxame upgrade USER@HOST`;
+  if (hasTarget(machine, target)) {
+    if (node.isUp) return undefined;
+    return `${machine.name} already has Enxame ${target.version} but is not healthy. Run "enxame status" to see why`;
+  }
+  const step = installationOf(machine, target);
+  return typeof step !== 'string' && node.isLeader ? { ...step, leads: true } : step;
+}
+
+/** Returns the step that installs the target on the machine, or the reason why there is none. */
+export function installationOf(machine: MachineFacts, target: Target): UpgradePlan['steps'][number] | string {
   const { host, name, version, architecture } = machine;
   const found = target.packageFor(architecture);
-  if (hasTarget(machine, target, found?.sum)) {
-    if (node.isUp) return undefined;
-    return `${name} already has Enxame ${target.version} but is not healthy. Run "enxame status" to see why`;
-  }
   if (!machine.hasApt)
     return `${name}: apt is not available. Install Enxame from the tarball on the machine, then run this command again`;
   if (found === undefined && machine.kept?.includes(target.version) !== true)
@@ -65,7 +71,6 @@ function stepOf(
     version: target.version,
     ...(found === undefined ? {} : { file: found.file }),
     ...(version === undefined ? {} : { from: version }),
-    ...(node.isLeader ? { leads: true } : {}),
   };
 }
 
@@ -73,7 +78,8 @@ function stepOf(
  * Whether the machine already has the target version. Builds between two releases have the same version, so package
  * checksums are compared if both are known.
  */
-function hasTarget({ version, packageSum }: MachineFacts, target: Target, sum: string | undefined): boolean {
+export function hasTarget({ version, packageSum, architecture }: MachineFacts, target: Target): boolean {
+  const sum = target.packageFor(architecture)?.sum;
   if (packageSum !== undefined && sum !== undefined) return packageSum === sum;
   return version === target.build || (sum === undefined && releaseOf(version) === target.version);
 }

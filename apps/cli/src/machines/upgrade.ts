@@ -1,16 +1,23 @@
 /** `enxame upgrade`: installs another version on every node, one at a time. Running it again continues where it stopped. */
-import { productVersion } from '#libs/configuration';
-import { createHash } from 'node:crypto';
 import { aligned } from '../output.js';
 import { otherManagersOf } from '../endpoint/managers-of-context.js';
-import { readFileOf, UserError } from '../user-error.js';
+import { UserError } from '../user-error.js';
 import { ClusterJudge } from './cluster-judge.js';
 import { isManager } from './growth-plan.js';
 import { sshUrlOf } from './docker-context.js';
-import { clusterEndpoint, inspect, inspectAll, loginOf, managerAt } from './find-cluster.js';
+import {
+  clusterEndpoint,
+  inspect,
+  inspectAll,
+  loginOf,
+  managerAt,
+  OnlyManagerDown,
+  requireOnlyManagerUp,
+} from './find-cluster.js';
 import { type MachineFacts } from './machine-facts.js';
 import { callNode, machineAt, userPrefixOf, type Machine } from './machine.js';
-import { packageFinder, packageVersion, versionOfPackage } from './package-file.js';
+import { reinstallOnlyManager } from './only-manager.js';
+import { targetOf } from './package-file.js';
 import { confirm, refusal, runStep } from './run-steps.js';
 import {
   byName,
@@ -18,7 +25,6 @@ import {
   planUpgrade,
   releaseOf,
   type Member,
-  type Target,
   type UpgradePlan,
 } from './upgrade-plan.js';
 
@@ -33,7 +39,11 @@ export interface UpgradeOptions {
 
 export async function upgradeCluster(hosts: string[], options: UpgradeOptions): Promise<void> {
   const target = targetOf(options);
-  const members = await membersOf(hosts, options.name);
+  const members = await membersOf(hosts, options.name).catch(async (error: unknown) => {
+    if (!(error instanceof OnlyManagerDown)) throw error;
+    await reinstallOnlyManager(error, target, options);
+    return membersOf(hosts, options.name);
+  });
   const { problems, steps } = planUpgrade(members, target);
   console.log(`${table(members).join('\n')}\n`);
   const managers = members.flatMap(({ node, machine }) =>
@@ -65,32 +75,13 @@ async function featuresOf(managers: readonly Machine[]): Promise<Features> {
   return answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value.items : []));
 }
 
-function targetOf({ package: given, to }: UpgradeOptions): Target {
-  const version = to ?? versionOfPackage(given);
-  const find = packageFinder(given, version);
-  const known = new Map<string, { file: string; sum: string }>();
-  return {
-    version,
-    build: given === undefined && version === packageVersion ? productVersion : version,
-    packageFor(architecture) {
-      const file = find(architecture);
-      if (file === undefined) return undefined;
-      const found = known.get(file) ?? {
-        file,
-        sum: createHash('sha256').update(readFileOf(file)).digest('hex'),
-      };
-      known.set(file, found);
-      return found;
-    },
-  };
-}
-
 /**
  * Pairs each of the cluster's nodes with its machine. `hosts` are the ssh logins that the user gave: for machines that
  * ssh cannot reach at their cluster addresses, or for one manager to start from.
  */
 async function membersOf(hosts: string[], name: string | undefined): Promise<Member[]> {
   const named = await inspectAll(hosts);
+  requireOnlyManagerUp(named);
   const endpoint = named.some(isManager) ? undefined : clusterEndpoint(name);
   const manager = named.find(isManager) ?? (await managerAt(endpoint));
   if (manager?.nodes === undefined)
