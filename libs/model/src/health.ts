@@ -50,8 +50,6 @@ export interface NodeHealth {
   pausedTasks?: string[];
   /** The TCP ports of the container that was named in `?listeners=ID`, if it runs. */
   listeners?: ListeningPort[];
-  /** That container has a TCP connection to another address than localhost, or had one in the last minute. */
-  isConnected?: boolean;
 }
 
 export interface ListeningPort {

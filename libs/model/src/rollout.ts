@@ -36,6 +36,9 @@ export interface RolloutEnd {
   revisionId: RevisionId;
 }
 
+/** Which tasks of a version listened on a port. `every` needs at least two. */
+export type ServedBy = 'every' | 'one' | 'some';
+
 /**
  * One attempt to bring a service to its spec. Its timestamps are for display and pacing, and never decide the outcome.
  */
@@ -73,6 +76,11 @@ export interface Rollout {
   message?: string;
   /** The final Docker message of this rollback should name the cause. */
   repeatsCause?: true;
+  /**
+   * The ports that the old tasks served, by the program's TCP port, or by `exposed` for a route that names none. Those
+   * tasks may be gone when a new leader takes over, or when a failed update is tried again.
+   */
+  servedPorts?: Record<string, ServedBy>;
 }
 
 /** A spec's entry in the history of its service. */

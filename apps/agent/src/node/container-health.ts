@@ -1,6 +1,5 @@
 /** Facts about running containers that only the node can see, for its health report. */
 import { reachablePorts, type ContainerId, type NodeHealth } from '#libs/model';
-import { isConnected } from '#libs/network';
 import type { ContainerRuntime } from '#libs/runtime';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { listenersOf } from './container-listeners.js';
@@ -19,16 +18,12 @@ export class ContainerHealth {
   }
 
   /** Has no `listeners` if the container's runtime may keep its sockets outside the kernel, as gVisor does. */
-  async listeners(containerId: string): Promise<Pick<NodeHealth, 'listeners' | 'isConnected'>> {
+  async listeners(containerId: string): Promise<Pick<NodeHealth, 'listeners'>> {
     const container = this.#runtime.get(containerId as ContainerId);
     // The process may have exited.
     const listeners = container ? await listenersOf(this.#runtime, container).catch(() => []) : [];
     const mayBeHidden = container?.config.runtime !== undefined && reachablePorts(listeners).length === 0;
-    if (mayBeHidden) return {};
-    return {
-      listeners,
-      isConnected: container?.pid ? await isConnected(container.pid).catch(() => false) : false,
-    };
+    return mayBeHidden ? {} : { listeners };
   }
 
   async report(): Promise<Pick<NodeHealth, 'memoryKills' | 'pausedTasks'>> {

@@ -59,7 +59,13 @@ export class PortAdviser {
     // A replica of the same version shows nothing, because it may be the elected one.
     const isUpdate = task.cause !== 'drain' && model.task.revisionId !== task.revisionId;
     const mayFail = isUpdate && peer !== undefined && isWanted(peer) && model.open !== undefined;
-    const entryPorts = [...new Set([...routed, ...published])];
+    // The last old task may be the elected one, and only the record shows that the others did not listen.
+    const { servedPorts: served = {} } = service.rollouts?.at(-1) ?? {};
+    const isElected = (port: number): boolean =>
+      (served[port] ?? (port === query.exposedPort && served['exposed'])) === 'some';
+    const entryPorts = [...new Set([...routed, ...published])].filter(
+      (port) => !isUpdate || !isElected(port),
+    );
     return {
       entryPorts,
       otherPorts: others,

@@ -21,11 +21,21 @@ const web = 'web' as ServiceId;
 interface Options {
   replicas?: number;
   order?: 'start-first';
+  failureAction?: 'continue';
   parallelism?: number;
   port?: number;
   isPublished?: true;
   alsoPublishes?: number;
   hasVolume?: true;
+}
+
+interface Events {
+  newLeaderAtS?: number;
+  /** The earlier leader ran version 0.8.0. */
+  isUpgrade?: true;
+  silentForS?: number;
+  /** The release is left as it is at this time. */
+  untilS?: number;
 }
 
 /** The real leader loops, watch and adviser, with nodes whose programs listen as their image's tag says. */
@@ -34,6 +44,7 @@ class Cluster {
   readonly #started = new Map<string, { atMs: number; ports: AwaitedPorts }>();
   readonly #options: Options;
   #watch!: PortWatch;
+  #silentForS = 0;
   /** In the last release: the seconds without a task that serves, and with one that takes connections but refuses them. */
   downS = 0;
   refusingS = 0;
@@ -50,10 +61,10 @@ class Cluster {
 
   #beginWatch(): void {
     const watch = new PortWatch({
-      portsOf: async (task) => ({
-        listeners: this.#listeners(task),
-        isConnected: /^(lock|stuck)/.test(this.#tagOf(task)),
-      }),
+      portsOf: async (task) => {
+        if (this.tookS < this.#silentForS) throw new Error('the node is reconnecting');
+        return { listeners: this.#listeners(task) };
+      },
       replan: () => undefined,
       nowMs: () => this.#world.leaderMs,
     });
@@ -83,7 +94,6 @@ class Cluster {
       case 'both':
         return [...at80(true), { port: 8080, isLoopback: false }];
       case 'hung':
-      case 'stuck':
         return [];
       case 'mute':
         throw new Error('the node does not answer');
@@ -128,11 +138,12 @@ class Cluster {
   }
 
   /** Returns how the release's rollout ended, once the service is at rest. */
-  async release(tag: string, more: Options & { newLeaderAtS?: number } = {}): Promise<string> {
+  async release(tag: string, more: Options & Events = {}): Promise<string> {
     const world = this.#world;
     const {
       replicas = 1,
       order,
+      failureAction,
       parallelism = 1,
       port = 80,
       isPublished,
@@ -142,7 +153,7 @@ class Cluster {
       Name: web,
       Labels: isPublished ? {} : { 'enxame.http': port ? `a.test:${port}` : 'a.test' },
       Mode: { Replicated: { Replicas: replicas } },
-      UpdateConfig: { Order: order, Parallelism: parallelism },
+      UpdateConfig: { Order: order, Parallelism: parallelism, FailureAction: failureAction },
       EndpointSpec: {
         Ports: isPublished
           ? [port, this.#options.alsoPublishes ?? []].flat().map((TargetPort) => ({ TargetPort }))
@@ -159,9 +170,12 @@ class Cluster {
     else world.createService(spec);
     const { id } = world.service(web).rollouts!.at(-1)!;
     this.downS = this.refusingS = 0;
+    this.#silentForS = more.silentForS ?? 0;
     for (this.tookS = 0; world.service(web).rollouts!.at(-1)!.state === 'running'; this.tookS++) {
       expect(this.tookS, 'the rollout ends').to.be.below(4_000);
+      if (this.tookS === more.untilS) break;
       if (this.tookS === more.newLeaderAtS) {
+        if (more.isUpgrade) this.#storeAsVersion8();
         this.#beginWatch();
         world.changeLeader(0, 3_600_000);
       }
@@ -176,6 +190,15 @@ class Cluster {
     }
     const { state, reason } = world.service(web).rollouts!.find((rollout) => rollout.id === id)!;
     return reason === undefined ? state : `${state}: ${reason}`;
+  }
+
+  #storeAsVersion8(): void {
+    const rollouts = this.#world
+      .service(web)
+      .rollouts!.map(({ servedPorts, ...rest }) =>
+        servedPorts ? { ...rest, message: 'the old tasks served port 80' } : rest,
+      );
+    this.#world.commit([{ op: 'patch', table: 'services', id: web, fields: { rollouts } }]);
   }
 
   get isStable(): boolean {
@@ -224,9 +247,9 @@ describe("the ports in a rollout's proof", () => {
       });
   }
 
-  it('keep old tasks serving if all new ones may be waiting for a lock', async () => {
+  it('keep old tasks serving if all new ones hang', async () => {
     const cluster = await running('good', { replicas: 3, parallelism: 3, order: 'start-first' });
-    expect(await cluster.release('stuck')).to.match(/^rolled-back/);
+    expect(await cluster.release('hung')).to.match(/^rolled-back/);
     expect(cluster.downS).to.equal(0);
   });
 
@@ -282,11 +305,44 @@ describe("the ports in a rollout's proof", () => {
     expect(await cluster.release('hung')).to.match(/^failed: .* within 1h/);
   });
 
-  it('roll back a task that may have waited for a lock, before the gateways stop holding requests', async () => {
+  it('keep the predecessor of a start-first writer that hangs', async () => {
     const cluster = await running('good', { order: 'start-first', hasVolume: true });
     expect(await cluster.release('hung')).to.match(/^rolled-back/);
-    expect(cluster.downS).to.be.within(30, 35);
+    expect(cluster.downS).to.equal(0);
   });
+
+  for (const options of [{ order: 'start-first' }, { replicas: 2 }] as const)
+    it(`roll back although the failure action is continue, with ${JSON.stringify(options)}`, async () => {
+      const cluster = await running('good', { ...options, failureAction: 'continue' });
+      expect(await cluster.release('local')).to.match(/^rolled-back: a closed port/);
+      expect(cluster.downS).to.equal(0);
+    });
+
+  it('judge a rollout that version 0.8.0 began', async () => {
+    const cluster = await running('good', { isPublished: true });
+    expect(await cluster.release('moved', { newLeaderAtS: 3, isUpgrade: true })).to.match(
+      /^rolled-back: a closed published/,
+    );
+  });
+
+  it('remember what was served before an update that did not succeed', async () => {
+    const cluster = await running('good', { isPublished: true });
+    expect(await cluster.release('hung', { untilS: 10 })).to.equal('running');
+    expect(await cluster.release('local')).to.match(/^rolled-back: a closed published/);
+  });
+
+  it('wait for a node that is reconnecting, before its old task is stopped', async () => {
+    const cluster = await running('good', { isPublished: true });
+    expect(await cluster.release('local', { silentForS: 5 })).to.match(/^rolled-back: a closed published/);
+  });
+
+  for (const newLeaderAtS of [0, 2, 3, 5])
+    it(`reach the same verdict if the leader changes after ${newLeaderAtS} s`, async () => {
+      const options = { replicas: 2, isPublished: true } as const;
+      const [all, one] = [await running('good', options), await running('elected', options)];
+      expect(await all.release('patchy', { newLeaderAtS })).to.match(/^rolled-back: .* web.2 did not/);
+      expect(await one.release('elected2', { newLeaderAtS })).to.equal('succeeded');
+    });
 
   it('tell a new leader which published ports were served', async () => {
     const cluster = await running('good', { isPublished: true });
@@ -299,10 +355,11 @@ describe("the ports in a rollout's proof", () => {
   });
 
   for (const replicas of [1, 2])
-    it(`let ${replicas} replicas listen only after their predecessors have exited`, async () => {
+    it(`advise stop-first for ${replicas} replicas that wait for their predecessors to exit`, async () => {
       const cluster = await running('lock', { replicas, order: 'start-first' });
-      expect(await cluster.release('lock2')).to.equal('succeeded');
-      expect(cluster.downS).to.be.below(3);
+      expect(await cluster.release('lock2')).to.match(/^rolled-back: .* use the order stop-first$/);
+      expect(cluster.downS).to.equal(0);
+      expect(await cluster.release('lock2', { order: undefined })).to.equal('succeeded');
     });
 
   for (const options of [{ replicas: 2 }, { replicas: 3, order: 'start-first' }] as const)

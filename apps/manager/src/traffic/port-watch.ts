@@ -1,6 +1,6 @@
 /**
  * Asks the nodes where the tasks of a rollout listen, for the orchestrator's verdict (`rollouts/ports.ts`). The answers
- * are kept only in memory, so a new leader asks again. The rollout's record names the published ports that count.
+ * are kept only in memory, so a new leader asks again. The rollout's record keeps what the old tasks served.
  */
 import {
   chosenPortMin,
@@ -14,7 +14,7 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { isRecordedPort, type Entrance, type PortFinding } from '#libs/orchestrator';
+import type { Entrance, PortFinding } from '#libs/orchestrator';
 import {
   formerPortOf,
   movesOnlyPorts,
@@ -30,10 +30,12 @@ import { takesRequests } from './gateway/takes-requests.js';
 const questionsMax = 16;
 /** The pause before a closed port is asked about again grows with the time for which it has been closed. */
 const pauseMs = { min: 100, rolloutMax: 2_000, afterwardsMax: 15_000 };
+/** How long a rollout waits if no old task's node answers, as just after a change of leader. */
+const reconnectMs = 10_000;
 
 export interface PortWatchOptions {
   /** Has no `listeners` if the task's runtime hides its sockets. Rejects if the task's node does not answer. */
-  portsOf(task: Readonly<Task>): Promise<Pick<NodeHealth, 'listeners' | 'isConnected'>>;
+  portsOf(task: Readonly<Task>): Promise<Pick<NodeHealth, 'listeners'>>;
   /** Has the service planned again, after `delayMs`. */
   replan(serviceId: ServiceId, delayMs: number): void;
   nowMs(): number;
@@ -43,7 +45,6 @@ type Answer = readonly ListeningPort[] | 'hidden' | 'unanswered';
 
 interface Look {
   answer: Answer;
-  isConnected?: boolean;
   /** The task's status when it was asked about. */
   status: string;
   sinceMs: number;
@@ -53,6 +54,7 @@ interface Look {
 interface Watch {
   rolloutId: string;
   revisionId: string;
+  sinceMs: number;
   /** The tasks that served the earlier spec when the rollout began. Undefined until their nodes have answered. */
   old?: Model[];
   looks: Map<string, Look>;
@@ -76,7 +78,12 @@ export class PortWatch {
     if (watch.old === undefined) return undefined;
     const old = watch.old.map((model) => ({ ...model, like: portsLike(view, service, model) }));
     const answered = old.filter(({ open }) => open !== undefined);
-    const servedBy = (serves: (model: (typeof old)[number]) => boolean): Entrance['servedBy'] => {
+    const servedBy = (
+      key: string,
+      serves: (model: (typeof old)[number]) => boolean,
+    ): Entrance['servedBy'] => {
+      const recorded = service.rollouts!.at(-1)!.servedPorts?.[key];
+      if (recorded !== undefined) return recorded;
       const count = answered.filter(serves).length;
       if (count === 0) return answered.length < Math.max(old.length, 1) ? 'unknown' : 'none';
       return count < answered.length ? 'some' : old.length > 1 ? 'every' : 'one';
@@ -100,13 +107,16 @@ export class PortWatch {
     };
     const routes = targets.map((target) => {
       const serves = (model: Model): boolean => formerPortOf(view, service, target, model) !== undefined;
-      return entrance({ servedBy: servedBy(serves) }, (task) => routedPortOf(view, target, task));
+      const key = String(target.port ?? 'exposed');
+      const facts = { key, isPublished: false, servedBy: servedBy(key, serves) };
+      return entrance(facts, (task) => routedPortOf(view, target, task));
     });
     // A program may publish a port that it never opens, so a published port counts only if it was served before.
     const ports = published.flatMap((port) => {
-      const before = servedBy(({ like }) => like.published.includes(port));
-      const counts = (before !== 'unknown' && before !== 'none') || isRecordedPort(service, port);
-      return counts ? entrance({ published: port, servedBy: before }, () => port) : [];
+      const key = String(port);
+      const before = servedBy(key, ({ like }) => like.published.includes(port));
+      const counts = before !== 'unknown' && before !== 'none';
+      return counts ? entrance({ key, isPublished: true, servedBy: before }, () => port) : [];
     });
     return [...routes, ...ports];
   }
@@ -129,32 +139,38 @@ export class PortWatch {
   #watchOf(view: ClusterView, service: Readonly<Service>): Watch {
     const { id, revisionId, rollouts } = service;
     const rolloutId = rollouts!.at(-1)!.id;
-    const known = this.#watches.get(id);
-    if (known?.rolloutId === rolloutId) return known;
-    for (const other of this.#watches.keys())
-      if (!isJudged(view.services.get(other))) this.#watches.delete(other);
-    const watch: Watch = { rolloutId, revisionId, looks: new Map(), asked: new Set() };
-    this.#watches.set(id, watch);
+    let watch = this.#watches.get(id);
+    if (watch?.rolloutId !== rolloutId) {
+      for (const other of this.#watches.keys())
+        if (!isJudged(view.services.get(other))) this.#watches.delete(other);
+      watch = { rolloutId, revisionId, sinceMs: this.#options.nowMs(), looks: new Map(), asked: new Set() };
+      this.#watches.set(id, watch);
+    }
+    if (watch.old === undefined && watch.asked.size === 0) void this.#askOld(view, service, watch);
+    return watch;
+  }
+
+  async #askOld(view: ClusterView, service: Readonly<Service>, watch: Watch): Promise<void> {
     const keepsTasks = movesOnlyPorts(view, service);
     const old = view
-      .tasksOfService(id)
-      .filter(
-        (task) =>
-          (keepsTasks || task.revisionId !== revisionId) && isWanted(task) && task.status.state === 'running',
-      )
+      .tasksOfService(service.id)
+      .filter(({ revisionId }) => keepsTasks || revisionId !== service.revisionId)
+      .filter((task) => isWanted(task) && task.status.state === 'running')
       .filter(({ nodeId = '' }) => view.nodes.get(nodeId)?.status.state !== 'down')
       .slice(0, questionsMax);
-    const modelOf = async (task: Readonly<Task>): Promise<Model> => {
-      const { answer } = await this.#ask(task);
-      return { task, open: typeof answer === 'string' ? undefined : reachablePorts(answer), isEarlier: true };
-    };
-    if (old.length === 0) watch.old = [];
-    else
-      void Promise.all(old.map(modelOf)).then((models) => {
-        watch.old = models;
-        this.#options.replan(id, 0);
-      });
-    return watch;
+    if (old.length === 0) return void (watch.old = []);
+    for (const { id } of old) watch.asked.add(id);
+    const answers = await Promise.all(old.map((task) => this.#ask(task)));
+    watch.asked.clear();
+    const isEarly = this.#options.nowMs() - watch.sinceMs < reconnectMs;
+    if (isEarly && answers.every((answer) => answer === 'unanswered'))
+      return this.#options.replan(service.id, pauseMs.min);
+    watch.old = answers.map((answer, at) => ({
+      task: old[at]!,
+      open: typeof answer === 'string' ? undefined : reachablePorts(answer),
+      isEarlier: true,
+    }));
+    this.#options.replan(service.id, 0);
   }
 
   #findingOf(
@@ -176,20 +192,20 @@ export class PortWatch {
 
   async #look({ id, rollouts }: Readonly<Service>, watch: Watch, task: Readonly<Task>): Promise<void> {
     watch.asked.add(task.id);
-    const { answer, isConnected } = await this.#ask(task);
+    const answer = await this.#ask(task);
     watch.asked.delete(task.id);
     const [before, nowMs] = [watch.looks.get(task.id), this.#options.nowMs()];
     const sinceMs = before && gistOf(before.answer) === gistOf(answer) ? before.sinceMs : nowMs;
     const pauseMsMax = rollouts!.at(-1)!.state === 'running' ? pauseMs.rolloutMax : pauseMs.afterwardsMax;
     const againAtMs = nowMs + Math.min(pauseMs.min + (nowMs - sinceMs) / 10, pauseMsMax);
-    watch.looks.set(task.id, { answer, isConnected, status: statusOf(task), sinceMs, againAtMs });
+    watch.looks.set(task.id, { answer, status: statusOf(task), sinceMs, againAtMs });
     this.#options.replan(id, 0);
   }
 
-  #ask(task: Readonly<Task>): Promise<Pick<Look, 'answer' | 'isConnected'>> {
+  #ask(task: Readonly<Task>): Promise<Answer> {
     return this.#options.portsOf(task).then(
-      ({ listeners, isConnected }) => ({ answer: listeners ?? 'hidden', isConnected }),
-      () => ({ answer: 'unanswered' }),
+      ({ listeners }) => listeners ?? 'hidden',
+      () => 'unanswered',
     );
   }
 }
@@ -200,7 +216,7 @@ interface Ports {
   explained: readonly number[];
 }
 
-function findingIn({ answer, isConnected, sinceMs }: Look, { port, explained }: Ports): PortFinding {
+function findingIn({ answer, sinceMs }: Look, { port, explained }: Ports): PortFinding {
   if (answer === 'unanswered') return { is: answer, sinceMs };
   // Nothing could ever prove such a task's ports, so its uptime has to do.
   if (answer === 'hidden') return { is: 'open', sinceMs };
@@ -208,7 +224,7 @@ function findingIn({ answer, isConnected, sinceMs }: Look, { port, explained }: 
   const local = answer.find((each) => each.port === port);
   const others = strayPorts(answer, explained);
   const is = local ? 'loopback' : others.length > 0 ? 'elsewhere' : 'silent';
-  return { is, port, others, address: local?.address, isConnected, sinceMs };
+  return { is, port, others, address: local?.address, sinceMs };
 }
 
 const statusOf = ({ status }: Readonly<Task>): string => `${status.state} ${status.upMs}`;

@@ -1,12 +1,13 @@
 /** What the leader knows about the ports of a rollout's tasks. `ports.ts` judges it. */
-import type { Task } from '#libs/model';
+import type { ServedBy, Task } from '#libs/model';
 
 /** A route, or a published TCP port. */
 export interface Entrance {
-  /** The program's port, unless the entrance is a route. */
-  published?: number;
-  /** Which tasks of the earlier version listened there when the rollout began. `every` needs at least two. */
-  servedBy: 'every' | 'one' | 'some' | 'none' | 'unknown';
+  /** Its key in `Rollout.servedPorts`. */
+  key: string;
+  isPublished: boolean;
+  /** Which tasks of the earlier version listened there. */
+  servedBy: ServedBy | 'none' | 'unknown';
   /** Undefined until the task's node has answered, or failed to. */
   findingOf(task: Readonly<Task>): PortFinding | undefined;
 }
@@ -26,6 +27,4 @@ export interface ClosedPort {
   /** For `loopback`: the address that the task listens on, if that is not localhost. */
   address?: string;
   others: readonly number[];
-  /** The task talks to another machine or container. */
-  isConnected?: boolean;
 }

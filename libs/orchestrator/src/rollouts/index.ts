@@ -20,7 +20,6 @@ export {
 export { hasJustLostTask, nodesOnTrial } from './lost-nodes.js';
 export { nodesMeantFor } from './no-node.js';
 export type { Entrance, PortFinding } from './entrance.js';
-export { isRecordedPort } from './ports.js';
 export { phaseText } from './progress-message.js';
 export { recordsFeature, rolloutRules, serviceOfRollout, type Failure } from './record.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';

@@ -2,26 +2,22 @@
  * Decides whether a version serves: a task that runs proves little if clients cannot connect to it. The leader asks the
  * nodes where the tasks listen, and passes the answers in as `PlanningInput.entrancesOf`.
  *
- * A task that listens in the wrong place is evidence against its version. A task that listens nowhere is not, because it
- * may be slow, wait for its predecessor's lock, or follow an elected replica.
+ * A task that listens in the wrong place is evidence against its version. A task that listens nowhere gets more time,
+ * because it may be slow, or follow an elected replica.
  */
-import { formatDuration, isWanted, waitingForPorts, type Service, type Task } from '#libs/model';
-import { isGatewayAway } from '../handover.js';
+import { formatDuration, isWanted, waitingForPorts, type ServedBy, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { isWriter } from '../task-data.js';
-import { hasEnded, isLost } from '../task-predicates.js';
-import { ownTime } from '../term.js';
 import type { ClosedPort, Entrance, PortFinding } from './entrance.js';
 import { amended, isProven, latestOf, rolloutRules, type Failure } from './record.js';
 import { rolloutSettings } from './settings.js';
-import { isOnTrial, servedPorts } from './status.js';
 import { startedAtMsOf } from './uptime.js';
 
 export type PortVerdict =
   | { is: 'open' | 'waiting' }
   /**
-   * `rollback` whatever the failure action says, because a pause would leave the service down. `stop` as the failure
-   * action says. `record` changes only the outcome, because the earlier version is not known to be better.
+   * `rollback` whatever the failure action says, because a pause would leave the service down. `stop` rolls back
+   * only if the failure action says so. `record` changes only the outcome, because the earlier version is not known to be better.
    */
   | { is: 'failed'; failure: Failure; action: 'rollback' | 'stop' | 'record' };
 
@@ -33,7 +29,7 @@ const closedMsMax = {
   waiting: { loopback: 30_000, elsewhere: 300_000, silent: 300_000 },
   running: { loopback: 30_000, elsewhere: 120_000, silent: 300_000 },
 };
-/** How long a task gets after its predecessor has exited, or after another replica has begun to listen. */
+/** How long a task gets after another replica has begun to listen. */
 const followMs = 30_000;
 /** A task that has run for long may close its port for a moment. */
 const confirmMs = 10_000;
@@ -42,29 +38,17 @@ const noticeMs = 2_000;
 
 const portless =
   'a route without a port: the image does not expose exactly one. Set the label enxame.http.port';
-const closedPublishedPort = 'a closed published port';
 
-/**
- * True if the records say that a published port must be open. The tasks that served it may be gone when a new leader
- * takes over, or when a failed update is tried again.
- */
-export function isRecordedPort({ rollouts = [] }: Readonly<Service>, port: number): boolean {
-  const names = (text: string | undefined, start: string): boolean =>
-    text?.startsWith(start) === true && new RegExp(`port ${port}\\b`).test(text);
-  return (
-    names(rollouts.at(-1)?.message, servedPorts) ||
-    rollouts.slice(-2).some(({ reason }) => names(reason, closedPublishedPort))
-  );
-}
+const hasServed = (entrance: Entrance): entrance is Entrance & { servedBy: ServedBy } =>
+  entrance.servedBy !== 'none' && entrance.servedBy !== 'unknown';
 
 /** Shares a transaction with the first replacement, after which the old tasks can no longer be asked. */
 function recordServedPorts(board: ServiceBoard, entrances: readonly Entrance[]): void {
-  const { stage, message } = latestOf(board.service);
-  const ports = entrances
-    .filter(hasServed)
-    .flatMap(({ published }) => (published ? `port ${published}` : []));
-  if (stage === 'replacing' && message === undefined && ports.length > 0)
-    board.patchService(amended(board.service, { message: `${servedPorts} ${ports.join(', ')}` }));
+  const { state, servedPorts: known } = latestOf(board.service);
+  const added = entrances.filter(hasServed).filter(({ key }) => known?.[key] === undefined);
+  if (state !== 'running' || added.length === 0) return;
+  const servedPorts = { ...known, ...Object.fromEntries(added.map(({ key, servedBy }) => [key, servedBy])) };
+  board.patchService(amended(board.service, { servedPorts }));
 }
 
 /**
@@ -75,13 +59,14 @@ export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortV
   const { input, service } = board;
   const entrances = input.entrancesOf === undefined ? [] : input.entrancesOf(input.view, service);
   // A rollback must not wait, or the restart planner would bring the failed version back.
-  if (entrances === undefined)
-    return { is: moment === 'during' && latestOf(service).kind === 'rollback' ? 'open' : 'waiting' };
+  const mayWait = moment === 'end' || latestOf(service).kind !== 'rollback';
+  if (entrances === undefined) return { is: mayWait ? 'waiting' : 'open' };
   recordServedPorts(board, entrances);
   const verdicts = entrances
     .filter(({ servedBy }) => moment === 'end' || servedBy === 'every' || servedBy === 'one')
     .flatMap((entrance) => judgeEntrance(board, entrance, moment));
-  return verdicts.find(({ is }) => is === 'failed') ?? verdicts[0] ?? { is: 'open' };
+  const failed = verdicts.find(({ is }) => is === 'failed');
+  return failed ?? { is: mayWait && verdicts.length > 0 ? 'waiting' : 'open' };
 }
 
 const isWaiting = ({ status }: Readonly<Task>): boolean =>
@@ -99,19 +84,13 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
     Infinity,
   );
   const waiting: PortVerdict[] = moment === 'end' || servedBy === 'every' ? [{ is: 'waiting' }] : [];
-  // Silent tasks get their chance one at a time, so that the other replicas' old tasks keep serving.
-  const [, ...queued] = found.filter(({ task, finding }) => isWaiting(task) && finding?.is === 'silent');
-  const isQueued = new Set(queued.map(({ task }) => task));
   return found.flatMap(({ task, finding }): PortVerdict[] => {
     const blocks = isWaiting(task) ? [] : waiting;
     if (finding === undefined) return blocks;
-    if (finding.is === 'open' || isQueued.has(task)) return [];
-    const fail = (reason: string): PortVerdict[] => {
-      const action = actionFor(board, entrance, task);
-      return action === 'record' && moment === 'during'
-        ? []
-        : [{ is: 'failed', action, failure: { reason } }];
-    };
+    if (finding.is === 'open') return [];
+    const fail = (reason: string): PortVerdict[] => [
+      { is: 'failed', action: actionFor(board, entrance, task), failure: { reason } },
+    ];
     if (finding.is === 'portless') return fail(portless);
     if (finding.is === 'unanswered') {
       if (moment === 'during') return [];
@@ -150,24 +129,10 @@ function limitMsOf(board: ServiceBoard, task: Readonly<Task>, { is }: ClosedPort
   return is === 'loopback' || isWaiting(task) ? closedMsMax[kind][is] : (deadlineMs ?? closedMsMax[kind][is]);
 }
 
-/** A task can wait for another's lock only through a file that both write, or through a server. */
-function mayAwaitLock(board: ServiceBoard, task: Readonly<Task>, { is, isConnected }: ClosedPort): boolean {
-  return is === 'silent' && (isConnected === true || isWriter(board.input.view, task));
-}
-
-/** Before it gives up on a task that may be waiting for its predecessor's lock, stops that predecessor. */
 function isOverdue(board: ServiceBoard, task: Readonly<Task>, closed: ClosedPort & PortFinding): boolean {
   const endMs = startedAtMsOf(board, task) + limitMsOf(board, task, closed);
-  if (!isPast(board, Math.max(endMs, closed.sinceMs + confirmMs))) return false;
-  if (!mayAwaitLock(board, task, closed) || isOnTrial(board.service)) return true;
-  const earlier = board.slotFor(task).tasks.filter((other) => !board.isCurrent(other));
-  const left = earlier.filter((other) => !hasEnded(other) && !isLost(board.input.view, other));
-  for (const other of left) if (!isGatewayAway(board, other)) board.desire(other, 'shutdown');
-  const goneAtMs = Math.max(...earlier.map((other) => ownTime(board.input, other, other.updatedAtMs)));
-  return left.length === 0 && isPast(board, goneAtMs + followMs);
+  return isPast(board, Math.max(endMs, closed.sinceMs + confirmMs));
 }
-
-const hasServed = ({ servedBy }: Entrance): boolean => servedBy !== 'none' && servedBy !== 'unknown';
 
 /** True if the rollout is for a change that replaces no task, such as that of a label. */
 function keepsTasks({ service }: ServiceBoard): boolean {
@@ -177,7 +142,6 @@ function keepsTasks({ service }: ServiceBoard): boolean {
 
 function actionFor(board: ServiceBoard, entrance: Entrance, task: Readonly<Task>) {
   const { stableRevisionId, revisionId } = board.service;
-  if (rolloutRules(board.service).failureAction === 'continue') return 'record';
   if (latestOf(board.service).stage === 'watching')
     return hasServed(entrance) && keepsTasks(board) ? 'rollback' : 'record';
   const mayHaveServed = entrance.servedBy === 'unknown' && (stableRevisionId ?? revisionId) !== revisionId;
@@ -190,7 +154,6 @@ function actionFor(board: ServiceBoard, entrance: Entrance, task: Readonly<Task>
 function announce(board: ServiceBoard, { port, sinceMs }: ClosedPort & PortFinding): void {
   const { state, kind, message } = latestOf(board.service);
   if (state !== 'running' || kind === 'rollback' || message?.startsWith(waitingForPorts)) return;
-  if (message?.startsWith(servedPorts)) return;
   if (isPast(board, sinceMs + noticeMs))
     board.patchService(amended(board.service, { message: `${waitingForPorts} port ${port}` }));
 }
@@ -201,7 +164,7 @@ function nameOf({ input, service }: ServiceBoard, { slot, nodeId }: Readonly<Tas
 
 function reasonOf(
   board: ServiceBoard,
-  { published }: Entrance,
+  { isPublished }: Entrance,
   task: Readonly<Task>,
   closed: ClosedPort,
 ): string {
@@ -209,9 +172,9 @@ function reasonOf(
   const texts = {
     loopback: `listens on port ${port} only on ${address}. Make the program listen on 0.0.0.0`,
     elsewhere: `listens on ${others.slice(0, 3).join(', ')}, but not on port ${port}. Correct the port, or give a slow program a health check`,
-    silent: `did not listen on port ${port} within ${formatDuration(limitMsOf(board, task, closed))}. If the program needs longer or waits for the old task to exit, give it a health check`,
+    silent: `did not listen on port ${port} within ${formatDuration(limitMsOf(board, task, closed))}. If the program needs longer, give it a health check. If it waits for the old task to exit, use the order stop-first`,
   };
-  return `${published ? closedPublishedPort : 'a closed port'}: task ${nameOf(board, task)} ${texts[is]}`;
+  return `a closed ${isPublished ? 'published ' : ''}port: task ${nameOf(board, task)} ${texts[is]}`;
 }
 
 function unanswered(board: ServiceBoard, task: Readonly<Task>): PortVerdict {

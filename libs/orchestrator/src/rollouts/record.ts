@@ -46,8 +46,11 @@ export function appended(
 ): RecordFields {
   const earlier =
     service.rollouts && amended(service, { ...ending, endedAtMs: rollout.startedAtMs }).rollouts;
-  const count = Number(earlier?.at(-1)?.id.split('.').at(-1) ?? 0);
-  const next: Rollout = { state: 'running', stage: 'watching', ...rollout, id: `${service.id}.${count + 1}` };
+  const last = earlier?.at(-1);
+  const id = `${service.id}.${Number(last?.id.split('.').at(-1) ?? 0) + 1}`;
+  // Until a rollout succeeds, the tasks do not show what the working version served.
+  const inherited = last?.servedPorts && last.state !== 'succeeded' && { servedPorts: last.servedPorts };
+  const next: Rollout = { state: 'running', stage: 'watching', ...inherited, ...rollout, id };
   return fieldsOf(service, [...(earlier ?? []), next].slice(-recordsMax));
 }
 

@@ -1,9 +1,6 @@
 /** Docker's `UpdateStatus`, derived from the latest rollout. The words are SwarmKit's (`orchestrator/update/updater.go`). */
 import { waitingForPorts, type Rollout, type Service, type TaskId, type UpdateStatus } from '#libs/model';
 
-/** How a rollout's message begins while it only lists the published ports that the old tasks served. */
-export const servedPorts = 'the old tasks served';
-
 export function dockerStatusOf(rollout: Readonly<Rollout>): UpdateStatus | undefined {
   const { kind, stage, reason, message, replacingSinceMs: startedAtMs = 0, endedAtMs } = rollout;
   const [noun, prefix] =
@@ -16,7 +13,7 @@ export function dockerStatusOf(rollout: Readonly<Rollout>): UpdateStatus | undef
       return {
         state: kind === 'rollback' ? 'rollback_started' : 'updating',
         startedAtMs,
-        message: message === undefined || message.startsWith(servedPorts) ? 'update in progress' : message,
+        message: message ?? 'update in progress',
         ...(cause && { reason: cause }),
       };
     case 'paused':

@@ -42,7 +42,7 @@ export function isRecorded(view: ClusterView, service: Readonly<Service>): boole
  * records change.
  */
 export function withRollouts(view: ClusterView, service: Readonly<Service>): Readonly<Service> {
-  if (isRecorded(view, service)) return service;
+  if (isRecorded(view, service)) return withServedPorts(service);
   const { updateStatus: status, revisionId, previousRevisionId, release, createdAtMs } = service;
   const isRollback = status?.state.startsWith('rollback') === true;
   const latest = service.rollouts?.at(-1);
@@ -79,6 +79,18 @@ export function withRollouts(view: ClusterView, service: Readonly<Service>): Rea
   const isStable = isRollback || progress.state === 'succeeded';
   const earlier = continues ? service.stableRevisionId : previousRevisionId;
   return { ...service, rollouts, stableRevisionId: isStable ? revisionId : earlier };
+}
+
+/** Version 0.8.0 has no `servedPorts`. It lists them in the message of the update, which a retry or a rollback may follow. */
+function withServedPorts(service: Readonly<Service>): Readonly<Service> {
+  const listOf = (rollout?: Rollout) => /^the old tasks served (.*)/.exec(rollout?.message ?? '')?.[1];
+  const [before, latest] = [service.rollouts!.at(-2), service.rollouts!.at(-1)!];
+  const list = listOf(latest) ?? (before?.state === 'succeeded' ? undefined : listOf(before));
+  if (list === undefined) return service;
+  const listed = Object.fromEntries(list.match(/\d+/g)!.map((port) => [port, 'one' as const]));
+  const message = listOf(latest) ? undefined : latest.message;
+  const servedPorts = { ...listed, ...latest.servedPorts };
+  return { ...service, rollouts: service.rollouts!.with(-1, { ...latest, message, servedPorts }) };
 }
 
 /** Without an `UpdateStatus`, infers the state from the current tasks, as versions before 0.7.0 did. */

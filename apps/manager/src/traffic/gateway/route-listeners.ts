@@ -23,7 +23,7 @@ const askedTasksMax = 8;
 export async function askPorts(
   client: Pick<EngineClient, 'call'>,
   { id, nodeId, networks, status: { container } }: Readonly<Task>,
-): Promise<Pick<NodeHealth, 'listeners' | 'isConnected'>> {
+): Promise<Pick<NodeHealth, 'listeners'>> {
   if (nodeId === undefined || container === undefined) return { listeners: [] };
   const path = `${nodeHealth}?listeners=${encodeURIComponent(container.id)}&brief=1`;
   const { status, body } = await client.call(
@@ -35,8 +35,8 @@ export async function askPorts(
   );
   if (status >= 400)
     throw new EnxameError('unavailable', `node ${nodeId} cannot list the ports of task ${id}`);
-  const { listeners, isConnected } = (body ?? {}) as Partial<NodeHealth>;
-  return { listeners: listeners && seenByClients(listeners, { networks }), isConnected };
+  const { listeners } = (body ?? {}) as Partial<NodeHealth>;
+  return { listeners: listeners && seenByClients(listeners, { networks }) };
 }
 
 /**
