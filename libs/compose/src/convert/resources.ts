@@ -187,9 +187,10 @@ export class Resources {
       return this.project.sources.bytes(source.path(), source.at, payloadBytesMax[kind]);
     if (source.key === 'content') return Buffer.from(source.text() ?? '');
     const variable = source.required();
-    return Buffer.from(
-      this.project.environment.get(variable) ?? source.fail(`variable ${variable} is not set`),
-    );
+    const value = this.project.environment.get(variable) ?? source.fail(`variable ${variable} is not set`);
+    // CI systems expand a secret that does not exist to an empty string.
+    if (value === '') source.warn(`variable ${variable} is empty, so the ${kind} will be empty too`);
+    return Buffer.from(value);
   }
 }
 
