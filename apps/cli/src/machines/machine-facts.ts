@@ -49,6 +49,8 @@ export interface MachineFacts {
   packageSum?: string;
   /** The versions whose packages the machine keeps for rollbacks. */
   kept?: string[];
+  /** The local volumes in the node's data directory, also if the node does not run. */
+  volumes?: string[];
   /** Undefined if no node responds on the machine. */
   node?: NodeFacts;
   /** Set if no node responds, but its files say that it is in a cluster. */
@@ -122,7 +124,9 @@ if [ -e /var/lib/enxame/engine-id ]; then say data yes; fi
 # The node's addresses are read from its file, because neither the node nor its configuration may work.
 root_in() { sed -n 's/.*"data-root" *: *"\\([^"]*\\)".*/\\1/p' "$1" 2> /dev/null; }
 for root in "$(root_in /etc/enxame/config.json)" "$(root_in /etc/docker/daemon.json)/enxame" /var/lib/enxame; do
-  [ -f "$root/swarm.json" ] || continue
+  [ -f "$root/engine-id" ] || [ -f "$root/swarm.json" ] || continue
+  say volumes "$(ls "$root/volumes" 2> /dev/null | tr '\\n' ' ')"
+  [ -f "$root/swarm.json" ] || break
   say advertised "$(sed -n 's/^  "address": "\\(.*\\)".*/\\1/p' "$root/swarm.json")"
   say managers "$(sed -n 's/^    *"address": "\\(.*\\)".*/\\1/p' "$root/swarm.json" | tr '\\n' ' ')"
   break
@@ -195,6 +199,7 @@ export function factsIn(host: string, answer: string): MachineFacts {
     ...(value('version') === '' ? {} : { version: value('version') }),
     ...installationIn(value),
     ...(packageSum === undefined || packageOf !== value('version') ? {} : { packageSum }),
+    ...(value('volumes') === '' ? {} : { volumes: value('volumes').split(' ') }),
     ...(kept.length === 0 ? {} : { kept }),
     ...(info === undefined ? {} : { node: nodeIn(info) }),
     ...(info === undefined && managers.length > 0

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Steadiness, unsettled } from './moved-services.js';
+import { awaited, Steadiness, successorsOf, unsettled } from './moved-services.js';
 
 describe('a service of a drained node', () => {
   const cases: [what: string, desired: number, states: string[], line?: string][] = [
@@ -38,5 +38,25 @@ describe('a moved task', () => {
 
   it('counts once it has stayed up, and never in a crash loop', () => {
     expect([Infinity, 3, 9].map(provenAt)).to.deep.equal([10, undefined, undefined]);
+  });
+});
+
+describe('the successors that a removal waits for', () => {
+  const task = (ServiceID: string, Slot = 0, State = 'running') => ({ ServiceID, Slot, Status: { State } });
+
+  it("are those in the same slot, and a global service's other tasks", () => {
+    const wanted = [
+      task('web', 1),
+      task('proxy'),
+      task('web', 2),
+      task('other'),
+      task('proxy', 0, 'pending'),
+    ];
+    expect(successorsOf([task('web', 1), task('proxy')], wanted)).to.deep.equal(wanted.slice(0, 2));
+  });
+
+  it('are every replica, but only one task of a global service', () => {
+    const young = [task('web', 1), task('proxy'), task('crashing')];
+    expect(awaited([...young, task('web', 2), task('proxy')], young)).to.deep.equal([young[0], young[2]]);
   });
 });

@@ -34,7 +34,7 @@ export async function unsettledServicesOf(manager: Machine, tasks: readonly List
 }
 
 /** How long the moved tasks must stay up. Once one of them has ended, a short run proves less. */
-const steadyMs = { first: 10_000, afterExit: 45_000 };
+export const steadyMs = { first: 10_000, afterExit: 45_000 };
 
 /** Tells tasks that keep running from those of a crash loop, which also run for a moment. */
 export class Steadiness {
@@ -52,16 +52,32 @@ export class Steadiness {
   }
 }
 
-/** The tasks that replace these and have a node. A global service's task, and a job's, is not replaced. */
-export async function successorsOf(manager: Machine, tasks: readonly ListedTask[]): Promise<ListedTask[]> {
-  const placeOf = ({ ServiceID, Slot }: ListedTask): string => `${ServiceID} ${Slot}`;
-  const places = new Set(tasks.filter(({ Slot }) => Slot).map(placeOf));
-  if (places.size === 0) return [];
+/** The cluster's tasks that are meant to keep running. Those of jobs are not. */
+export async function wantedTasks(manager: Machine): Promise<ListedTask[]> {
   const wanted = await listTasks(manager, { 'desired-state': ['running', 'ready'] });
   return wanted.filter(
-    (task) =>
-      places.has(placeOf(task)) && task.DesiredState !== 'complete' && task.Status.State !== 'pending',
+    ({ DesiredState, Status }) => DesiredState !== 'complete' && Status.State !== 'complete',
   );
+}
+
+type Placed = Pick<ListedTask, 'ServiceID' | 'Slot' | 'Status'>;
+
+/** The tasks that do the work of `leaving` and have a node. For a global service, these are all its other tasks. */
+export function successorsOf<Task extends Placed>(
+  leaving: readonly Placed[],
+  wanted: readonly Task[],
+): Task[] {
+  const placeOf = ({ ServiceID, Slot }: Placed): string => `${ServiceID} ${Slot || ''}`;
+  const places = new Set(leaving.map(placeOf));
+  return wanted.filter((task) => places.has(placeOf(task)) && task.Status.State !== 'pending');
+}
+
+/** The young successors to wait for. One steady task of a global service shows that it works without the node. */
+export function awaited<Task extends Placed>(successors: readonly Task[], young: readonly Task[]): Task[] {
+  const steady = new Set(
+    successors.filter((task) => !young.includes(task)).map(({ ServiceID }) => ServiceID),
+  );
+  return young.filter(({ ServiceID, Slot }) => Slot || !steady.has(ServiceID));
 }
 
 /** A replica for which no node has room does not count while another one runs, because the drain's plan names it. */

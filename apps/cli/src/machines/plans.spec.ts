@@ -256,7 +256,7 @@ describe('plans for machines', () => {
         member(1, nodesOf(1, 1)),
         undefined,
         [
-          '  m1   leave the cluster and stop its containers',
+          '  m1   erase the cluster with its services, secrets and configs, and stop its containers',
           '       close the ports that were opened for the cluster',
           '       uninstall Enxame; keep images and volumes in /var/lib/enxame',
         ],

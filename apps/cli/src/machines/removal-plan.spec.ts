@@ -1,7 +1,14 @@
 import type { Standby, VolumeHome } from '#libs/api-client';
 import { expect } from 'chai';
 import { factsIn, type ClusterNode } from './machine-facts.js';
-import { dataLeftOn, leftToUser, planRemoval, standingOf, type Standing } from './removal-plan.js';
+import {
+  dataLeftOn,
+  leftToUser,
+  planRemoval,
+  servicesLeftBy,
+  standingsOf,
+  type Standing,
+} from './removal-plan.js';
 import { nodesOf } from './testing/nodes-of.js';
 
 describe('the data that a removed machine would take away', () => {
@@ -33,16 +40,26 @@ describe('the data that a removed machine would take away', () => {
     expect(warnings.join()).to.match(/^volume data of db is on m2, and its services stay down without it/);
   });
 
-  it('is checked on a machine that has left, unless a running node has its name', () => {
-    const machine = factsIn('m2', 'name=m2\nversion=0.8.0\ndpkg=installed');
-    const plan = planRemoval({ machine, withState: true });
-    const stateIf = (isUp: boolean): string | undefined =>
-      standingOf(
-        machine,
-        plan,
-        nodesOf(1, 2).map((node) => ({ ...node, isUp })),
-      )?.state;
-    expect([false, true].map(stateIf)).to.deep.equal(['removed', undefined]);
+  it('is checked on a machine that has left, also under a new name, unless that node runs', () => {
+    const namesOf = (answer: string, isUp: boolean): string => {
+      const machine = factsIn('host', `${answer}\nversion=0.8.0\ndpkg=installed`);
+      const cluster = { nodes: nodesOf(1, 2).map((node) => ({ ...node, isUp })), homes: [pinned] };
+      return standingsOf(machine, planRemoval({ machine, withState: true }), cluster)
+        .map(({ name }) => name)
+        .join();
+    };
+    expect([namesOf('name=m2', false), namesOf('name=m2', true)]).to.deep.equal(['m2', '']);
+    const renamed = 'name=old\nvolumes=cache data ';
+    expect([namesOf(renamed, false), namesOf(renamed, true)]).to.deep.equal(['old,m2', 'old']);
+  });
+
+  it("is checked under the cluster's name for a member that has been renamed", () => {
+    const Swarm = { LocalNodeState: 'active', NodeID: 'n2' };
+    const machine = factsIn('host', `name=old\nversion=0.8.0\ninfo=${JSON.stringify({ Swarm })}`);
+    const nodes = nodesOf(1, 2);
+    const plan = planRemoval({ machine, nodes, withState: true });
+    expect(standingsOf(machine, plan, { nodes, homes: [] })).to.deep.equal([running]);
+    expect(plan.steps[0]).to.deep.equal({ do: 'drain', nodeId: 'n2', name: 'm2' });
   });
 
   it('stops the removal if a service would wait for it', () => {
@@ -72,6 +89,35 @@ describe('the data that a removed machine would take away', () => {
   }
 });
 
+describe('the services that a removal leaves behind', () => {
+  const idle = 'service report can no longer start: no other active node meets its constraints';
+  const brief = 'service db is down while it moves, because it stops before it starts again';
+  const names = (lines: string[]): string[] =>
+    lines.flatMap((line) => /^service (\w+)/.exec(line)?.[1] ?? []);
+
+  it('stop it if they start by themselves and would lack a node or their image', () => {
+    const { problems, warnings } = servicesLeftBy(
+      { name: 'm2', isDrained: true },
+      [idle, brief],
+      [
+        { service: 'nightly', image: 'app:1', startsItself: true },
+        { service: 'migration', image: 'app:1', startsItself: false },
+      ],
+    );
+    expect([problems, warnings].map(names)).to.deep.equal([
+      ['report', 'nightly'],
+      ['db', 'migration'],
+    ]);
+  });
+
+  it('are only named if the node does not run', () => {
+    expect(servicesLeftBy({ name: 'm2', isDrained: false }, [idle, brief], [])).to.deep.equal({
+      problems: [],
+      warnings: [idle],
+    });
+  });
+});
+
 describe('the removal of a member whose node does not respond', () => {
   const answer = 'name=m2\nadvertised=10.0.1.12\nmanagers=10.0.1.11:2377 \n';
   const up = nodesOf(1, 2);
@@ -88,7 +134,9 @@ describe('the removal of a member whose node does not respond', () => {
       const machine = factsIn('m2', `${answer}dpkg=${dpkg}\nversion=${dpkg === 'installed' ? '0.8.0' : ''}`);
       const plan = planRemoval({ machine, withState: true, ...(nodes && { nodes }) });
       const steps = plan.steps.map((step) => step.do).join();
-      expect(plan.problem ?? `${standingOf(machine, plan, nodes ?? [])?.state} ${steps}`).to.match(outcome);
+      expect(
+        plan.problem ?? `${standingsOf(machine, plan, { nodes: nodes ?? [], homes: [] })[0]?.state} ${steps}`,
+      ).to.match(outcome);
     });
   }
 });

@@ -1,5 +1,5 @@
 /** `enxame machine rm`: plans the removal of a machine without harming its cluster. Pure. */
-import type { Standby, VolumeHome } from '#libs/api-client';
+import type { LastImage, Standby, VolumeHome } from '#libs/api-client';
 import type { ClusterNode, MachineFacts } from './machine-facts.js';
 import type { Step } from './step.js';
 
@@ -25,19 +25,22 @@ export function planRemoval(options: {
   ];
   if (machine.silentNode !== undefined) return planSilentRemoval(machine, options.nodes, away);
   if (node === undefined || node.state === 'inactive') return { steps: away };
-  const leave: Step = { do: 'leave', host, name, containers: node.containers };
+  const leave = { do: 'leave', host, name, containers: node.containers } satisfies Step;
   const nodes = options.nodes ?? (machine.nodes?.length === 1 ? machine.nodes : undefined);
   if (nodes === undefined) return { problem: `${host}: ${missingManagerReason(machine)}`, steps: [] };
   const own = nodes.find(({ id }) => id === node.id);
   const others = nodes.filter(({ id }) => id !== node.id);
-  if (others.length === 0 || own === undefined) return { steps: [leave, ...away] };
+  if (own === undefined) return { steps: [leave, ...away] };
+  if (others.length === 0) return { steps: [{ ...leave, isLast: true }, ...away] };
+  // The cluster names volumes' nodes as it knows them, which differs from the machine's name after a rename.
+  const target = { nodeId: own.id, name: own.name };
   return {
     steps: [
       ...replacement(own, others),
-      { do: 'drain', nodeId: own.id, name },
-      ...(own.isManager ? [{ do: 'demote', nodeId: own.id, name } satisfies Step] : []),
+      { do: 'drain', ...target },
+      ...(own.isManager ? [{ do: 'demote', ...target } satisfies Step] : []),
       leave,
-      { do: 'forget', nodeId: own.id, name },
+      { do: 'forget', ...target },
       ...away,
     ],
   };
@@ -87,17 +90,25 @@ export interface Standing {
   state: 'running' | 'silent' | 'unreachable' | 'removed';
 }
 
-/** Undefined if the plan is refused, or if the machine was removed and a running node now has its name. */
-export function standingOf(
-  { name, silentNode }: MachineFacts,
+/**
+ * Returns the nodes that the machine may be, or none if the plan is refused. A machine that has left its cluster may
+ * have been renamed since, so it may be any node that does not run and is the home of one of its volumes.
+ */
+export function standingsOf(
+  machine: MachineFacts,
   { problem, steps }: RemovalPlan,
-  nodes: readonly ClusterNode[],
-): Standing | undefined {
+  { nodes, homes }: { nodes: readonly ClusterNode[]; homes: readonly VolumeHome[] },
+): Standing[] {
+  if (problem !== undefined) return [];
   const forget = steps.find((step) => step.do === 'forget');
   if (forget !== undefined)
-    return { name: forget.name, state: silentNode === undefined ? 'running' : 'silent' };
-  if (problem !== undefined || nodes.some((node) => node.name === name && node.isUp)) return undefined;
-  return { name, state: 'removed' };
+    return [{ name: forget.name, state: machine.silentNode === undefined ? 'running' : 'silent' }];
+  const homeNames = homes.flatMap(({ volume, node }) =>
+    node && machine.volumes?.includes(volume) ? node : [],
+  );
+  return [...new Set([machine.name, ...homeNames])]
+    .filter((name) => !nodes.some((node) => node.name === name && node.isUp))
+    .map((name) => ({ name, state: 'removed' }));
 }
 
 /**
@@ -150,6 +161,35 @@ export function dataLeftOn(
       ...homes
         .filter(({ standby }) => standby?.node === name)
         .map((home) => `${usedBy(home)} loses its standby on ${name}`),
+    ],
+  };
+}
+
+/**
+ * Sorts what the removal does to services into reasons to stop and warnings. `drainWarnings` come from the manager's
+ * plan of a drain. A node that does not run is not drained, and keeping it would help no service.
+ */
+export function servicesLeftBy(
+  { name, isDrained }: { name: string; isDrained: boolean },
+  drainWarnings: readonly string[],
+  lastImages: readonly LastImage[],
+): { problems: string[]; warnings: string[] } {
+  const isOutage = (warning: string): boolean =>
+    / (goes down and stays down|can no longer start): /.test(warning);
+  const outages = drainWarnings.filter(isOutage);
+  if (!isDrained) return { problems: [], warnings: outages };
+  const advice = `Let these services run on another node than ${name}, or remove them, first`;
+  const lost = ({ service, image }: LastImage): string =>
+    `service ${service} could not start again, because only ${name} has its image. To keep the image, first run this on a manager that stays: docker pull ${image}`;
+  return {
+    problems: [
+      ...(outages.length > 0 ? [...outages, advice] : []),
+      ...lastImages.filter(({ startsItself }) => startsItself).map(lost),
+    ],
+    warnings: [
+      // `dataLeftOn` names the volumes.
+      ...drainWarnings.filter((warning) => !isOutage(warning) && !warning.includes(' the data in volume ')),
+      ...lastImages.filter(({ startsItself }) => !startsItself).map(lost),
     ],
   };
 }

@@ -2,7 +2,7 @@
  * `enxame machine rm HOST`: moves the machine's tasks to other nodes, removes it from the cluster and uninstalls
  * Enxame.
  */
-import type { ActionPlan, StandbyList, VolumeHomeList } from '#libs/api-client';
+import type { ActionPlan, LastImageList, StandbyList, VolumeHome, VolumeHomeList } from '#libs/api-client';
 import { describeError } from '#libs/model';
 import { currentContextName } from '../endpoint/docker-contexts.js';
 import { otherManagersOf } from '../endpoint/managers-of-context.js';
@@ -26,7 +26,8 @@ import {
   managerCountWarning,
   planDeadRemoval,
   planRemoval,
-  standingOf,
+  servicesLeftBy,
+  standingsOf,
 } from './removal-plan.js';
 import type { RemovalPlan, Standing } from './removal-plan.js';
 import { confirm, refusal, runStep } from './run-steps.js';
@@ -64,9 +65,12 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
   // A node that has left its cluster, or was removed from it, may still have the volume that a service waits for.
   const mayPurgeData = options.purge && !isInCluster(machine);
   const asked = mayPurgeData ? await managerOfContext(host, options.name) : manager;
-  const standing = standingOf(machine, plan, asked?.nodes ?? []);
-  if (asked !== undefined && standing !== undefined && (standing.state !== 'removed' || options.purge))
-    await checkVolumes(standing, asked);
+  if (asked !== undefined)
+    await checkVolumes(asked, (homes) =>
+      standingsOf(machine, plan, { nodes: asked.nodes ?? [], homes }).filter(
+        ({ state }) => state !== 'removed' || options.purge,
+      ),
+    );
   if (manager !== undefined) await checkServices(plan, manager);
   if (byHand !== undefined) console.error(`Warning: ${byHand}`);
   const names = [machine.name, (machine.node ?? machine.silentNode)?.address ?? ''];
@@ -79,13 +83,18 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
 }
 
 /** Throws if the removal would leave a service waiting for a volume, which could then no longer be moved. */
-async function checkVolumes(standing: Standing, manager: MachineFacts): Promise<void> {
+async function checkVolumes(
+  manager: MachineFacts,
+  standingsIn: (homes: VolumeHome[]) => Standing[],
+): Promise<void> {
   const { homes = [] } = (await ask<VolumeHomeList>(manager, 'volume-homes')) ?? {};
   const hasStandbys = homes.some(({ standby }) => standby !== undefined);
   const { standbys = [] } = (hasStandbys && (await ask<StandbyList>(manager, 'volume-standbys'))) || {};
-  const { problems, warnings } = dataLeftOn(standing, homes, standbys);
-  if (problems.length > 0) throw refusal(problems);
-  for (const warning of warnings) console.error(`Warning: ${warning}`);
+  for (const standing of standingsIn(homes)) {
+    const { problems, warnings } = dataLeftOn(standing, homes, standbys);
+    if (problems.length > 0) throw refusal(problems);
+    for (const warning of warnings) console.error(`Warning: ${warning}`);
+  }
 }
 
 /** Throws if a service can run on no other node, and warns of lesser effects. */
@@ -93,18 +102,19 @@ async function checkServices({ steps }: RemovalPlan, manager: MachineFacts): Pro
   const forget = steps.find((step) => step.do === 'forget');
   if (forget === undefined || !('nodeId' in forget)) return;
   const { nodeId, name } = forget;
-  const plan = steps.some((step) => step.do === 'drain')
-    ? await ask<ActionPlan>(manager, `nodes/${nodeId}/plan`, { availability: 'drain' })
-    : undefined;
-  // `checkVolumes` has already named the volumes.
-  const effects = plan?.warnings.filter((warning) => !warning.includes(' the data in volume ')) ?? [];
-  const outages = effects.filter((warning) => warning.includes(' goes down and stays down: '));
-  if (outages.length > 0)
-    throw refusal([...outages, `Let these services run on another node than ${name}, or remove them, first`]);
+  const isDrained = steps.some((step) => step.do === 'drain');
+  const plan = await ask<ActionPlan>(manager, `nodes/${nodeId}/plan`, { availability: 'drain' });
+  const last = isDrained ? await ask<LastImageList>(manager, `nodes/${nodeId}/last-images`) : undefined;
+  const { problems, warnings } = servicesLeftBy(
+    { name, isDrained },
+    plan?.warnings ?? [],
+    last?.images ?? [],
+  );
+  if (problems.length > 0) throw refusal(problems);
   // The plan does not know the services that an earlier drain, or the node's failure, has stopped.
   const at = machineAt(manager.host);
   const unwell = await unsettledServicesOf(at, await listTasks(at, { node: [nodeId] }));
-  for (const warning of [...effects, ...unwell.map((line) => `${line}. It has run on ${name}`)])
+  for (const warning of [...warnings, ...unwell.map((line) => `${line}. It has run on ${name}`)])
     console.error(`Warning: ${warning}`);
 }
 
@@ -127,12 +137,13 @@ async function removeDeadMachine(host: string, options: RemovalOptions): Promise
     ]);
   }
   const plan = planDeadRemoval(hostNameOf(host), manager.nodes);
-  if (plan.node !== undefined) await checkVolumes({ name: plan.node.name, state: 'unreachable' }, manager);
+  const { node } = plan;
+  if (node !== undefined) await checkVolumes(manager, () => [{ name: node.name, state: 'unreachable' }]);
   await checkServices(plan, manager);
-  const names = [plan.node?.name ?? '', plan.node?.address ?? ''];
+  const names = [node?.name ?? '', node?.address ?? ''];
   await carryOutRemoval(plan, { host, manager, names }, options);
   console.log(
-    `Enxame is still installed on ${host}. If the machine comes back, run this command again to uninstall Enxame.`,
+    `Nothing was changed on ${host} itself. If the machine comes back, run this command again to uninstall Enxame.`,
   );
 }
 
@@ -145,6 +156,10 @@ async function carryOutRemoval(
   if (problem !== undefined) throw refusal([problem]);
   const managerCount = managerCountWarning(steps, manager?.nodes ?? []);
   if (managerCount !== undefined) console.error(`Warning: ${managerCount}`);
+  if (steps.some((step) => step.do === 'leave' && step.isLast))
+    console.error(
+      'Warning: this is the cluster\'s last machine, so its services, secrets and configs are erased. To keep them, back up the cluster first, or uninstall with "apt remove enxame" instead',
+    );
   await confirm(steps, options);
   const reach = { machine: machineAt, manager: () => machineAt(manager?.host ?? host) };
   const warnings: string[] = [];

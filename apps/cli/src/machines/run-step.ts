@@ -7,11 +7,14 @@ import { whenAptIsFree } from './apt-lock.js';
 import { clusterPorts, packageFolder } from './machine-facts.js';
 import { callNode, sshArgumentsOf, type Machine } from './machine.js';
 import {
+  awaited,
   listTasks,
   servicesOf,
   Steadiness,
+  steadyMs,
   successorsOf,
   unsettledServicesOf,
+  wantedTasks,
   type ListedTask,
 } from './moved-services.js';
 import type { Step } from './step.js';
@@ -41,6 +44,19 @@ done`;
 /** A command that prints the warnings of the package's own scripts, which apt mixes into its output. */
 const warningsInLog = `tr -d '\\r' < "$log" | sed -n 's/^enxame: //p'`;
 
+/** A script that adds the package that apt has installed to `$folder`, for a rollback. It warns if it cannot. */
+export const keepingInstalled = `old=$(dpkg-query -W -f '\${db:Status-Status} \${Version} \${Architecture}' enxame 2> /dev/null) || true
+set -- $old
+if [ "$1" = installed ]; then
+  old=enxame_$2_$3.deb
+  if (cd "$folder" && { [ -e "$old" ] || cp "/var/cache/apt/archives/$old" . || timeout 120 apt-get download "enxame=$2"; } && [ -e "$old" ]) < /dev/null > /dev/null 2>&1
+  then touch -d '1 second ago' "$folder/$old"
+  else
+    rm -f "$folder/$old"
+    echo "the package of version $2 is not available here, so a rollback needs --package $old"
+  fi
+fi`;
+
 /**
  * A script that installs a package. With a version as its argument, it uses a package that is already on the machine.
  * Otherwise it reads the package from stdin. The last two packages are kept for rollbacks.
@@ -55,11 +71,12 @@ if [ -z "$1" ]; then
   mv "$folder/coming" "$file"
 else
   file=$(ls "$folder/enxame_$1_"*.deb)
-  touch "$file"
 fi
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 export DEBIAN_FRONTEND=noninteractive
+${keepingInstalled}
+touch "$file"
 # An earlier installation may have been interrupted. If it fails again, this package may be the repair.
 dpkg --configure -a > /dev/null 2>&1 || true
 install() { apt-get install -qq -y --allow-downgrades --reinstall -o DPkg::Lock::Timeout=120 "$file" < /dev/null; }
@@ -214,11 +231,14 @@ async function untilNode(
   );
 }
 
-/** Ends only when the node's services run elsewhere, because the node can still take them back until it leaves. */
-async function drain(manager: Machine, { nodeId, name }: { nodeId: string; name: string }): Promise<void> {
+/** Ends only when the node's services run elsewhere, because the node can still take them back until it leaves. Returns warnings. */
+async function drain(manager: Machine, { nodeId, name }: { nodeId: string; name: string }): Promise<string> {
   const running = async (): Promise<ListedTask[]> =>
     (await listTasks(manager, { node: [nodeId] })).filter(({ Status }) => Status.State === 'running');
-  const leaving = await running();
+  // Nothing tells which tasks an earlier drain has moved, such as that of a failed attempt, so all of them count.
+  const wasDrained =
+    (await callNode<DockerNode>(manager, 'GET', `/nodes/${nodeId}`)).Spec.Availability === 'drain';
+  const leaving = [...(await running()), ...(wasDrained ? await wantedTasks(manager) : [])];
   await changeNode(manager, nodeId, { Availability: 'drain' });
   try {
     await waitForNode("the node's tasks to stop", drainWaitMs, async () => {
@@ -228,19 +248,38 @@ async function drain(manager: Machine, { nodeId, name }: { nodeId: string; name:
       throw new Error(`${names} still runs there. To see why its replacement does not: enxame why SERVICE`);
     });
     await untilHandedOver(manager, name);
-    const steadiness = new Steadiness();
-    await waitForNode('the services to run on other nodes', drainWaitMs, async () => {
-      const young = steadiness.unproven(await successorsOf(manager, leaving), performance.now());
-      const left = await unsettledServicesOf(manager, leaving);
-      if (left.length > 0) throw new Error(left.join('; '));
-      if (young.length === 0) return true;
-      const names = (await servicesOf(manager, young)).map(({ Spec }) => Spec.Name).join(', ');
-      throw new Error(`${names} has not stayed up. To see why: enxame why SERVICE`);
-    });
+    return await untilSteady(manager, leaving);
   } catch (error) {
+    const scope = wasDrained
+      ? `\n${name} was drained earlier, so every service of the cluster was checked.`
+      : '';
     const undo = `docker node update --availability active ${name}`;
-    throw new UserError(`${describeError(error)}\nThe node stays drained. To use it again, run: ${undo}`);
+    throw new UserError(
+      `${describeError(error)}${scope}\nThe node stays drained. To use it again, run: ${undo}`,
+    );
   }
+}
+
+/** Waits until other tasks do the work of these, and prints what it has seen. Returns warnings. */
+async function untilSteady(manager: Machine, leaving: readonly ListedTask[]): Promise<string> {
+  const steadiness = new Steadiness();
+  const namesOf = async (tasks: readonly ListedTask[]): Promise<string> =>
+    (await servicesOf(manager, tasks)).map(({ Spec }) => Spec.Name).join(', ');
+  const steady = await waitForNode('the services to run on other nodes', drainWaitMs, async () => {
+    const successors = successorsOf(leaving, await wantedTasks(manager));
+    const young = awaited(successors, steadiness.unproven(successors, performance.now()));
+    const left = await unsettledServicesOf(manager, leaving);
+    if (left.length > 0) throw new Error(left.join('; '));
+    if (young.length === 0) return successors;
+    throw new Error(`${await namesOf(young)} has not stayed up. To see why: enxame why SERVICE`);
+  });
+  if (steady.length > 0)
+    console.log(
+      `Running on other nodes for ${steadyMs.first / 1000} s or more, but not tested with requests: ${await namesOf(steady)}`,
+    );
+  const unseen = leaving.filter((task) => successorsOf([task], steady).length === 0);
+  if (unseen.length === 0) return '';
+  return `not every task of ${await namesOf(unseen)} was seen running on another node. See "enxame status"`;
 }
 
 /**

@@ -18,7 +18,7 @@ export type Step =
   | { do: 'encrypt'; name: string; encryption: TrafficEncryption }
   | { do: 'join'; host: string; name: string; as: 'manager' | 'worker' }
   | { do: 'promote' | 'demote' | 'drain' | 'forget'; nodeId: string; name: string }
-  | { do: 'leave'; host: string; name: string; containers: number }
+  | { do: 'leave'; host: string; name: string; containers: number; isLast?: true }
   | { do: 'close-ports'; host: string; name: string }
   | { do: 'uninstall'; host: string; name: string; withState: boolean };
 
@@ -58,6 +58,8 @@ export function describeStep(step: Step): string {
     case 'forget':
       return 'remove from the list of nodes';
     case 'leave':
+      if (step.isLast)
+        return 'erase the cluster with its services, secrets and configs, and stop its containers';
       return step.containers === 0 ? 'leave the cluster' : 'leave the cluster and stop its containers';
     case 'close-ports':
       return 'close the ports that were opened for the cluster';

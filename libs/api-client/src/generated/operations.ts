@@ -727,6 +727,17 @@ export interface KeepRequest {
   isKept: boolean;
 }
 
+export interface LastImage {
+  service: string;
+  image: string;
+  /** The service starts on a schedule or on demand */
+  startsItself: boolean;
+}
+
+export interface LastImageList {
+  images: Array<LastImage>;
+}
+
 export interface LogSearchBatch {
   /** Oldest first. Empty in keep-alive lines */
   lines: Array<ServiceLogLine>;
@@ -2332,6 +2343,15 @@ export interface Operations {
     };
     line: LogSearchBatch;
   };
+  /** List the images of services that only this node has, and that a drain would not copy */
+  listLastImages: {
+    request: {
+      params: {
+        node: string;
+      };
+    };
+    response: LastImageList;
+  };
   /** Show what a drain or new labels would do to a node's tasks. Changes nothing */
   planNodeUpdate: {
     request: {
@@ -3089,6 +3109,7 @@ export const routes = {
   updateGateway: ['PATCH', '/enxame/v1/gateway'],
   createLoginLink: ['POST', '/enxame/v1/login-links'],
   searchLogs: ['GET', '/enxame/v1/logs/{name}'],
+  listLastImages: ['GET', '/enxame/v1/nodes/{node}/last-images'],
   planNodeUpdate: ['POST', '/enxame/v1/nodes/{node}/plan'],
   listNodes: ['GET', '/enxame/v1/nodes'],
   getOpenApi: ['GET', '/enxame/v1/openapi.json'],

@@ -67,7 +67,11 @@ export function volumeDataOf(
   );
   return {
     ...(standby && {
-      standby: { node: standby.node, atMs: standby.copy.atMs, command: `enxame volume promote ${volume}` },
+      standby: {
+        node: distinctNodes(view, [standby.node])[0]!,
+        atMs: standby.copy.atMs,
+        command: `enxame volume promote ${volume}`,
+      },
     }),
     copies: [
       ...current.map((node) => copy('current', node)),

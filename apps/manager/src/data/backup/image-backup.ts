@@ -1,16 +1,8 @@
 /** Stores the images of services that no registry has: those that were built or loaded in the cluster. */
-import { forEachLimited } from '#libs/concurrency';
-import {
-  describeError,
-  heldImagesPath,
-  keepDigestsParameter,
-  settingsOf,
-  type ClusterView,
-  type HeldImage,
-  type Node,
-} from '#libs/model';
+import { describeError, keepDigestsParameter, settingsOf, type ClusterView } from '#libs/model';
 import { imageFile, imageTags, ResticError, type ImageSnapshot, type Repository } from '#libs/restic';
 import type { EngineClient } from '../../api/engine/engine-client.js';
+import { findImageCopies, type ImageCopy } from '../../api/engine/image-copies.js';
 
 export interface ImageBackup {
   view: ClusterView;
@@ -23,9 +15,6 @@ export interface ImageBackup {
   signal: AbortSignal;
 }
 
-type Copy = HeldImage & { node: Readonly<Node> };
-
-const nodesAtOnce = 16;
 const silenceMsMax = 600_000;
 
 /**
@@ -38,9 +27,10 @@ export async function backUpImages(backup: ImageBackup): Promise<{ images: strin
   const wanted = imagesOfServices(view);
   if (wanted.size === 0) return { images, failures };
   const stored = backup.stored.filter((each) => each.clusterId === clusterId);
-  const { copies, silentNode } = await findCopies(backup, [...wanted.keys()]);
+  const { copies, silentNodes } = await findImageCopies(backup, [...wanted.keys()]);
+  const silentNode = silentNodes[0]?.description.hostname;
   for (const [reference, { isBuilt, isCurrent }] of wanted) {
-    const copy = copies.get(reference);
+    const copy = copies.get(reference)?.[0];
     if (copy?.isInRegistry) continue;
     const known = stored.findLast(
       (each) => each.reference === reference && (copy === undefined || each.digest === copy.digest),
@@ -77,37 +67,9 @@ function imagesOfServices(view: ClusterView): Map<string, { isCurrent: boolean; 
   return images;
 }
 
-async function findCopies(
-  { view, engines, signal }: ImageBackup,
-  references: string[],
-): Promise<{ copies: Map<string, Copy>; silentNode?: string }> {
-  const copies = new Map<string, Copy>();
-  let silentNode: string | undefined;
-  const nodes = [...view.nodes.all()].filter(({ status }) => status.state !== 'down');
-  await forEachLimited(nodes, nodesAtOnce, async (node) => {
-    const answer = await engines
-      .call(node.id, 'POST', heldImagesPath, references, signal)
-      .catch(() => undefined);
-    if (answer?.status !== 200) silentNode = node.description.hostname;
-    else
-      for (const held of answer.body as HeldImage[]) {
-        const [copy, best] = [{ ...held, node }, copies.get(held.reference)];
-        if (best === undefined || (rankOf(best) - rankOf(copy) || copy.namedAtMs - best.namedAtMs) > 0)
-          copies.set(held.reference, copy);
-      }
-  });
-  return { copies, silentNode };
-}
-
-/** The order in which tasks resolve a tag: a manager's own image, the registry, a worker's own image. */
-function rankOf({ node, isInRegistry }: Copy): number {
-  if (isInRegistry) return 1;
-  return node.manager === undefined ? 2 : 0;
-}
-
 async function upload(
   { clusterId, writer, repository, engines, signal }: ImageBackup,
-  { node, reference, digest }: Copy,
+  { node, reference, digest }: ImageCopy,
 ): Promise<string> {
   const query = new URLSearchParams({ names: reference, [keepDigestsParameter]: '1' });
   const stdin = await engines.open(node.id, `/images/get?${query.toString()}`, signal);

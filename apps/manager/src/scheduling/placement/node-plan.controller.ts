@@ -1,11 +1,15 @@
 import { findNode } from '#libs/docker-api';
 import type { ClusterStore, IdSource, NodeSpec } from '#libs/model';
-import { Body, Controller, HttpCode, Inject, Param, Post } from '@nestjs/common';
+import { Body, Controller, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
+import { EngineClient } from '../../api/engine/engine-client.js';
 import { Field, Operation, Permission } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
+import { LastImageListDto, lastImagesOn } from './last-images.js';
 import { planNodeChange } from './node-plan.js';
+
+const imageSearchMsMax = 60_000;
 
 export class NodePlanRequestDto {
   @Field('string', { optional: true, values: ['pause', 'drain'] })
@@ -20,7 +24,20 @@ export class NodePlanController {
     @Inject(storeToken) private readonly store: ClusterStore,
     @Inject(clockToken) private readonly clock: Clock,
     @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(EngineClient) private readonly engines: EngineClient,
   ) {}
+
+  @Get(':node/last-images')
+  @Permission('admin')
+  @Operation({
+    summary: 'List the images of services that only this node has, and that a drain would not copy',
+    response: LastImageListDto,
+  })
+  async listLastImages(@Param('node') reference: string): Promise<LastImageListDto> {
+    const view = this.store.view();
+    const search = { view, engines: this.engines, signal: AbortSignal.timeout(imageSearchMsMax) };
+    return { images: await lastImagesOn(search, findNode(view, reference, undefined)) };
+  }
 
   @Post(':node/plan')
   @HttpCode(200)

@@ -90,12 +90,13 @@ export function planNodeChange(input: Input, node: Readonly<Node>, spec: NodeSpe
   ]);
   // A sleeping or scheduled service has no task that could be seen to find no node.
   for (const service of view.services.all()) {
-    if (byService.has(service) || !admits(node, service) || admits(next, service)) continue;
-    const startsItself = isScheduled(view, service) || settingsOf(service.spec).scale.range !== undefined;
-    if (
-      startsItself &&
-      ![...view.nodes.all()].some((other) => other.id !== node.id && admits(other, service))
-    )
+    if (!startsItself(view, service) || (byService.has(service) && !isScheduled(view, service))) continue;
+    // A node that is drained already counts too, because its removal asks for this plan.
+    const wasPossible =
+      spec.Availability === 'drain' ? meetsConstraints(node, service) : admits(node, service);
+    const takesOver = (other: Readonly<Node>): boolean =>
+      other.id !== node.id && other.status.state !== 'down' && admits(other, service);
+    if (wasPossible && !admits(next, service) && ![...view.nodes.all()].some(takesOver))
       warnings.push(
         `service ${service.spec.Name} can no longer start: no other active node meets its constraints`,
       );
@@ -105,6 +106,9 @@ export function planNodeChange(input: Input, node: Readonly<Node>, spec: NodeSpe
     warnings: [...new Set(warnings.filter((each) => typeof each === 'string'))],
   };
 }
+
+export const startsItself = (view: ClusterView, service: Readonly<Service>): boolean =>
+  isScheduled(view, service) || settingsOf(service.spec).scale.range !== undefined;
 
 const isGlobal = ({ spec }: Readonly<Service>): boolean =>
   (spec.Mode?.Global ?? spec.Mode?.GlobalJob) !== undefined;
