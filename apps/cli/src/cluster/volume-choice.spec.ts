@@ -178,6 +178,18 @@ describe('two volumes that a cluster and its restored copy back up together', ()
     expect(data!.gap).to.match(/log was also backed up without data.*restore log --id 2"$/);
   });
 
+  it('are reported also if version 0.6.0 made them, which recorded no sets', () => {
+    const old = (atMs: number, service = 'a'): VolumeBackup => ({ ...made(atMs), set: undefined, service });
+    const gaps = (...log: VolumeBackup[]) =>
+      both([old(2)], log, { companions: ['data', 'log'] }).map(({ gap }) => gap);
+    expect(gaps(old(2))).to.deep.equal([undefined, undefined]);
+    expect(gaps(old(2), { ...old(6, 'b'), kind: 'command' })).to.deep.equal([undefined, undefined]);
+    const [data, log] = gaps(old(2), old(6, 'b'));
+    expect(data).to.match(/log was also backed up without data.*restore log --id 2"$/);
+    expect(log).to.equal(undefined);
+    expect(gaps(old(6, 'b'))[0]).to.contain('has no backup of log from the same instant');
+  });
+
   it('are reported if the target has lost the latest backup on record', () => {
     const gapOf = (times: number[], more: object) =>
       both(

@@ -113,18 +113,26 @@ function describeMismatch(
   histories: Histories,
   companions: readonly string[],
 ): string | undefined {
-  for (const name of backup.set?.volumes ?? []) {
+  const { set } = backup;
+  // Version 0.6.0 recorded no sets. It backed up the files of a service's volumes with one time.
+  const isPartner = (other: VolumeBackup): boolean =>
+    set ? other.set?.id === set.id : other.atMs === backup.atMs;
+  for (const name of set?.volumes ?? (backup.kind === 'files' ? companions : [])) {
     const history = histories.get(name) ?? [];
     if (name === volume || history.length === 0) continue;
     const theirs = matchingBackup(name, history.at(-1)!, histories);
-    if (theirs.set?.id === backup.set?.id) continue;
+    // Without a set, only the volume with the older backup reports the pair.
+    if (isPartner(theirs) || (set === undefined && theirs.atMs < backup.atMs)) continue;
     // A later backup without this volume is another service's, or means that the two no longer belong together.
     const isApart = theirs.atMs > backup.atMs && !theirs.set?.volumes.includes(volume);
     if (isApart && (!companions.includes(name) || theirs.kind === 'command')) continue;
-    const partner = history.findLast(({ set }) => set?.id === backup.set?.id);
+    const partner = history.findLast(isPartner);
     const choice = `${volume} gets ${describeBackup(backup)} and ${name} gets ${describeBackup(theirs)}`;
+    const reason = set
+      ? 'lacks one of the backups that were taken together'
+      : `has no backup of ${name} from the same instant`;
     return partner === undefined
-      ? `Volumes ${volume} and ${name} may not match: the target lacks one of the backups that were taken together, so ${choice}.`
+      ? `Volumes ${volume} and ${name} may not match: the target ${reason}, so ${choice}.`
       : `Volumes ${volume} and ${name} may not match: ${name} was also backed up without ${volume}, so ${choice}. To make them match, run "${restoreCommand(name, knownBackup(partner), true)}"`;
   }
   return undefined;
