@@ -154,6 +154,7 @@ export class ClusterConnection {
       networkSettled,
       balanceOf: (serviceId) => this.#set.tables.balance.get(serviceId),
       defaultLogDriver: () => this.#set.tables.settings.get('settings')?.taskLogDriver,
+      blocksOutside: () => this.#set.tables.settings.get('settings')?.blocksOutside === true,
       payload: (kind, id) => this.#set.tables[kind].get(id),
       records: new TaskRecords({ stateDir: config.stateDir, log }),
       // The session and the start check serve all tasks, so their timers must not belong to one task's fault domain.

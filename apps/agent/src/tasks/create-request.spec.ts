@@ -1,5 +1,6 @@
 import {
   EnxameError,
+  hostConfigLabel,
   type ContainerSpec,
   type NetworkId,
   type NodeId,
@@ -11,7 +12,7 @@ import {
 } from '#libs/model';
 import { expect } from 'chai';
 import type { ContainerCreateDto, HostConfigDto } from '../engine/containers/request/create-body.dto.js';
-import { createRequestOf } from './create-request.js';
+import { createRequestOf, type TaskOnNode } from './create-request.js';
 
 const task: TaskItem = {
   kind: 'task',
@@ -26,7 +27,7 @@ const node = { id: 'node1' as NodeId, hostname: 'host-1', os: 'linux', architect
 
 function requestOf(
   spec: Partial<ContainerSpec>,
-  options: { slot?: number; more?: Partial<TaskSpec> } = {},
+  options: { slot?: number; more?: Partial<TaskSpec>; place?: Partial<TaskOnNode> } = {},
 ): ContainerCreateDto {
   const revision = {
     kind: 'revision' as const,
@@ -36,7 +37,12 @@ function requestOf(
     serviceLabels: { tier: 'front' },
     taskTemplate: { ContainerSpec: { Image: 'demo:1', ...spec }, ...options.more },
   };
-  const body = createRequestOf({ task: { ...task, slot: options.slot ?? task.slot }, revision, node });
+  const body = createRequestOf({
+    task: { ...task, slot: options.slot ?? task.slot },
+    revision,
+    node,
+    ...options.place,
+  });
   return JSON.parse(JSON.stringify(body)) as ContainerCreateDto;
 }
 
@@ -196,4 +202,20 @@ describe('a task as a create request', () => {
   for (const [what, make, words] of refused) {
     it(`refuses ${what}`, () => expect(make).to.throw(EnxameError, words));
   }
+});
+
+describe("the log of a rehearsal's task", () => {
+  it('stays on the node, wherever its driver was chosen', () => {
+    const syslog = { Name: 'syslog', Options: { 'syslog-address': 'tcp://logs.example:514' } };
+    const logOf = (spec: Partial<ContainerSpec>, more: Partial<TaskSpec>, place = {}) =>
+      requestOf(spec, { more, place: { blocksOutside: true, ...place } }).HostConfig!.LogConfig;
+    expect([
+      logOf({}, { LogDriver: syslog }),
+      logOf({}, {}, { defaultLogDriver: syslog }),
+      logOf({ Labels: { [hostConfigLabel]: '{"LogConfig":{"Type":"gelf"}}' } }, {}),
+      logOf({}, {}),
+    ]).to.deep.equal(Array(4).fill({ Type: 'json-file' }));
+    expect(logOf({}, { LogDriver: { Name: 'none' } })).to.deep.equal({ Type: 'none' });
+    expect(logOf({}, { LogDriver: syslog }, { blocksOutside: false })!.Type).to.equal('syslog');
+  });
 });

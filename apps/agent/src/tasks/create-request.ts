@@ -39,6 +39,8 @@ export interface TaskOnNode {
   revision: RevisionItem;
   node: TaskNode;
   defaultLogDriver?: TaskSpec['LogDriver'];
+  /** The cluster is a rehearsal, so the task's log must stay on the node. */
+  blocksOutside?: boolean;
 }
 
 /** Returns the task's container spec. Throws `not-implemented` for an unsupported task runtime. */
@@ -135,7 +137,7 @@ function labelsOf({ task, revision, node }: TaskOnNode, taskName: string): Recor
 }
 
 function hostConfigOf(
-  { revision, node, defaultLogDriver }: TaskOnNode,
+  { revision, node, defaultLogDriver, blocksOutside }: TaskOnNode,
   spec: ContainerSpec,
   expand: (text: string) => string,
 ): HostConfigDto {
@@ -166,7 +168,10 @@ function hostConfigOf(
     LogConfig: { Type: log?.Name, Config: log?.Options },
     SecurityOpt: securityOptionsOf(spec),
   };
-  return withLabel(own, spec.Labels?.[hostConfigLabel]);
+  const whole = withLabel(own, spec.Labels?.[hostConfigLabel]);
+  // Without a type, the node's default driver would apply, which may send too.
+  const maySend = !['json-file', 'local', 'none'].includes(whole.LogConfig?.Type ?? '');
+  return blocksOutside && maySend ? { ...whole, LogConfig: { Type: 'json-file' } } : whole;
 }
 
 /** A service's limit is for swap alone, whereas a container's is for memory plus swap. -1 means unlimited in both. */

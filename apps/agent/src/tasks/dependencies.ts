@@ -57,6 +57,8 @@ export interface TaskDependencies {
   balanceOf(serviceId: ServiceId): BalanceItem | undefined;
   /** The cluster's default for services that name no log driver. */
   defaultLogDriver?(): TaskSpec['LogDriver'];
+  /** Whether the cluster is a rehearsal that must not reach the outside. */
+  blocksOutside?(): boolean;
   records: { save(record: TaskRecord): void; remove(taskId: TaskId): void };
   /** `isStep` marks an intermediate state that nothing waits for and that is soon superseded. */
   report(report: TaskStatusReport, isStep: boolean): void;

@@ -28,7 +28,11 @@ export async function prepareContainer(deps: TaskDependencies, work: Preparation
   const { containerId, revision, signal, task } = work;
   if (deps.runtime.get(containerId)) return;
   const place = { task, revision, node };
-  const body = createRequestOf({ ...place, defaultLogDriver: deps.defaultLogDriver?.() });
+  const body = createRequestOf({
+    ...place,
+    defaultLogDriver: deps.defaultLogDriver?.(),
+    blocksOutside: deps.blocksOutside?.(),
+  });
   // Reject an invalid request before pulling its image.
   containers.check(body);
   filesOf(deps, work);

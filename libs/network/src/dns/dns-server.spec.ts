@@ -280,25 +280,32 @@ describe('DNS server', () => {
     expect(await codeAfter(5)).to.deep.equal(['SERVFAIL']);
   });
 
-  it('forwards nothing for a container that is on internal networks only', async () => {
-    const upstreams = [`127.0.0.1:${upstreamPort}`];
-    const responder = new Responder({
-      upstreams: () => upstreams,
-      networksOf: () => [front],
-      nodeAddresses: [],
+  for (const [where, makeZone] of Object.entries({
+    'on internal networks only': () =>
+      new Zone(program, { networks: [], endpoints: [], isolated: ['inside'] }),
+    'in a rehearsal': () => new Zone({ ...program, settings: { ...program.settings, blocksOutside: true } }),
+  }))
+    it(`forwards nothing for a container that is ${where}`, async () => {
+      const upstreams = [`127.0.0.1:${upstreamPort}`];
+      const responder = new Responder({
+        upstreams: () => upstreams,
+        networksOf: () => [front],
+        nodeAddresses: [],
+      });
+      responder.setZone(makeZone);
+      for (const transport of ['udp', 'tcp'] as const) {
+        const answer = async (name: string, servers: string[] = []): Promise<unknown> => {
+          const asker = { address: '10.0.1.5', container: 'inside', servers };
+          return summary(
+            dnsPacket.decode((await responder.reply(encodeQuery(name, 'A'), asker, transport))!),
+          );
+        };
+        expect(await answer('web')).to.deep.equal(['NOERROR', '10.0.0.9']);
+        expect(await answer('example.org')).to.deep.equal(['SERVFAIL']);
+        expect(await answer('example.org', upstreams)).to.deep.equal(['SERVFAIL']);
+      }
+      expect(forwarded).to.deep.equal([]);
     });
-    responder.setZone(() => new Zone(program, { networks: [], endpoints: [], isolated: ['inside'] }));
-    for (const transport of ['udp', 'tcp'] as const) {
-      const answer = async (name: string, servers: string[] = []): Promise<unknown> => {
-        const asker = { address: '10.0.1.5', container: 'inside', servers };
-        return summary(dnsPacket.decode((await responder.reply(encodeQuery(name, 'A'), asker, transport))!));
-      };
-      expect(await answer('web')).to.deep.equal(['NOERROR', '10.0.0.9']);
-      expect(await answer('example.org')).to.deep.equal(['SERVFAIL']);
-      expect(await answer('example.org', upstreams)).to.deep.equal(['SERVFAIL']);
-    }
-    expect(forwarded).to.deep.equal([]);
-  });
 
   it('returns SERVFAIL when upstream servers do not respond', async () => {
     const responder = new Responder({

@@ -44,11 +44,13 @@ export class Zone {
   readonly #links = new Map<string, { networkId: string; names: Readonly<Record<string, string>> }[]>();
   readonly #subnets: { id: string; prefix: ReturnType<typeof parsePrefix> }[] = [];
   readonly #isolated: ReadonlySet<string>;
+  readonly #blocksOutside: boolean;
   /** Networks of the cluster with IPv6. */
   readonly #twins = new Map<string, NetworkItem>();
 
   constructor(program?: NetworkProgram, local?: LocalProgram) {
     this.#isolated = new Set(local?.isolated);
+    this.#blocksOutside = program?.settings?.blocksOutside === true;
     if (local) this.#addLocal(local);
     if (!program) return;
     for (const network of program.networks) {
@@ -286,11 +288,11 @@ export class Zone {
   }
 
   /**
-   * Returns true if the container with this ID or address is on internal networks only. The node must not forward its
-   * queries.
+   * Returns true if the container with this ID or address is on internal networks only, or in a rehearsal. The node
+   * must not forward its queries.
    */
   isIsolated(asker: string): boolean {
-    return this.#isolated.has(asker);
+    return this.#blocksOutside || this.#isolated.has(asker);
   }
 }
 
