@@ -236,10 +236,13 @@ function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie
   const { hostname } = tie.node;
   const other = ties.find(({ node }) => !isSameNode(view, node, tie.node));
   if (other !== undefined) {
+    const stranded = [other, tie].find(({ node }) => isGone(view, node));
     return {
       nodeIds: [],
       waitsFor: `${tie.kind} ${tie.name} is on ${hostname}, but ${other.kind} ${other.name} is on ${other.node.hostname}`,
-      wayOut: `The task needs both on one node, so ${howToMove(other, hostname)}`,
+      wayOut: stranded
+        ? howToDoWithoutNode(view, stranded)
+        : `The task needs both on one node, so ${howToMove(other, hostname)}`,
     };
   }
   const home = resolveNode(view, tie.node);
@@ -253,14 +256,16 @@ function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie
   return {
     nodeIds: home === undefined ? [] : [home.id],
     waitsFor: `waiting for ${hostname}, which has ${tie.kind} ${tie.name}`,
-    wayOut:
-      home === undefined || home.status.state === 'down'
-        ? howToDoWithoutNode(view, tie)
-        : `Make sure that the node can run the task, or ${howToMove(tie, 'NODE')}`,
+    wayOut: isGone(view, tie.node)
+      ? howToDoWithoutNode(view, tie)
+      : `Make sure that the node can run the task, or ${howToMove(tie, 'NODE')}`,
   };
 }
 
-function howToDoWithoutNode(view: ClusterView, { kind, name }: Tie): string {
+const isGone = (view: ClusterView, node: NodeReference): boolean =>
+  (resolveNode(view, node)?.status.state ?? 'down') === 'down';
+
+function howToDoWithoutNode(view: ClusterView, { kind, name }: Pick<Tie, 'kind' | 'name'>): string {
   if (kind === 'host path')
     return 'Bring the node back, or start without the data: add the constraint node.hostname==NODE';
   const { backup, standby } = volumeDataOf(view, name);
@@ -310,7 +315,9 @@ function waitForOtherVolumes(view: ClusterView, volumes: readonly TaskVolume[]):
     return {
       nodeIds: [],
       waitsFor: `volume ${move.id} is on ${move.to.hostname}, but volume ${left} is still on ${move.from.hostname}`,
-      wayOut: `Move volume ${left} too: enxame volume move ${left} --to ${move.to.hostname}`,
+      wayOut: isGone(view, move.from)
+        ? howToDoWithoutNode(view, { kind: 'volume', name: left })
+        : `Move volume ${left} too: enxame volume move ${left} --to ${move.to.hostname}`,
     };
   }
   return undefined;

@@ -1,5 +1,7 @@
 /** Answers "where is this volume's data?" for the scheduler's messages, the status, alerts and plans. Pure. */
-import { formatBytes, type Change, type ClusterView } from '#libs/model';
+import { formatBytes, isCommandRun, type Change, type ClusterView } from '#libs/model';
+import { fixedVolumesOf } from '../task-data.js';
+import { lossOf } from './backup-doubts.js';
 import { backupRecords, latestOf, type BackupRecord, type KnownBackup } from './backup-records.js';
 import { isLostVolume } from './lost-volumes.js';
 import { isPerNode } from './pins.js';
@@ -65,6 +67,14 @@ export function volumeDataOf(
   const standby = completeStandbysOf(view, volume).find(
     ({ node }) => copy('current', node).isReachable && !current.some((home) => isSameNode(view, home, node)),
   );
+  const commandFor = (chosen: KnownBackup): string => {
+    // While there is doubt, the command names the backup, because newer backups may be made before the user runs it.
+    const namesBackup = chosen === doubt?.good;
+    const isStranded = current.length === 1 && !copy('current', current[0]!).isReachable;
+    return isStranded && !namesBackup && chosen.kind === 'files'
+      ? `enxame volume restore ${strandedWith(view, volume, current[0]!).join(' ')}`
+      : restoreCommand(volume, chosen, namesBackup);
+  };
   return {
     ...(standby && {
       standby: {
@@ -96,9 +106,31 @@ export function volumeDataOf(
             ]),
         ),
     ],
-    // While there is doubt, the command names the backup, because newer backups may be made before the user runs it.
-    ...(backup && { backup: { ...backup, command: restoreCommand(volume, backup, backup === doubt?.good) } }),
+    ...(backup && { backup: { ...backup, command: commandFor(backup) } }),
   };
+}
+
+/**
+ * Returns the volumes that must be restored together with one whose only node is down: those on that node which its
+ * services mount, and so on, because all of them must end up on one node. A volume that needs a command of its own, for
+ * a dump or an earlier backup, is left out.
+ */
+function strandedWith(view: ClusterView, volume: string, node: NodeReference): string[] {
+  const volumes = new Set([volume]);
+  // The loop also visits the volumes that it adds.
+  for (const name of volumes)
+    for (const { spec } of servicesMounting(view, name))
+      for (const other of isPerNode(spec) || isCommandRun(spec)
+        ? []
+        : fixedVolumesOf(spec.TaskTemplate).keys()) {
+        const record = backupRecords.rows(view).get(other);
+        const isThere =
+          dataNodesOf(view, other)
+            .map(({ id }) => id)
+            .join() === node.id;
+        if (isThere && latestOf(record)?.kind === 'files' && lossOf(record) === undefined) volumes.add(other);
+      }
+  return [...volumes].sort();
 }
 
 /** Whether the volume was removed or created again, so that a standby may have the only recent copy of its data. */
