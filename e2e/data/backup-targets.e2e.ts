@@ -148,8 +148,12 @@ describe('backup targets', () => {
     await sharingConnections(() => roundTrip(open(target)));
     expect(logins() - before).to.equal(1);
     const recent = new RecentConnections(1_000);
-    for (let count = 0; count < 3; count++) await recent.use(target, () => open(target).snapshots());
+    const list = () => open(target).snapshots();
+    for (const isTransfer of [false, false, true, true, false])
+      await recent.use(target, list, { isTransfer });
     expect(logins() - before).to.equal(2);
+    await recent.use(target, () => recent.use(target, list), { isTransfer: true });
+    expect(logins() - before, 'a listing beside a transfer').to.equal(3);
     expect(await failure(withHostKey(parseTarget(address, readFileSync(hostKeyFile, 'utf8'))))).to.match(
       /^denied: /,
     );

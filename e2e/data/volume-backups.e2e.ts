@@ -110,7 +110,8 @@ describe('backups of a volume', function () {
     expect(await db.enxame('volume backup index')).to.match(
       /Backed up index at (\S+) .*\nBacked up files at \1 .*\nBacked up orders at \1/,
     );
-    expect(await db.refused('volume drill orders')).to.contain('shop exited with code 3');
+    // The first of the two services passes.
+    expect(await db.refused('volume drill files')).to.contain('shop exited with code 3');
     expect(await db.enxame('volume backups orders')).to.match(/ failed\n\n/);
     const keyFile = join(db.directory, 'key');
     writeFileSync(keyFile, await db.enxame('backup key'));

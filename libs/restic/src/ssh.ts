@@ -76,29 +76,34 @@ export async function sharingConnections<T>(work: () => Promise<T>): Promise<T> 
   }
 }
 
+type RecentJob = Job & { users: number; timer?: NodeJS.Timeout };
+
 /**
- * Like `sharingConnections`, for short requests that follow each other, such as the listings before a backup of several
- * volumes. A connection stays open for `idleMs`, and serves only requests with the same credentials.
+ * Like `sharingConnections`, for requests that follow each other, such as a backup and the listings before it. A
+ * connection stays open for `idleMs`, and serves only requests with the same credentials.
  */
 export class RecentConnections {
-  readonly #jobs = new Map<string, Job & { users: number; timer?: NodeJS.Timeout }>();
+  readonly #jobs = new Map<string, RecentJob>();
 
   constructor(readonly idleMs: number) {}
 
-  async use<T>(target: Target, work: () => Promise<T>): Promise<T> {
+  /** No later request joins a transfer's connection while the transfer lasts, because it would wait behind the data. */
+  async use<T>(target: Target, work: () => Promise<T>, { isTransfer = false } = {}): Promise<T> {
     const key = JSON.stringify(target);
-    const job = this.#jobs.get(key) ?? {
+    const job: RecentJob = this.#jobs.get(key) ?? {
       connections: new Map(),
       ended: new AbortController(),
       users: 0,
-      timer: undefined,
     };
     const retire = (): void => void (this.#jobs.get(key) === job && this.#jobs.delete(key));
-    this.#jobs.set(key, job);
+    if (isTransfer) retire();
+    else this.#jobs.set(key, job);
     clearTimeout(job.timer);
     job.users++;
     try {
-      return await currentJob.run(job, work);
+      const result = await currentJob.run(job, work);
+      if (isTransfer && !this.#jobs.has(key)) this.#jobs.set(key, job);
+      return result;
     } catch (error) {
       // The connection may hang, so the next request gets a new one.
       retire();
@@ -114,18 +119,25 @@ export class RecentConnections {
 }
 
 /**
- * Returns the ssh options for using the job's shared connection. If that could not be opened or has ended, ssh opens
- * its own connection, and reports any error itself.
+ * Returns the ssh options for using the job's shared connection. If that could not be opened, ssh opens its own
+ * connection, and reports any error itself. One that has ended is opened again.
  */
 export function sharedConnectionTo(target: Target): Promise<string[]> {
   const job = currentJob.getStore();
   if (job === undefined || job.ended.signal.aborted) return Promise.resolve([]);
   if (!job.connections.has(target.address))
-    job.connections.set(target.address, openConnection(target, job.ended.signal));
+    job.connections.set(
+      target.address,
+      openConnection(target, job.ended.signal, () => job.connections.delete(target.address)),
+    );
   return job.connections.get(target.address)!;
 }
 
-function openConnection({ address, ssh = {} }: Target, signal: AbortSignal): Promise<string[]> {
+function openConnection(
+  { address, ssh = {} }: Target,
+  signal: AbortSignal,
+  onLost: () => void,
+): Promise<string[]> {
   return withSshOptions(ssh, async (options) => {
     const directory = mkdtempSync('/dev/shm/enxame-ssh-');
     const socket = `-oControlPath=${directory}/socket`;
@@ -147,6 +159,7 @@ function openConnection({ address, ssh = {} }: Target, signal: AbortSignal): Pro
       if (hasEnded) return [];
       await sleep(20);
     }
+    master.on('exit', onLost);
     return ['-oControlMaster=no', socket];
   });
 }

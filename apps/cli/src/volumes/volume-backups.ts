@@ -88,11 +88,24 @@ async function warnOfFailedStateBackup(client: ApiClient): Promise<void> {
 
 export async function drillVolume(name: string): Promise<void> {
   const client = apiClient();
-  const operation = await client.call('drillVolume', { params: { name } });
-  console.log(`Testing the latest backup of ${operation.volumes.join(', ')} in scratch space.`);
-  console.log(`Drill: ${describeDrill((await untilDone(client, operation)).drill!)}`);
+  const tested = new Set<string>();
+  const drill = async (service?: string): Promise<string | undefined> => {
+    const operation = await client.call('drillVolume', { params: { name }, query: { service } });
+    const user = operation.service ? `, for service ${operation.service}` : '';
+    console.log(`Testing the latest backup of ${operation.volumes.join(', ')} in scratch space${user}.`);
+    console.log(`Drill: ${describeDrill((await untilDone(client, operation)).drill!)}`);
+    for (const volume of operation.volumes) tested.add(volume);
+    return operation.service;
+  };
+  const first = await drill();
+  // One service may work on files that another one cannot use.
+  const { volumes } = await retryDuringOutage(() => client.call('listVolumeBackupStates'));
+  const { services = [], drillServices = [] } = volumes.find(({ volume }) => volume === name) ?? {};
+  for (const service of first === undefined ? [] : services.filter((each) => each !== first))
+    if (drillServices.includes(service)) await drill(service);
+    else console.log(`Not tested: service ${service}, which has no scheduled drills of ${name}.`);
   // The backup of an emptied volume restores well, and a database is healthy on it.
-  const [doubted] = await doubtedOf(client, operation.volumes);
+  const [doubted] = await doubtedOf(client, [...tested]);
   if (doubted !== undefined)
     throw new UserError(`the drill does not show that the data is safe. ${doubted.doubt}${cureOf(doubted)}`);
 }
@@ -245,15 +258,25 @@ export async function cancelOperations(name: string): Promise<boolean> {
 /** Throws if the operation fails. */
 export async function untilDone(client: ApiClient, started: Operation): Promise<Operation> {
   let operation = started;
-  for (let polls = 0; operation.state !== 'done'; polls++) {
+  let [waitsFor, polls] = ['', 0];
+  while (operation.state !== 'done') {
     const { kind, volumes, state, error = '' } = operation;
     if (state === 'failed')
       throw new UserError(`the ${kind} of ${volumes.join(', ')} failed: ${indented(error)}`);
-    if (state === 'waiting' && polls === quietPolls)
-      console.log('Waiting for other work on the volume or its node to end.');
+    polls = describeWait(operation) === waitsFor ? polls + 1 : 0;
+    waitsFor = describeWait(operation);
+    if (waitsFor !== '' && polls === quietPolls) console.log(waitsFor);
     operation = await readAgain(client, operation);
   }
   return operation;
+}
+
+function describeWait({ kind, state, backups }: Operation): string {
+  if (state === 'waiting') return 'Waiting for other work on the volume or its node to end.';
+  if (kind !== 'backup') return '';
+  return backups.length === 0
+    ? 'Waiting for the node to upload the data and remove expired backups.'
+    : "The data is at the target. Waiting for the backup of the cluster's state and images.";
 }
 
 async function readAgain(client: ApiClient, { id }: Operation): Promise<Operation> {

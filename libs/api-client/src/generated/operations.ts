@@ -1826,6 +1826,8 @@ export interface VolumeBackupState {
   /** Set if the latest attempt failed */
   failure?: BackupFailure;
   lastDrill?: Drill;
+  /** The services whose scheduled drills test the volume */
+  drillServices?: Array<string>;
 }
 
 export interface VolumeBackupStateList {
@@ -1906,6 +1908,8 @@ export interface VolumeLocationList {
 }
 
 export interface VolumeOperation {
+  /** For a drill: the service that it tests */
+  service?: string;
   id: string;
   kind: 'backup' | 'drill' | 'restore';
   volumes: Array<string>;
@@ -2918,6 +2922,10 @@ export interface Operations {
     request: {
       params: {
         name: string;
+      };
+      query?: {
+        /** The service to start, if several mount the volume */
+        service?: string;
       };
     };
     response: VolumeOperation;

@@ -68,7 +68,7 @@ export interface BackupRecord extends ObjectMeta {
     formerNode?: NodeReference;
     /** Empty after an undo, and absent in the records of 0.7.0. */
     backupId?: string;
-    /** The latest backup was restored, so the volume needs no new one. */
+    /** The latest backup was restored, and no later one can be on its way, so the volume needs no new one. */
     isOfLatest?: true;
     /** An ID that volumes share if their replaced data is from the same instant. */
     moment?: string;

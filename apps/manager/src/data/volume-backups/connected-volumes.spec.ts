@@ -1,5 +1,15 @@
-import { type Mount, type ServiceId, type ServiceSpec, type VolumeBackup } from '#libs/model';
-import { lostVolumes, restoreWarnings } from '#libs/orchestrator';
+import { type Mount, type NodeId, type ServiceId, type ServiceSpec, type VolumeBackup } from '#libs/model';
+import {
+  dataPlacementOf,
+  homeOf,
+  locationsOfVolume,
+  lostVolumes,
+  referenceTo,
+  restoreWarnings,
+  volumeDataOf,
+  volumeHomes,
+  volumeLocations,
+} from '#libs/orchestrator';
 import { expiredInSet } from '#libs/restic';
 import { expect } from 'chai';
 import type { World } from '../../cluster/leader/testing/world.js';
@@ -10,7 +20,7 @@ import { maxPauseMsOf, ownerOf, withConnected } from './connected-volumes.js';
 import { planEnd } from './operation-rules.js';
 import { retentionOf } from './retention-rule.js';
 import { planSchedule } from './schedule.js';
-import { activeOperations, backupRecords } from './tables.js';
+import { activeOperations, backupOperations, backupRecords } from './tables.js';
 import { backupWorld } from './testing/backup-world.js';
 
 const hourMs = 3_600_000;
@@ -101,6 +111,47 @@ describe('volumes that services share', () => {
     ]);
     const set = manual('cache');
     expect(set.volumes.map((name) => ownerOf(world.view, set, name)!.spec.Name).join()).to.equal('c,c,b,a');
+  });
+
+  it('are backed up although a backup of only some of them is waiting', () => {
+    deploy('a', every(1), 'db files');
+    deploy('b', every(1), 'files index');
+    const volumes = ['db', 'files'];
+    world.commit([
+      backupOperations.put({
+        id: 'early',
+        kind: 'backup',
+        volumes,
+        service: 'a',
+        isManual: false,
+        state: 'waiting',
+      }),
+    ]);
+    expect([...backUpAfter(0), ...backUpAfter(2_000)]).to.deep.equal(['db,files', 'files,index,db']);
+  });
+
+  it('are restored with one command if their node is down, and what is left is never to be moved from there', () => {
+    const free = (spec: ServiceSpec): ServiceSpec => ({
+      ...spec,
+      TaskTemplate: { ...spec.TaskTemplate, Placement: {} },
+    });
+    const specs = [specOf('a', every(1), 'db files'), specOf('b', every(1), 'files index')];
+    for (const spec of specs) world.createService(spec);
+    deploy('other', every(1), 'alone');
+    for (const spec of specs) world.updateService(spec.Name as ServiceId, free(spec));
+    for (const ms of [60_000, 60_000]) backUpAfter(ms);
+    const commands = () => ['index', 'alone'].map((name) => volumeDataOf(world.view, name).backup!.command);
+    expect(commands()).to.deep.equal(['enxame volume restore index', 'enxame volume restore alone']);
+    world.killNode('n1' as NodeId);
+    world.declareDown('n1' as NodeId);
+    expect(commands()).to.deep.equal(['enxame volume restore db files index', 'enxame volume restore alone']);
+    const node = referenceTo(world.view.nodes.get('n2')!);
+    world.commit([
+      volumeHomes.patch(homeOf(world.view, 'index')!, { node }),
+      ...locationsOfVolume(world.view, 'index').map((row) => volumeLocations.patch(row, { node })),
+    ]);
+    const task = world.view.tasksOfService('b' as ServiceId).at(-1)!;
+    expect(dataPlacementOf(world.view, task)!.wayOut).to.match(/: enxame volume restore db files$/);
   });
 
   it('leave out a service whose other volumes are on another node, lost or not in use yet', () => {

@@ -8,21 +8,28 @@ import {
   withDrill,
   type PastDrill,
 } from '#libs/orchestrator';
+import { volumeSetsOf } from './backup-sources.js';
 import type { Outcome } from './operation-rules.js';
 import { changeRecord, recordOf, type BackupOperation } from './tables.js';
 
 /** Other errors, such as a target that does not answer, say nothing about the backup. */
 const faultOfBackup = / on the restored files\b|the backup of volume \S+ does not contain /;
 
+/** The services whose scheduled drills test the volume. */
+export function drillServicesOf(view: ClusterView, volume: string): string[] {
+  return servicesMounting(view, volume).flatMap((service) => {
+    const { schedule, drill } = settingsOf(service.spec).backup;
+    const hasDrills = schedule !== undefined && drill !== undefined;
+    return hasDrills && volumeSetsOf(view, service).flat().includes(volume) ? service.spec.Name : [];
+  });
+}
+
 /** The services that failed their last drill of the volume, and still have drills of it. */
 export function failingServicesOf(view: ClusterView, volume: string): string[] {
   const { lastDrill, drills } = recordOf(view, volume) ?? {};
   if (lastDrill?.result !== 'failed') return [];
   const failed = openFailuresIn(drills).map(({ service }) => service);
-  return servicesMounting(view, volume).flatMap(({ spec }) => {
-    const { schedule, drill } = settingsOf(spec).backup;
-    return failed.includes(spec.Name) && schedule !== undefined && drill !== undefined ? spec.Name : [];
-  });
+  return drillServicesOf(view, volume).filter((name) => failed.includes(name));
 }
 
 export function planDrillResult(

@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import type { SelfNode } from '../../api/edge/self-node.js';
 import { MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
 import { repositoryRecordOf, updateRepository } from '../backup/repository-records.js';
-import { backupTargets, targetId } from '../backup/target-table.js';
+import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { Listed } from './doubts.js';
 import { NodeJobs } from './node-jobs.js';
@@ -38,6 +38,26 @@ describe('damage that a check finds during a backup', () => {
       await jobs.backUp(store.view(), operation, 0, new AbortController().signal);
       expect(repositoryRecordOf(store.view(), 'volumes/data')?.damage).to.equal(expected);
     }
+  });
+});
+
+describe('the listing before a job', () => {
+  it("is read by the job's node if the target is an SFTP server, so that one login serves both", async () => {
+    const store = await storeWithTarget();
+    const ownId = store.view().managers()[0]!.id;
+    const nodes = { ask: async ({ node }: { node: { id: string } }) => node.id };
+    const jobs = new NodeJobs(
+      nodes as unknown as NodeVolumes,
+      { idIn: () => ownId } as unknown as SelfNode,
+      store,
+    );
+    const readers = () =>
+      Promise.all([undefined, { id: workerId }].map((worker) => jobs.list(store.view(), 'data', worker)));
+    expect(await readers()).to.deep.equal([ownId, ownId]);
+    await store.propose([
+      backupTargets.patch(targetOf(store.view())!, { address: 'sftp:u@host:/b', ssh: {} }),
+    ]);
+    expect(await readers()).to.deep.equal([ownId, workerId]);
   });
 });
 

@@ -33,7 +33,7 @@ import {
   repositoryRecordOf,
   updateRepository,
 } from '../backup/repository-records.js';
-import { repositoryAccess, requireWritable } from '../backup/target-table.js';
+import { repositoryAccess, requireWritable, targetOf } from '../backup/target-table.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
 import { payloadsOf } from '../../cluster/sessions/assignment-items.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
@@ -67,10 +67,14 @@ export class NodeJobs {
 
   /**
    * Lists the backups of all lines, in the order in which they were written. This manager's own node reads the target,
-   * because the volume's node may be gone.
+   * because the volume's node may be gone. `worker` is about to get a job on the volume. It reads an SFTP target itself,
+   * so that the listing and the job need only one login.
    */
-  async list(view: ClusterView, volume: string): Promise<VolumeBackup[]> {
-    const node = view.nodes.get(this.self.idIn(view) ?? '');
+  async list(view: ClusterView, volume: string, worker?: Pick<NodeReference, 'id'>): Promise<VolumeBackup[]> {
+    const other = targetOf(view)?.ssh && view.nodes.get(worker?.id ?? '');
+    const canRead =
+      other?.status.state === 'ready' && other.description.features?.includes(backupLinesFeature);
+    const node = canRead ? other : view.nodes.get(this.self.idIn(view) ?? '');
     if (node === undefined)
       throw new EnxameError('unavailable', 'this manager has not joined the cluster yet');
     const signal = AbortSignal.timeout(answerWaitMs);

@@ -246,7 +246,10 @@ export function planRestored(
         : [];
     const replacedVolume = replacedVolumes.find((name) => name.replace(/-replaced-\d+$/, '') === id);
     const { moment } = recordOf(view, id)?.lastRestore ?? {};
-    const isOfLatest = backup !== undefined && backup.atMs === latestOf(recordOf(view, id))?.atMs;
+    // A node that was cut off may still finish a backup of the former data, and only a new backup comes after that one.
+    const mayBeOvertaken = formerNode !== undefined || recordOf(view, id)?.failure !== undefined;
+    const isOfLatest =
+      backup !== undefined && backup.atMs === latestOf(recordOf(view, id))?.atMs && !mayBeOvertaken;
     const lastRestore = {
       atMs: nowMs,
       node,

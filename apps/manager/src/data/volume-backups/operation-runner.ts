@@ -55,7 +55,7 @@ import {
   type Outcome,
   type RestoreSource,
 } from './operation-rules.js';
-import { restorePlanAtStart } from './restore-rules.js';
+import { chooseNode, restorePlanAtStart } from './restore-rules.js';
 import { withRoomAdvice } from './room-advice.js';
 import {
   canJudge,
@@ -184,10 +184,11 @@ export class OperationRunner extends LeaderLoop {
 
   async #drill(operation: Operation, { signal }: HeldLock, run: Run): Promise<void> {
     await run.write(planStart);
+    const node = chooseNode(this.store.view(), operation.volumes);
     // A drill of an older backup must not pass for one of a latest backup that has vanished.
     for (const volume of canJudge(this.store.view()) ? operation.volumes : []) {
       const before = this.store.view();
-      const listed = await readTarget(this.jobs, before, volume);
+      const listed = await readTarget(this.jobs, before, volume, node);
       if ('error' in listed || (listed.backups.length === 0 && !recordOf(before, volume))) continue;
       await storeListing(this.store, before, volume, listed, this.clock.nowMs());
     }
@@ -195,7 +196,9 @@ export class OperationRunner extends LeaderLoop {
   }
 
   async #backUp(operation: Operation, startedAtMs: number, { signal }: HeldLock, run: Run): Promise<void> {
-    await run.write((_view, current) => [backupOperations.patch(current, { state: 'running' })]);
+    await run.write((_view, current) => [
+      backupOperations.patch(current, { state: 'running', backups: undefined }),
+    ]);
     const listings = new Map<string, Listed>();
     for (const volume of canJudge(this.store.view()) ? operation.volumes : [])
       listings.set(volume, await this.#examine(operation, volume, signal, run));
@@ -203,7 +206,13 @@ export class OperationRunner extends LeaderLoop {
     const view = this.store.view();
     await run.write(planStart);
     const backups = await this.jobs.backUp(view, operation, startedAtMs, signal, listings);
-    if (operation.isManual) await catchUpState(this.store, signal);
+    if (operation.isManual) {
+      // The state's backup may have to upload images, so tell the client what it is waiting for.
+      await run
+        .write((_view, current) => [backupOperations.patch(current, { backups })])
+        .catch(() => undefined);
+      await catchUpState(this.store, signal);
+    }
     await run.end({ backups });
     // Once the accepted backup has expired, only the state tells a restore that the smaller size is no loss.
     if (operation.accepts !== undefined) await requestStateBackup(this.store);
@@ -220,7 +229,10 @@ export class OperationRunner extends LeaderLoop {
     run: Run,
   ): Promise<Listed> {
     const before = this.store.view();
-    const listed = await Promise.race([readTarget(this.jobs, before, id), untilAborted(signal)]);
+    const listed = await Promise.race([
+      readTarget(this.jobs, before, id, dataNodesOf(before, id)[0]),
+      untilAborted(signal),
+    ]);
     if (!listed) throw signal.reason;
     const listedAtMs = this.clock.nowMs();
     const known = (view: ClusterView): Knowledge => ({
@@ -324,7 +336,7 @@ export class OperationRunner extends LeaderLoop {
     const before = this.store.view();
     // A copy under another name concerns the volume only if it is a dump that the user loads into a lost volume.
     if (backup === undefined || (into !== volume && !isLostVolume(before, volume))) return {};
-    const listing = listedOf(before, await this.jobs.list(before, volume));
+    const listing = listedOf(before, await this.jobs.list(before, volume, node));
     await storeListing(this.store, before, volume, listing, this.clock.nowMs());
     const listed = listing.backups.find(({ id }) => id === backup.id);
     return { loss: listed && lossIn(listed, listing, recordOf(this.store.view(), volume)) };

@@ -1,10 +1,11 @@
-import type { VolumeBackup } from '#libs/model';
+import { writerOf, type VolumeBackup } from '#libs/model';
 import { referenceTo, restoreWarnings } from '#libs/orchestrator';
 import { expect } from 'chai';
 import type { World } from '../../cluster/leader/testing/world.js';
 import { sourceNodeOf } from './backup-sources.js';
-import { chooseNode, restorePlanAtStart } from './restore-rules.js';
+import { chooseNode, lateBackupWarnings, restorePlanAtStart } from './restore-rules.js';
 import { roomAdvice } from './room-advice.js';
+import { changeRecord, type BackupRecord } from './tables.js';
 import { backupWorld, hourly, pinned, specOf } from './testing/backup-world.js';
 
 describe('the plan of a restore', () => {
@@ -34,6 +35,21 @@ describe('the plan of a restore', () => {
       restoreWarnings(world.view, 'data', { atMs: 0, image: { reference } } as VolumeBackup).join();
     expect(['db:1', 'docker.io/library/db:1', 'db:1@sha256:ab'].map(warnings)).to.deep.equal(['', '', '']);
     expect(warnings('db:0')).to.contain('made by image db:0, but service db now runs db:1');
+  });
+
+  it('warns of a backup that the former node has finished unnoticed', () => {
+    deploy(pinned);
+    const lastBackup = { atMs: 5, sequence: 5 } as BackupRecord['lastBackup'];
+    world.commit([changeRecord(world.view, { id: 'data', target: '/backups', lastBackup })]);
+    const [{ id }, home] = [writerOf(world.view.cluster!), sourceNodeOf(world.view, ['data']).hostname];
+    const warnings = (sequence: number, host: string): string =>
+      lateBackupWarnings(world.view, 'data', {
+        atMs: sequence,
+        sequence,
+        writer: { id, host },
+      } as VolumeBackup).join();
+    expect([warnings(5, 'former'), warnings(6, home)]).to.deep.equal(['', '']);
+    expect(warnings(6, 'former')).to.contain('shows the copy on former, which is no longer used');
   });
 
   it('names a node with room for a restore, or another way', () => {

@@ -5,6 +5,7 @@ import {
   isCommandRun,
   lineOf,
   satisfiesConstraints,
+  writerOf,
   type ClusterView,
   type Node,
   type Service,
@@ -15,6 +16,7 @@ import {
   describeBackup,
   hasLostOriginal,
   isLostVolume,
+  isWrittenAfter,
   referenceTo,
   resolveNode,
   servicesMounting,
@@ -175,6 +177,18 @@ export function lossWarnings(
       ? `The last good one was ${describeBackup(good)}, which this target does not have`
       : `To restore ${describeBackup(good)} instead: ${restoreCommand(volume, good, true)}`;
   return [`this backup of ${volume} (${formatBytes(backup.sizeBytes)}) may lack data. ${instead}`];
+}
+
+/** Warns of a backup that a cut-off node has finished after the cluster had given it up and gone on elsewhere. */
+export function lateBackupWarnings(view: ClusterView, volume: string, backup: VolumeBackup): string[] {
+  const { lastBackup } = recordOf(view, volume) ?? {};
+  const [{ writer }, hosts] = [backup, dataNodesOf(view, volume).map(({ hostname }) => hostname)];
+  const isUnconfirmed = lastBackup !== undefined && isWrittenAfter(backup, lastBackup);
+  if (!isUnconfirmed || writer?.id !== writerOf(view.cluster!).id) return [];
+  if (hosts.length === 0 || hosts.includes(writer.host)) return [];
+  return [
+    `this backup of ${volume} shows the copy on ${writer.host}, which is no longer used. For other backups, see: enxame volume backups ${volume}`,
+  ];
 }
 
 /** Warns if the chosen backups show different instants, and names the last ones before them that show the same. */

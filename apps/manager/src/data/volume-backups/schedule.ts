@@ -98,7 +98,8 @@ export function planSchedule(
   const { Name: name } = service.spec;
   const request = (kind: 'backup' | 'drill', volumes: string[], askers = [name]): Change[] =>
     activeOperationsOn(view, volumes).some(
-      (other) => other.kind === kind && askers.includes(other.service ?? ''),
+      (other) =>
+        other.kind === kind && askers.includes(other.service ?? '') && isCovered(volumes, [other.volumes]),
     )
       ? []
       : [

@@ -4,7 +4,7 @@
  */
 import type { Log } from '#libs/log';
 import { describeError, writerOf, type ClusterStore, type ClusterView, type VolumeBackup } from '#libs/model';
-import { hasVanished, latestOf, type Listing } from '#libs/orchestrator';
+import { hasVanished, latestOf, type Listing, type NodeReference } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
@@ -21,9 +21,14 @@ import { activeOperationsOn, canJudge, changeRecord, recordOf } from './tables.j
 const passMs = 60_000;
 const listEveryMs = 3_600_000;
 
-export async function readTarget(jobs: NodeJobs, view: ClusterView, volume: string): Promise<Listed> {
+export async function readTarget(
+  jobs: NodeJobs,
+  view: ClusterView,
+  volume: string,
+  worker?: Pick<NodeReference, 'id'>,
+): Promise<Listed> {
   try {
-    return listedOf(view, await jobs.list(view, volume));
+    return listedOf(view, await jobs.list(view, volume, worker));
   } catch (error) {
     return { error: describeError(error) };
   }

@@ -21,6 +21,7 @@ import { backupOperations, recordOf } from './tables.js';
 import { noticeVanished } from './target-survey.js';
 import {
   BackupQueryDto,
+  DrillQueryDto,
   RestorePlanDto,
   VolumeDataDto,
   RestoreRequestDto,
@@ -112,7 +113,7 @@ export class VolumeBackupsController {
   ): Promise<VolumeOperationDto> {
     return this.getVolumeOperation(
       access,
-      await this.backups.request(access, 'backup', name, accept || undefined),
+      await this.backups.request(access, 'backup', name, { isAccepted: accept || undefined }),
     );
   }
 
@@ -120,8 +121,12 @@ export class VolumeBackupsController {
   @HttpCode(202)
   @Permission('deployer', { scoped: true })
   @Operation({ summary: "Start a test of a volume's latest backup", response: VolumeOperationDto })
-  async drillVolume(@Caller() access: Access, @Param('name') name: string): Promise<VolumeOperationDto> {
-    return this.getVolumeOperation(access, await this.backups.request(access, 'drill', name));
+  async drillVolume(
+    @Caller() access: Access,
+    @Param('name') name: string,
+    @Query() { service }: DrillQueryDto,
+  ): Promise<VolumeOperationDto> {
+    return this.getVolumeOperation(access, await this.backups.request(access, 'drill', name, { service }));
   }
 
   @Post('volume-restores/plan')

@@ -83,6 +83,8 @@ export class VolumeBackupStateDto {
   @Field(BackupFailureDto, { optional: true, description: 'Set if the latest attempt failed' })
   failure?: BackupFailureDto;
   @Field(DrillDto, { optional: true }) lastDrill?: DrillDto;
+  @Field(['string'], { optional: true, description: 'The services whose scheduled drills test the volume' })
+  drillServices?: string[];
 }
 
 export class VolumeBackupStateListDto {
@@ -129,6 +131,11 @@ export class VolumeDataDto {
     description: 'If no current copy can be reached: other nodes that have files in a volume of this name',
   })
   otherNodes?: string[];
+}
+
+export class DrillQueryDto {
+  @Field('string', { optional: true, description: 'The service to start, if several mount the volume' })
+  service?: string;
 }
 
 export class BackupQueryDto {
@@ -199,6 +206,8 @@ export class BackupResultDto extends BackupSummaryDto {
 }
 
 export class VolumeOperationDto {
+  @Field('string', { optional: true, description: 'For a drill: the service that it tests' })
+  service?: string;
   @Field('string') id!: string;
   @Field('string', { values: operationKinds }) kind!: (typeof operationKinds)[number];
   @Field(['string']) volumes!: string[];

@@ -25,6 +25,7 @@ import { obstacleOf, presentRestorable } from '../volumes/volumes.presenter.js';
 import { dataNodesOf } from './backup-sources.js';
 import { describeDoubt } from './backup-findings.js';
 import { protectionOf, type BackupState } from './backup-states.js';
+import { drillServicesOf } from './drill-results.js';
 import { activeOperationsOn, recordOf, type BackupOperation, type RestorePlan } from './tables.js';
 import type {
   BackupSummaryDto,
@@ -70,9 +71,13 @@ export function presentBackup(volume: string, backup: VolumeBackup): VolumeBacku
 export function presentState(view: ClusterView, access: Access, state: BackupState): VolumeBackupStateDto {
   const { volume, record, schedule, faults } = state;
   const { lastBackup, failure, lastDrill } = record ?? {};
+  const services = servicesMounting(view, volume).flatMap(({ spec }) =>
+    inScope(access, spec) ? spec.Name : [],
+  );
   return {
     volume,
-    services: servicesMounting(view, volume).flatMap(({ spec }) => (inScope(access, spec) ? spec.Name : [])),
+    services,
+    drillServices: drillServicesOf(view, volume).filter((name) => services.includes(name)),
     node: dataNodesOf(view, volume)[0]?.hostname,
     isPinned: homeOf(view, volume) !== undefined,
     schedule: schedule?.expression,
@@ -111,11 +116,13 @@ export function presentOperation(
   ]
     .filter((service) => inScope(access, service.spec) && !isJob(service.spec) && !isScheduled(view, service))
     .map((service) => comebackOf(view, service, operation.earlierTasks));
+  const tested = kind === 'drill' ? view.serviceByName(operation.service ?? '')?.spec : undefined;
   const waiting = restarted.flatMap((each) => each.waiting);
   const monitorTimes = restarted.flatMap(({ hasTasks, monitorMs }) => (hasTasks ? monitorMs : []));
   return {
     id,
     kind,
+    service: tested && inScope(access, tested) ? tested.Name : undefined,
     volumes,
     state,
     error: error && shownError(access, error),

@@ -17,7 +17,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
-import type { Access } from '../../api/routing/index.js';
+import { inScope, type Access } from '../../api/routing/index.js';
 import { requireTarget, requireWritable } from '../backup/target-table.js';
 import type { Clock } from '../../timing/clock.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
@@ -33,6 +33,7 @@ import {
   checkRestore,
   chooseNode,
   instantWarnings,
+  lateBackupWarnings,
   lossWarnings,
   parseLimitMs,
   requireUsable,
@@ -65,15 +66,20 @@ export class VolumeBackupsService {
     access: Access,
     kind: 'backup' | 'drill',
     volume: string,
-    isAccepted?: true,
+    { isAccepted, service }: { isAccepted?: true; service?: string } = {},
   ): Promise<string> {
     const accepts = isAccepted && volume;
     const view = this.store.view();
     const set =
       kind === 'drill'
-        ? setWith(view, volume, failingServicesOf(view, volume)[0])
+        ? setWith(view, volume, service ?? failingServicesOf(view, volume)[0])
         : withConnected(view, setWith(view, volume));
     requireAccessAndTarget(view, access, [volume, ...set.volumes]);
+    if (
+      service !== undefined &&
+      (set.service !== service || !inScope(access, view.serviceByName(service)!.spec))
+    )
+      throw refusal(`the backups of service ${service} do not include volume ${volume}`);
     if (kind === 'backup') requireWritable(view);
     const same = activeOperationsOn(view, [volume]).find(
       (other) =>
@@ -170,6 +176,7 @@ export class VolumeBackupsService {
           `this backup of volume ${volume} is a command's output, which cannot replace the volume's files. To get it as the file "${dumpFileName}" in a new volume: enxame volume restore ${volume} --as ${volume}-dump`,
         );
       warnings.push(...lossWarnings(view, volume, backup, { backups: all, writer }));
+      warnings.push(...lateBackupWarnings(view, volume, backup));
       const failedDrill = failedDrillOf(volume, recordOf(view, volume), backup);
       if (failedDrill !== undefined) warnings.push(failedDrill.text);
       if (as === undefined) warnings.push(...restoreWarnings(view, volume, backup));

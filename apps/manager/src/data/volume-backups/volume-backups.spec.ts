@@ -374,19 +374,22 @@ describe('volume backups on the leader', () => {
     expect([forgottenAfter(89), forgottenAfter(91)]).to.deep.equal([[], ['gone', 'volumes/gone']]);
   });
 
-  it('backs up at once after a restore or an undo, unless the latest backup was restored', () => {
+  it('backs up at once after a restore or an undo, unless the latest backup was restored in place', () => {
     deploy({ 'enxame.backup': '@every 24h', 'enxame.backup.drill': 'off' });
     finish();
     const latest = recordOf(world.view, 'data')!.lastBackup!;
-    const dueAfter = (choice: object): string[] => {
+    const dueAfter = (choice: object, more = {}): string[] => {
       pass(60_000);
       const backups = [{ volume: 'data', into: 'data', backupId: 'id', at: '', ...choice }];
-      const restore = { node: sourceNodeOf(world.view, ['data']), backups };
+      const restore = { node: sourceNodeOf(world.view, ['data']), backups, ...more };
       world.commit(planRestored(world.view, { restore }, {}, { target: '/backups', nowMs: world.nowMs }));
       pass(60_000);
       return requested();
     };
     expect(dueAfter({ backup: latest })).to.deep.equal([]);
+    const formerNode = { id: 'cut-off', hostname: 'cut-off' };
+    expect(dueAfter({ backup: latest }, { formerNode }), 'on another node').to.deep.equal(['backup data']);
+    finish();
     expect(dueAfter({ backup: { ...latest, atMs: 1 } })).to.deep.equal(['backup data']);
     finish();
     expect(dueAfter({ fromVolume: 'data-replaced-1' })).to.deep.equal(['backup data']);
