@@ -2,7 +2,9 @@
 import { formatBytes, historyOf, type Cluster, type ClusterView, type VolumeBackup } from '#libs/model';
 import {
   drillOfBackup,
+  dumpVolumeOf,
   failedDrillOf,
+  scheduledKindOf,
   fixedVolumesOf,
   restoreWarnings,
   servicesMounting,
@@ -150,9 +152,16 @@ export async function findVolumeBackup(
   const companions = servicesMounting(view, volume).flatMap(({ spec }) => [
     ...fixedVolumesOf(spec.TaskTemplate).keys(),
   ]);
+  const dumpers = servicesMounting(view, volume)
+    .filter(({ spec }) => scheduledKindOf(spec) === 'command')
+    .map(({ spec }) => ({
+      service: spec.Name,
+      holder: dumpVolumeOf(view, spec, [...fixedVolumesOf(spec.TaskTemplate).keys()]),
+    }));
   const choice = {
     ...wanted,
     companions,
+    dumpers,
     record,
     recordedAtMs: record?.lastBackup?.atMs,
     isTargetShared: source.states.some(
@@ -162,7 +171,8 @@ export async function findVolumeBackup(
   const listed = new Map<string, VolumeBackup[]>();
   listed.set(volume, await source.backupsOf(volume));
   const { set } = chooseForCluster(volume, listed, choice)?.backup ?? { set: { volumes: [] } };
-  for (const name of set?.volumes ?? companions) listed.set(name, await source.backupsOf(name));
+  const related = new Set([...(set?.volumes ?? companions), ...(dumpers.length > 0 ? companions : [])]);
+  for (const name of related) listed.set(name, await source.backupsOf(name));
   const chosen = chooseForCluster(volume, listed, choice);
   if (chosen === undefined) return undefined;
   if (chosen.backup.kind === 'files') chosen.warnings.push(...restoreWarnings(view, volume, chosen.backup));

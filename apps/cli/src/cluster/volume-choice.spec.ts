@@ -190,6 +190,26 @@ describe('two volumes that a cluster and its restored copy back up together', ()
     expect(gaps(old(6, 'b'))[0]).to.contain('has no backup of log from the same instant');
   });
 
+  it("are reported if they hide a service's last dump", () => {
+    const dump = (atMs: number, volume: string): VolumeBackup => ({
+      ...made(atMs, [volume]),
+      kind: 'command',
+      service: 'db',
+    });
+    const gapOf = (holder: string, data: VolumeBackup[], log: VolumeBackup[]) => {
+      const listed = new Map([
+        ['data', [...data, made(4, ['data'])]],
+        ['log', log],
+      ]);
+      return chooseForCluster('data', listed, { writer, dumpers: [{ service: 'db', holder }] })!.gap;
+    };
+    expect(gapOf('log', [dump(2, 'data')], [])).to.match(
+      /db does not get the dump.*restore data --id 2 --as data-dump"$/,
+    );
+    expect(gapOf('log', [dump(2, 'data')], [dump(3, 'log')])).to.equal(undefined);
+    expect(gapOf('data', [], [])).to.equal('The target has no dump of service db.');
+  });
+
   it('are reported if the target has lost the latest backup on record', () => {
     const gapOf = (times: number[], more: object) =>
       both(

@@ -25,6 +25,8 @@ interface ClusterChoice extends Omit<BackupChoice, 'line'> {
   isTargetShared?: boolean;
   /** The volumes that a service mounts together with this one. */
   companions?: readonly string[];
+  /** The services that mount the volume and make dumps, each with the volume that gets them. */
+  dumpers?: readonly { service: string; holder: string | undefined }[];
   /** What the cluster knew of the volume's backups when its state was backed up. */
   record?: Knowledge | undefined;
 }
@@ -39,7 +41,15 @@ interface ClusterChoice extends Omit<BackupChoice, 'line'> {
 export function chooseForCluster(
   volume: string,
   listed: ReadonlyMap<string, readonly VolumeBackup[]>,
-  { writer, limitMs = Infinity, recordedAtMs, isTargetShared, record, companions = [] }: ClusterChoice,
+  {
+    writer,
+    limitMs = Infinity,
+    recordedAtMs,
+    isTargetShared,
+    record,
+    companions = [],
+    dumpers = [],
+  }: ClusterChoice,
 ):
   | {
       backup: VolumeBackup;
@@ -82,6 +92,7 @@ export function chooseForCluster(
     files: ofSameWriter(backup)!.findLast(({ kind }) => kind === 'files'),
     gap:
       vanished ??
+      describeHiddenDump(volume, backup, histories, dumpers) ??
       describeMismatch(volume, backup, histories, companions) ??
       describeFallback(volume, backup, latest),
     loss: doubt && describeLoss(volume, backup, doubt),
@@ -104,6 +115,28 @@ function matchingBackup(volume: string, latest: VolumeBackup, histories: Histori
     histories.get(volume)!.find((own) => others.some((theirs) => wereTakenTogether(own, theirs, latest))) ??
     latest
   );
+}
+
+/** Reports a service that gets no dump back, because another service's backup of the same volume is the latest. */
+function describeHiddenDump(
+  volume: string,
+  backup: VolumeBackup,
+  histories: Histories,
+  dumpers: NonNullable<ClusterChoice['dumpers']>,
+): string | undefined {
+  for (const { service, holder } of dumpers) {
+    if (backup.service === service) continue;
+    const [last] = [...histories.values()]
+      .flatMap(
+        (history) => history.findLast((each) => each.kind === 'command' && each.service === service) ?? [],
+      )
+      .sort((a, b) => b.atMs - a.atMs);
+    if (last === undefined && holder === volume && backup.kind === 'files')
+      return `The target has no dump of service ${service}.`;
+    if (last !== undefined && histories.get(volume)!.includes(last))
+      return `Service ${service} does not get ${describeBackup(last)} back, because volume ${volume} has a later backup. To get that dump, run "${restoreCommand(volume, knownBackup(last), true)}"`;
+  }
+  return undefined;
 }
 
 /** Reports a volume that was backed up together with this one, but is restored to another instant. */

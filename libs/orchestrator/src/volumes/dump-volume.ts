@@ -1,27 +1,44 @@
 /** Chooses the volume under which a service's dumps are stored. Pure. */
-import { settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
+import { settingsOf, type ClusterView, type ServiceSpec, type VolumeBackup } from '#libs/model';
 import { fixedVolumesOf } from '../task-data.js';
 import { backupRecords, latestOf } from './backup-records.js';
 import { servicesMounting } from './volume-users.js';
 
 /**
- * `volumes` are those of one replica. A volume that has the dumps of an older service is used only if there is no
- * other, because a restore brings back one dump for each volume.
+ * `volumes` are those of one replica. A volume that another service backs up is used only if there is no other, because
+ * a restore brings back one backup for each volume, and one service's success would hide the other's failure. Between
+ * two services with dumps, the older one chooses first. `coming` is a spec that is about to be stored.
  */
 export function dumpVolumeOf(
   view: ClusterView,
   spec: Readonly<ServiceSpec>,
   volumes: readonly string[],
+  coming: Readonly<ServiceSpec> = spec,
 ): string | undefined {
   const sinceMs = view.serviceByName(spec.Name)?.createdAtMs ?? Infinity;
+  const usersOf = (volume: string) =>
+    servicesMounting(view, volume).filter((each) => each.spec.Name !== coming.Name);
+  const isCopied = (volume: string): boolean =>
+    usersOf(volume).some((each) => scheduledKindOf(each.spec) === 'files') ||
+    (scheduledKindOf(coming) === 'files' && fixedVolumesOf(coming.TaskTemplate).has(volume));
+  const ranked = (owner: Readonly<ServiceSpec>, names: readonly string[]): string[] =>
+    preferredFirst(view, owner, names).sort((a, b) => Number(isCopied(a)) - Number(isCopied(b)));
   const isTaken = (volume: string): boolean =>
-    servicesMounting(view, volume).some(({ spec: other, createdAtMs }) => {
-      const { schedule, command } = settingsOf(other).backup;
-      if (createdAtMs >= sinceMs || schedule === undefined || command === undefined) return false;
-      return preferredFirst(view, other, [...fixedVolumesOf(other.TaskTemplate).keys()])[0] === volume;
-    });
-  const candidates = preferredFirst(view, spec, volumes);
+    usersOf(volume).some(
+      ({ spec: other, createdAtMs }) =>
+        createdAtMs < sinceMs &&
+        scheduledKindOf(other) === 'command' &&
+        ranked(other, [...fixedVolumesOf(other.TaskTemplate).keys()])[0] === volume,
+    );
+  const candidates = ranked(spec, volumes);
   return candidates.find((volume) => !isTaken(volume)) ?? candidates[0];
+}
+
+/** The kind of backup that the service's schedule makes, if it has one. */
+export function scheduledKindOf(spec: Readonly<ServiceSpec>): VolumeBackup['kind'] | undefined {
+  const { schedule, command } = settingsOf(spec).backup;
+  if (schedule === undefined) return undefined;
+  return command === undefined ? 'files' : 'command';
 }
 
 /**

@@ -296,12 +296,14 @@ function* ofIdleLabels(view: ClusterView): Iterable<Identified> {
       about('backup-nothing', { type: 'service', name }, { ...found, details, service: name });
     const sets = volumeSetsOf(view, service);
     for (const volume of labels.command.isSetOn(service.spec) ? sets.flat() : []) {
-      const rival = otherBackersOf(view, volume, name).find(({ isDump }) => isDump)?.service;
+      const [rival] = otherBackersOf(view, volume, name);
       if (rival === undefined) continue;
       const found = problem(
-        `Services ${name} and ${rival} both store their dumps as the backups of volume ${volume}, so a restore would bring back only one of them.`,
+        rival.isDump
+          ? `Services ${name} and ${rival.service} both store their dumps as the backups of volume ${volume}, so a restore would bring back only one of them.`
+          : `Volume ${volume} gets the dumps of service ${name}, and service ${rival.service} backs up its files. A restore would bring back only one of them, and a failure of one may go unnoticed.`,
       );
-      const cure = 'Give each of them a writable volume of its own.';
+      const cure = `Give ${name} a writable volume that no other service backs up.`;
       yield about('backup-shared', { type: 'service', name }, { ...found, details: [cure], service: name });
       break;
     }

@@ -72,21 +72,33 @@ export function* backupRule({ view, spec, before }: RuleInput): Objections {
     yield `nothing is backed up until the cluster has a backup target: enxame backup target set TARGET`;
 }
 
-/** A restore uses a volume's latest backup, so it would bring back only one of two services' dumps. */
+/** A restore uses a volume's latest backup, so a volume that gets a service's dumps must get no other backups. */
 function* sharedDumpObjections(
   view: RuleInput['view'],
   spec: RuleInput['spec'],
   fixed: readonly string[],
 ): Objections {
-  const isDump = labels.command.isSetOn(spec);
-  const holder = dumpVolumeOf(view, spec, fixed);
-  for (const volume of fixed.filter((name) => !isDump || name === holder))
-    for (const other of otherBackersOf(view, volume, spec.Name))
-      if (isDump && other.isDump)
-        yield labels.command.invalid(
-          spec,
-          `service ${other.service} already stores its dumps as the backups of volume ${volume}, and a restore would bring back only one of the two. Give ${spec.Name} a writable volume of its own`,
-        );
-      else if (isDump || other.isDump)
-        yield `volume ${volume} gets both dumps and backups of its files, because service ${other.service} backs it up too. A restore uses whichever is newer`;
+  if (labels.command.isSetOn(spec)) {
+    const volume = dumpVolumeOf(view, spec, fixed) ?? '';
+    for (const { service, isDump } of otherBackersOf(view, volume, spec.Name))
+      yield labels.command.invalid(
+        spec,
+        `service ${service} already ${isDump ? 'stores its dumps as the backups of' : 'backs up the files of'} volume ${volume}, and a restore would bring back only one of the two. Give ${spec.Name} a writable volume of its own`,
+      );
+    return;
+  }
+  for (const volume of fixed)
+    for (const { service, isDump } of otherBackersOf(view, volume, spec.Name)) {
+      if (!isDump) continue;
+      const other = view.serviceByName(service)!.spec;
+      const holder =
+        dumpVolumeOf(view, other, [...fixedVolumesOf(other.TaskTemplate).keys()], spec) ?? volume;
+      yield fixed.includes(holder) ||
+      otherBackersOf(view, holder, service).some((each) => each.service !== spec.Name)
+        ? labels.schedule.invalid(
+            spec,
+            `service ${service} stores its dumps as the backups of volume ${volume}, and a restore would bring back only the dump or the files. Give ${service} a writable volume that no other service backs up`,
+          )
+        : `service ${service} will store its dumps as the backups of volume ${holder}, because ${spec.Name} backs up the files of ${volume}`;
+    }
 }

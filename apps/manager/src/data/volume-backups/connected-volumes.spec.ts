@@ -201,12 +201,40 @@ describe('volumes that services share', () => {
     expect(restoreWarnings(world.view, 'db', backup as unknown as VolumeBackup)).to.deep.equal([]);
   });
 
+  const holderOf = (name: string) => volumeSetsOf(world.view, world.view.serviceByName(name)!).join();
+  const objections = (labels: object, mounts: string, name = 'new'): string =>
+    [...backupRule({ view: world.view, spec: specOf(name, labels, mounts), before: undefined })]
+      .map((each) => (typeof each === 'string' ? `warning: ${each}` : each.message))
+      .join('\n');
+
+  it('never get both dumps and backups of their files', () => {
+    deploy('db', dumps, 'socket rows');
+    backUpAfter(0);
+    expect([holderOf('db'), ...backUpAfter(60_000)]).to.deep.equal(['socket', 'socket']);
+    const record = backupRecords.rows(world.view).get('socket')!;
+    const lastBackup = { ...record.lastBackup!, kind: 'command' } as const;
+    world.commit([
+      backupRecords.patch(record, { lastBackup, listing: { atMs: world.nowMs, latest: lastBackup } }),
+    ]);
+    expect(objections(every(9), 'socket')).to.match(
+      /^warning: service db will store its dumps .* volume rows/,
+    );
+    expect(objections(every(9), 'socket rows')).to.match(/^invalid .*service db stores its dumps/);
+    deploy('app', every(9), 'socket');
+    expect([...backUpAfter(0), ...backUpAfter(600_000)].sort(), 'both are due').to.deep.equal([
+      'rows',
+      'socket',
+    ]);
+    expect([manual('rows').service, manual('socket').service]).to.deep.equal(['db', 'app']);
+    expect(objections(dumps, 'socket')).to.match(/^invalid .*service app already backs up the files/);
+    expect(objections(dumps, 'socket', 'app'), 'its own earlier spec').to.equal('');
+    const keys = () => backupFindings(world.view, world.nowMs).map(({ key }) => key);
+    expect(keys()).not.to.include('backup-shared/service/db');
+    deploy('stored', every(9), 'rows');
+    expect(keys()).to.include('backup-shared/service/db');
+  });
+
   it('never get the dumps of two services', () => {
-    const holderOf = (name: string) => volumeSetsOf(world.view, world.view.serviceByName(name)!).join();
-    const objections = (labels: object, mounts: string): string =>
-      [...backupRule({ view: world.view, spec: specOf('new', labels, mounts), before: undefined })]
-        .map((each) => (typeof each === 'string' ? `warning: ${each}` : each.message))
-        .join('\n');
     deploy('a', dumps, 'shared');
     const listing = { atMs: 1, latest: { atMs: 1, kind: 'command', sizeBytes: 1 } } as const;
     world.commit([backupRecords.put({ id: 'shared', target: '/backups', listing })]);
@@ -214,7 +242,7 @@ describe('volumes that services share', () => {
     deploy('writer', dumps, 'shared two');
     expect(['a', 'reader', 'writer'].map(holderOf)).to.deep.equal(['shared', 'one', 'two']);
     expect(objections(dumps, 'shared')).to.match(/^invalid .*service a already stores its dumps/);
-    expect(objections(every(1), 'shared')).to.match(/^warning: volume shared gets both/);
+    expect(objections(every(1), 'shared')).to.match(/^invalid .*service a stores its dumps/);
     deploy('stored', dumps, 'shared');
     for (const { id } of world.view.services.all()) world.commit(planSchedule(world.view, id, world).changes);
     expect(backupFindings(world.view, world.nowMs).map(({ key }) => key)).to.include(

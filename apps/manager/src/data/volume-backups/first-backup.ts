@@ -1,7 +1,8 @@
 /** Schedules the first backup of a volume's current data at once, instead of at the next scheduled time. Pure. */
 import { isWanted, compareTaskStates, type ClusterView, type Service } from '#libs/model';
-import { dataNodesOf, isLostVolume, latestOf, locationsOfVolume } from '#libs/orchestrator';
+import { dataNodesOf, isLostVolume, latestOf, locationsOfVolume, scheduledKindOf } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
+import { otherBackersOf } from './connected-volumes.js';
 import { isFuture } from './doubts.js';
 import { recordOf, type BackupSchedule } from './tables.js';
 
@@ -24,7 +25,7 @@ export function firstUsedAtMs(view: ClusterView, volume: string): number {
 export function unprotectedSinceMs(
   view: ClusterView,
   volume: string,
-  { sinceMs }: Readonly<BackupSchedule>,
+  { id, sinceMs }: Readonly<BackupSchedule>,
   nowMs: number,
 ): number | undefined {
   if (dataNodesOf(view, volume).length === 0 || isLostVolume(view, volume)) return undefined;
@@ -40,7 +41,15 @@ export function unprotectedSinceMs(
   ];
   // A time in the future comes from a clock that has been set back since.
   const [usedSinceMs = 0, ...changedAtMs] = times.map((atMs) => (atMs > nowMs ? 0 : atMs));
+  // The last backup may be a dump of a service that now stores them elsewhere, or no longer makes any.
+  const { spec } = view.services.get(id) ?? {};
+  const lacksFiles =
+    record?.lastBackup?.kind === 'command' &&
+    spec !== undefined &&
+    scheduledKindOf(spec) === 'files' &&
+    !otherBackersOf(view, volume, spec.Name).some(({ isDump }) => isDump);
   const isProtected =
+    !lacksFiles &&
     madeAtMs !== undefined &&
     madeAtMs >= usedSinceMs &&
     !isFuture(madeAtMs, nowMs) &&
