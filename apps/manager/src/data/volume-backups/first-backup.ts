@@ -1,6 +1,13 @@
 /** Schedules the first backup of a volume's current data at once, instead of at the next scheduled time. Pure. */
 import { isWanted, compareTaskStates, type ClusterView, type Service } from '#libs/model';
-import { dataNodesOf, isLostVolume, latestOf, locationsOfVolume, scheduledKindOf } from '#libs/orchestrator';
+import {
+  dataNodesOf,
+  isLostVolume,
+  latestOf,
+  locationsOfVolume,
+  scheduledKindOf,
+  servicesMounting,
+} from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
 import { otherBackersOf } from './connected-volumes.js';
 import { isFuture } from './doubts.js';
@@ -41,12 +48,13 @@ export function unprotectedSinceMs(
   ];
   // A time in the future comes from a clock that has been set back since.
   const [usedSinceMs = 0, ...changedAtMs] = times.map((atMs) => (atMs > nowMs ? 0 : atMs));
-  // The last backup may be a dump of a service that now stores them elsewhere, or no longer makes any.
+  // The last backup may be the dump of another service, which now stores its dumps elsewhere.
   const { spec } = view.services.get(id) ?? {};
   const lacksFiles =
     record?.lastBackup?.kind === 'command' &&
     spec !== undefined &&
     scheduledKindOf(spec) === 'files' &&
+    servicesMounting(view, volume).some((other) => scheduledKindOf(other.spec) === 'command') &&
     !otherBackersOf(view, volume, spec.Name).some(({ isDump }) => isDump);
   const isProtected =
     !lacksFiles &&
