@@ -15,18 +15,10 @@ import {
   type StackSnapshot,
 } from '#libs/orchestrator';
 import type { WriteContext } from '../../objects/services/service-changes.js';
+import { takenBack, writtenBy } from './data-history.js';
 import { historyOf, type DataStep, type DataVolume, type Deployment, type Step } from './deployment-table.js';
 import { isRunningJob, isUp } from './judge-service.js';
-import {
-  beforeFailures,
-  jobsOf,
-  refusal,
-  requireVolumes,
-  snapshotFor,
-  takenBack,
-  usableNode,
-  writtenBy,
-} from './snapshot-rules.js';
+import { beforeFailures, refusal, requireVolumes, snapshotFor, usableNode } from './snapshot-rules.js';
 import { differencesOf, isSameSpec, runsOnce, servicesOf } from './stack-content.js';
 import { halt } from './step-writes.js';
 
@@ -141,14 +133,14 @@ export function earlierMigration(view: ClusterView, target: Readonly<Deployment>
 /** Names the jobs of newer versions that had already changed a deployment's data, and that no snapshot precedes. */
 export function lastingMigrations(view: ClusterView, target: Readonly<Deployment>): string[] {
   const history = historyUpTo(view, target);
-  const first = takenBack(history, keptSnapshots(view, target.stack)).find((row) => jobsOf(row).length > 0);
+  const first = takenBack(history, keptSnapshots(view, target.stack)).find(({ jobs }) => jobs.length > 0);
   const isPreceded = beforeFailures(history, keptSnapshots(view, target.stack)).some(
     ({ number }) => number <= (first?.number ?? 0),
   );
   return first === undefined || isPreceded
     ? []
     : [
-        `The data of deployment ${target.number} still has what job ${jobsOf(first).join(', ')} did in deployment ${first.number}, and no snapshot is from before that.`,
+        `The data of deployment ${target.number} still has what job ${first.jobs.join(', ')} did in deployment ${first.number}, and no snapshot is from before that.`,
       ];
 }
 

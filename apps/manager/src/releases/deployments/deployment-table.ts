@@ -156,6 +156,21 @@ export interface ServiceChanges {
   overwrites?: string[];
 }
 
+/** A deployment that may have changed the stack's data, through its `jobs` or any service that it has `written`. */
+export interface DataChange {
+  number: number;
+  hasSucceeded: boolean;
+  jobs: string[];
+  written: string[];
+}
+
+export interface DataState {
+  /** The deployment that released the version that runs. An undo is never that deployment. */
+  version: number;
+  /** Oldest first. */
+  changes: DataChange[];
+}
+
 export interface Deployment extends ObjectMeta {
   /** `STACK.NUMBER` */
   id: string;
@@ -182,6 +197,9 @@ export interface Deployment extends ObjectMeta {
   content: StackContent;
   changes: ServiceChanges[];
   data?: DataStep;
+  /** The state of the data when the deployment began, and the one that an undo aims for. See `data-history.ts`. */
+  dataBefore?: DataState;
+  undoesTo?: DataState;
   steps: Step[];
 }
 

@@ -2,6 +2,7 @@
 import { EnxameError, features, managersWithout, type Change, type ClusterView } from '#libs/model';
 import { keptSnapshots, stackSnapshots } from '#libs/orchestrator';
 import { authorOf } from '../../api/routing/index.js';
+import { dataFields } from './data-history.js';
 import {
   deployments,
   historyOf,
@@ -63,6 +64,8 @@ export function addRecord(
   const history = historyOf(view, stack);
   const latest = history.at(-1);
   const number = (latest?.number ?? 0) + 1;
+  // A stack that was removed and is deployed again must not be undone to its earlier life.
+  const isAfresh = fields.kind === 'deploy' && isAbandoned(before, stack, transaction.context.nowMs);
   const record: NewDeployment = {
     id: `${stack}.${number}`,
     number,
@@ -70,9 +73,8 @@ export function addRecord(
     caller: { token: access.token, role: access.role, stacks: access.stacks },
     requestId,
     ...fields,
+    ...dataFields(isAfresh ? [] : history, keptSnapshots(view, stack), fields),
   };
-  // A stack that was removed and is deployed again must not be undone to its earlier life.
-  const isAfresh = fields.kind === 'deploy' && isAbandoned(before, stack, transaction.context.nowMs);
   const kept = new Set(isAfresh ? [] : worthKeeping(view, history, record));
   transaction.add([
     ...history.flatMap((row) => {

@@ -38,13 +38,14 @@ import {
   type StackContent,
   type Step,
 } from './deployment-table.js';
+import { writtenBy } from './data-history.js';
 import { addRecord, requireTurn, undoTarget, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
 import { isParked } from './parked-services.js';
 import type { Submission } from './plan-submission.js';
 import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
-import { refusal, snapshotFor, writtenBy } from './snapshot-rules.js';
+import { refusal, snapshotFor } from './snapshot-rules.js';
 import { contentOf, differencesOf, isPartOf, isSameSpec, loginOf, runsOnce } from './stack-content.js';
 import { Transaction } from './transaction.js';
 import { withUndoOrder } from './undo-order.js';

@@ -29,7 +29,8 @@ import {
 import type { WriteContext } from '../../objects/services/service-changes.js';
 import { Ownership } from '../../access/tokens/policy/ownership.js';
 import { sourceNodeOf } from '../../data/volume-backups/backup-sources.js';
-import { historyOf, type DataStep, type Deployment, type Step } from './deployment-table.js';
+import { takenBack, writtenBy } from './data-history.js';
+import { historyOf, type DataChange, type DataStep, type Deployment, type Step } from './deployment-table.js';
 import { lastOtherSuccess } from './history.js';
 import { needsAnotherTry } from './judge-service.js';
 import { runsOnce, servicesOf } from './stack-content.js';
@@ -178,14 +179,6 @@ export function maxPauseMsOf(view: ClusterView, { stack, content }: Readonly<Dep
   return limits.length === 0 ? label.defaultValue : Math.max(...limits);
 }
 
-/** The services that these deployments have changed. */
-export function writtenBy(history: History): string[] {
-  const steps = history
-    .flatMap((row) => row.steps)
-    .filter(({ kind, hasWritten }) => kind === 'service' && hasWritten);
-  return [...new Set(steps.map(({ name }) => name))];
-}
-
 /**
  * Returns the snapshot with the data of a deployment. Prefers the latest one whose data no failed deployment had
  * touched, because it loses the fewest writes. If there is none, the earliest is the safest.
@@ -203,38 +196,7 @@ export function snapshotFor<T extends Snapshot>(
   return fitting.findLast(({ changed }) => changed.length === 0) ?? fitting[0];
 }
 
-/**
- * Returns the deployments whose changes are in the data, but whose version does not run at the end of `history`: they
- * failed, or an undo without data took them back.
- */
-export function takenBack(history: History, snapshots: readonly Snapshot[]): History {
-  const found: Readonly<Deployment>[] = [];
-  // The newest deployments whose version may be the one that runs, and whose changes are in the data. An undo sets the
-  // first back to its target, and a restore sets the second back to just before its snapshot.
-  let [running, inData] = [Infinity, Infinity];
-  for (const row of history.toReversed()) {
-    const { kind, number, state, restores = 0, data } = row;
-    const hasRestored = kind === 'undo' && data?.state === 'done';
-    const runs = (state === 'succeeded' || hasRestored) && number <= running;
-    if (kind === 'deploy' && runs) break;
-    if (kind === 'deploy' && number <= inData) found.unshift(row);
-    // If the target has left the history, nothing shows which of the earlier versions it had.
-    if (kind === 'undo' && runs) running = history.some((each) => each.number === restores) ? restores : 0;
-    if (hasRestored && number <= inData)
-      inData = (snapshots.find(({ id }) => id === data.snapshotId)?.takenBy ?? restores + 1) - 1;
-  }
-  return found;
-}
-
-export const jobsOf = ({ steps }: Readonly<Deployment>): string[] =>
-  steps.flatMap(({ isJob, hasWritten, name }) => (isJob && hasWritten ? name : []));
-
-interface Precaution<T> {
-  snapshot: T;
-  number: number;
-  jobs: string[];
-  written: string[];
-}
+type Precaution<T> = DataChange & { snapshot: T };
 
 /**
  * Returns the snapshots from before the deployments that failed or were taken back, oldest first. Failures that follow
@@ -245,7 +207,7 @@ export function beforeFailures<T extends Snapshot>(
   snapshots: readonly T[],
 ): Precaution<T>[] {
   const rows = takenBack(history, snapshots);
-  const failures = rows.slice(rows.findLastIndex(({ state }) => state === 'succeeded') + 1);
+  const failures = rows.slice(rows.findLastIndex(({ hasSucceeded }) => hasSucceeded) + 1);
   const found = [rows, failures].flatMap((each) => beforeFirstChanges(each, snapshots));
   // Of those with the same snapshot, keep the earliest deployment, because all later ones have its changes to the data.
   return found
@@ -257,17 +219,18 @@ export function beforeFailures<T extends Snapshot>(
  * One snapshot precedes the first changed service, which may migrate when it starts. The other precedes the first job,
  * the likelier migration.
  */
-function beforeFirstChanges<T extends Snapshot>(rows: History, snapshots: readonly T[]): Precaution<T>[] {
+function beforeFirstChanges<T extends Snapshot>(
+  rows: DataChange[],
+  snapshots: readonly T[],
+): Precaution<T>[] {
   const candidates = snapshots.filter(({ takenBy }) => rows.some(({ number }) => number === takenBy));
   const failed = rows.filter(({ number }) => number >= (candidates[0]?.takenBy ?? Infinity));
   return [
-    failed.find((row) => writtenBy([row]).length > 0),
-    failed.find((row) => jobsOf(row).length > 0),
-  ].flatMap((row) => {
-    if (row === undefined) return [];
-    const snapshot = candidates.findLast(({ takenBy }) => takenBy! <= row.number)!;
-    return { snapshot, number: row.number, jobs: jobsOf(row), written: writtenBy([row]) };
-  });
+    failed.find(({ written }) => written.length > 0),
+    failed.find(({ jobs }) => jobs.length > 0),
+  ].flatMap((row) =>
+    row ? { ...row, snapshot: candidates.findLast(({ takenBy }) => takenBy! <= row.number)! } : [],
+  );
 }
 
 /**

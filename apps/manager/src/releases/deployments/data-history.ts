@@ -1,0 +1,99 @@
+/**
+ * Follows which deployments have changed a stack's data, and which version runs on it. Each record stores the state
+ * that it found, so the answer stays right when older records and snapshots are deleted. Pure.
+ */
+import type { Draft } from '#libs/model';
+import type { StackSnapshot } from '#libs/orchestrator';
+import type { DataChange, DataState, Deployment } from './deployment-table.js';
+
+type History = readonly Readonly<Deployment>[];
+type Snapshots = readonly Readonly<Draft<StackSnapshot>>[];
+type States = Map<number, Record<'before' | 'after', DataState>>;
+type Request = Pick<Deployment, 'restores' | 'data'>;
+
+const untouched: DataState = { version: 0, changes: [] };
+const namesMax = 8;
+
+/** The services that these deployments have changed. */
+export function writtenBy(history: History): string[] {
+  const steps = history
+    .flatMap((row) => row.steps)
+    .filter(({ kind, hasWritten }) => kind === 'service' && hasWritten);
+  return [...new Set(steps.map(({ name }) => name))];
+}
+
+function statesOf(history: History, snapshots: Snapshots): States {
+  const states: States = new Map();
+  let after = untouched;
+  for (const row of history) {
+    // The records of 0.8.0 store neither state.
+    const before = row.dataBefore ?? after;
+    if (row.kind === 'undo')
+      after = afterUndo(row, before, row.undoesTo ?? goalOf(row, before, states, snapshots));
+    else after = row.kind === 'deploy' ? afterDeploy(row, before) : before;
+    states.set(row.number, { before, after });
+  }
+  return states;
+}
+
+function afterDeploy(row: Readonly<Deployment>, { version, changes }: DataState): DataState {
+  const { number, state, steps } = row;
+  const jobs = steps.flatMap(({ isJob, hasWritten, name }) => (isJob && hasWritten ? name : []));
+  const hasSucceeded = state === 'succeeded';
+  const change = { number, hasSucceeded, jobs, written: writtenBy([row]).slice(0, namesMax) };
+  return { version: hasSucceeded ? number : version, changes: [...changes, change] };
+}
+
+function afterUndo({ state, data }: Readonly<Deployment>, before: DataState, goal: DataState): DataState {
+  if (data?.state === 'done') return goal;
+  return state === 'succeeded' ? { ...before, version: goal.version } : before;
+}
+
+/** The version that an undo returns to, and the changes in the snapshot that it restores. */
+function goalOf(
+  { restores = 0, data }: Request,
+  before: DataState,
+  states: States,
+  snapshots: Snapshots,
+): DataState {
+  const version = states.get(restores)?.after.version ?? 0;
+  if (data === undefined) return { version, changes: [] };
+  const { takenBy = 0 } = snapshots.find(({ id }) => id === data.snapshotId) ?? {};
+  const changes =
+    states.get(takenBy)?.before.changes ?? before.changes.filter(({ number }) => number <= restores);
+  // The restored snapshot precedes whatever follows, as if its deployment had changed nothing.
+  return { version, changes: [...changes, { number: takenBy, hasSucceeded: false, jobs: [], written: [] }] };
+}
+
+/** The fields of the record that is about to follow `history`. */
+export function dataFields(
+  history: History,
+  snapshots: Snapshots,
+  request: Request,
+): Pick<Deployment, 'dataBefore' | 'undoesTo'> {
+  const states = statesOf(history, snapshots);
+  const { version, changes } = states.get(history.at(-1)?.number ?? 0)?.after ?? untouched;
+  // Of the deployments that have left the history, only the last release and the first job after each version matter.
+  const needed = [
+    changes.findLast(({ hasSucceeded }) => hasSucceeded),
+    ...[...states.values()].map(({ after }) =>
+      changes.find(({ number, jobs }) => number > after.version && jobs.length > 0),
+    ),
+  ];
+  const dataBefore = {
+    version,
+    changes: changes.filter((each) => states.has(each.number) || needed.includes(each)),
+  };
+  if (request.restores === undefined) return { dataBefore };
+  return { dataBefore, undoesTo: goalOf(request, dataBefore, states, snapshots) };
+}
+
+/**
+ * Returns the deployments whose changes are in the data, but whose version does not run at the end of `history`: they
+ * failed, or an undo without data took them back.
+ */
+export function takenBack(history: History, snapshots: Snapshots): DataChange[] {
+  const { version, changes } =
+    statesOf(history, snapshots).get(history.at(-1)?.number ?? 0)?.after ?? untouched;
+  return changes.filter(({ number }) => number > version);
+}
