@@ -140,7 +140,7 @@ export function recordSpecChange(
  */
 export function lastGoodEntry(
   history: readonly HistoryEntry[],
-  ranOtherImage: (spec: ServiceSpec) => boolean = () => false,
+  ranOtherImage: (spec: ServiceSpec) => boolean,
 ): HistoryEntry | undefined {
   const current = history.at(-1)!;
   const essence = essenceOf(current.spec, { ForceUpdate: 0 });

@@ -31,7 +31,8 @@ function* specsOfServices(view: ClusterView, reach: Reach): Iterable<ServiceSpec
     if (service.previousSpec === undefined) continue;
     yield withEarlierImage(view, service.previousSpec);
     const history = specHistory(view, service);
-    for (const entry of reach === 'all' ? history : [lastGoodEntry(history)])
+    const ranOtherImage = (spec: ServiceSpec): boolean => withEarlierImage(view, spec) !== spec;
+    for (const entry of reach === 'all' ? history : [lastGoodEntry(history, ranOtherImage)])
       if (entry) yield* new Set([entry.spec, withEarlierImage(view, entry.spec)]);
   }
 }
