@@ -97,15 +97,26 @@ function* departureWarning({ view, spec, before }: RuleInput): Objections {
     yield `the new constraints move ${spec.Name} away from its anonymous volumes (or the image's VOLUME) on ${names.join(', ')}, so it starts without their data. Only a named volume can be moved`;
 }
 
-/** Swarm gives each task new anonymous volumes, so a user who chose start-first may not expect two writers. */
+/** Start-first sounds harmless, but two writers destroy most databases. */
 function* overlapWarning({ view, spec, before }: RuleInput): Objections {
   const { isExclusive } = serviceLabels.volumes;
-  if (before === undefined || !allowsOverlap(spec) || isExclusive.isSetOn(spec)) return;
-  // A canary or blue-green rollout gets `trialWarning`.
+  if (!allowsOverlap(spec) || isExclusive.isSetOn(spec) || isJob(spec)) return;
+  // A canary or blue-green rollout gets `trialWarning`, and is refused with a named volume unless the user chose this.
   if (settingsOf(spec).rollout.strategy !== undefined) return;
-  if (
-    usesAnonymousVolumes(view, before.id) &&
-    !isDeepStrictEqual(shownTaskSpec(spec.TaskTemplate), shownTaskSpec(before.spec.TaskTemplate))
-  )
-    yield `with the order start-first, the old and the new task write to the same anonymous volumes (or the image's VOLUME) at the same time. Add the label ${isExclusive.name}=true to stop the old task first, or ${isExclusive.name}=false if sharing is safe`;
+  const isUpdate =
+    before !== undefined &&
+    !isDeepStrictEqual(shownTaskSpec(spec.TaskTemplate), shownTaskSpec(before.spec.TaskTemplate));
+  const isNewOrder = before === undefined || !allowsOverlap(before.spec);
+  // Several replicas share their named volumes anyway.
+  const warnsOfNamed = (isUpdate || isNewOrder) && (spec.Mode?.Replicated?.Replicas ?? 1) <= 1;
+  const shared = [
+    ...[...fixedVolumesOf(spec.TaskTemplate)].flatMap(([name, isWritable]) =>
+      warnsOfNamed && isWritable ? `volume ${name}` : [],
+    ),
+    ...(isUpdate && usesAnonymousVolumes(view, before.id)
+      ? ["the same anonymous volumes (or the image's VOLUME)"]
+      : []),
+  ];
+  if (shared.length > 0)
+    yield `with the order start-first, the old and the new task write to ${shared.join(' and ')} at the same time. Add the label ${isExclusive.name}=true to stop the old task first, or ${isExclusive.name}=false if sharing is safe`;
 }

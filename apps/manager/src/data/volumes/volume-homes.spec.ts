@@ -339,6 +339,19 @@ describe('the home of data', () => {
       expect(warnings({ TaskTemplate, Labels: { 'enxame.volumes.exclusive': value } })).to.equal('');
   });
 
+  it('in a named volume causes a warning with the order start-first', () => {
+    deploy('db', ['data']);
+    const before = world.view.serviceByName('db')!;
+    const warnings = (more: Partial<ServiceSpec>): string =>
+      [...volumeRule({ view: world.view, spec: { ...before.spec, ...more }, before })].join();
+    const UpdateConfig = { Order: 'start-first' } as const;
+    expect(warnings({ UpdateConfig })).to.contain('write to volume data at the same time');
+    for (const value of ['true', 'false']) {
+      const Labels = { ...before.spec.Labels, 'enxame.volumes.exclusive': value };
+      expect(warnings({ UpdateConfig, Labels })).to.equal('');
+    }
+  });
+
   it('in anonymous volumes causes a warning if a new constraint excludes their node', () => {
     const warnings = (constraint: string): string => {
       const before = world.view.serviceByName('db')!;
