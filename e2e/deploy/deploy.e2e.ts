@@ -259,7 +259,9 @@ secrets: {key: {file: key.txt}}
     const project = projectOf(
       compose(service('a', 'ports: ["18440:80"]'), service('b', 'ports: ["18441:80"]')),
     );
-    await project.deploy('--yes');
+    expect(await project.deploy('--yes'))
+      .to.include('Not confirmed: a published port was closed: task pass_a.1 did not listen on port 80')
+      .and.include('pass is running, but not all its ports are confirmed');
     const db = service('db', 'volumes: [/data], ports: ["18440:80"]');
     project.write(compose(db, a, b));
     await project.deploy('--yes');
@@ -332,6 +334,25 @@ secrets: {key: {file: key.txt}}
     expect(await enxame('stack', 'status', 'swap')).to.include({ code: 1 });
     await enxame('gateway', 'enable');
     await project.deploy('--yes', '--resolve-image', 'never');
+
+    // A mistake in a label alone is taken back before any request meets it.
+    await eventually(
+      'the gateway is back',
+      60_000,
+      async () => (await gateway.send('https://y.test').catch(() => undefined))?.status === 200,
+    );
+    for (const [label, reason] of [
+      ['port=81', 'but not on port 81'],
+      ['protocol=h2c', 'does not speak h2c on port 80'],
+    ]) {
+      project.write({ 'compose.override.yaml': `services: {a: {deploy: {labels: [enxame.http.${label}]}}}` });
+      const mistake = project.tryDeploy('--yes', '--resolve-image', 'never');
+      do expect((await gateway.send('https://y.test')).status).to.equal(200);
+      while ((await Promise.race([mistake, sleep(100)])) === undefined);
+      expect((await mistake).stdout)
+        .to.include('rolled back')
+        .and.include(reason);
+    }
 
     // Its health check passes, but the gateway could not reach it.
     const local = `{command: httpd -f -h /tmp -p 127.0.0.1:80, healthcheck: {test: [CMD, 'true'], interval: 200ms}}`;

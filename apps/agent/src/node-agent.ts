@@ -177,7 +177,7 @@ export class NodeAgent {
         isUpToDate: this.#cluster.session?.connected === true,
       }),
       links: this.#links,
-      containerHealth: new ContainerHealth(runtime, () => options.nowMs()),
+      containerHealth: new ContainerHealth(runtime, () => options.nowMs(), config.network.linkLocalGateway),
       portConflicts: () => network.portConflicts(),
       probeStart: () => options.runtime.probeStart(),
       reportStackDeploy: (report) => this.#cluster.session?.publishReport(stackDeployReportKind, report),

@@ -211,7 +211,7 @@ export class Manager {
     });
     this.#traffic = new TrafficFeed({ store, reports: this.#reports, clock: steadyClock });
     const portWatch: PortWatch = new PortWatch({
-      portsOf: (task) => this.#portsOf(task),
+      portsOf: (task, greetings) => this.#portsOf(task, greetings),
       replan: (serviceId, delayMs) => leaderLoops.replan(serviceId, delayMs),
       nowMs: clock.nowMs,
     });
@@ -408,9 +408,9 @@ export class Manager {
     };
   }
 
-  async #portsOf(task: Readonly<Task>): ReturnType<typeof askPorts> {
+  async #portsOf(task: Readonly<Task>, greetings?: readonly string[]): ReturnType<typeof askPorts> {
     const { EngineClient } = await import('./api/engine/engine-client.js');
-    return askPorts(new EngineClient(this.#engines()), task);
+    return askPorts(new EngineClient(this.#engines()), task, greetings);
   }
 
   #useCredentials(tls: ServerTls): void {

@@ -50,6 +50,11 @@ export interface NodeHealth {
   pausedTasks?: string[];
   /** The TCP ports of the container that was named in `?listeners=ID`, if it runs. */
   listeners?: ListeningPort[];
+  /**
+   * Whether that container speaks each `PROTOCOL:PORT` that was named in `&greet=`. A port that gave no answer is left
+   * out. Absent before 0.9.0.
+   */
+  speaks?: Record<string, boolean>;
 }
 
 export interface ListeningPort {

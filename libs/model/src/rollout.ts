@@ -81,6 +81,10 @@ export interface Rollout {
    * tasks may be gone when a new leader takes over, or when a failed update is tried again.
    */
   servedPorts?: Record<string, ServedBy>;
+  /** For a change that keeps the tasks: they serve the ports of the new spec, so the gateways may use those. */
+  arePortsChecked?: true;
+  /** What was not seen to work when the rollout succeeded, such as a published port that no task had opened. */
+  unconfirmed?: string[];
 }
 
 /** A spec's entry in the history of its service. */

@@ -1,29 +1,66 @@
 /** Facts about running containers that only the node can see, for its health report. */
-import { reachablePorts, type ContainerId, type NodeHealth } from '#libs/model';
-import type { ContainerRuntime } from '#libs/runtime';
+import { reachablePorts, type ContainerId, type ListeningPort, type NodeHealth } from '#libs/model';
+import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { listenersOf } from './container-listeners.js';
+import { speaks } from './protocol-greeting.js';
 
 const containersPerTurn = 10;
+const greetingsMax = 16;
+/** Well below the time that a manager waits for the answer. */
+const greetingWaitMs = 1_000;
 
 export class ContainerHealth {
   readonly #runtime: Pick<ContainerRuntime, 'get' | 'list' | 'counters' | 'pids'>;
+  /** The address from which the gateway connects to tasks. */
+  readonly #source: string;
   readonly #nowMs: () => number;
   /** Out-of-memory kills by task. The kernel keeps only a count, so `atMs` is when the count was seen to change. */
   #kills = new Map<string, { count: number; atMs: number }>();
 
-  constructor(runtime: Pick<ContainerRuntime, 'get' | 'list' | 'counters' | 'pids'>, nowMs: () => number) {
+  constructor(
+    runtime: Pick<ContainerRuntime, 'get' | 'list' | 'counters' | 'pids'>,
+    nowMs: () => number,
+    source: string,
+  ) {
+    this.#source = source;
     this.#runtime = runtime;
     this.#nowMs = nowMs;
   }
 
   /** Has no `listeners` if the container's runtime may keep its sockets outside the kernel, as gVisor does. */
-  async listeners(containerId: string): Promise<Pick<NodeHealth, 'listeners'>> {
+  async listeners(
+    containerId: string,
+    greetings: string[] = [],
+  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks'>> {
     const container = this.#runtime.get(containerId as ContainerId);
     // The process may have exited.
     const listeners = container ? await listenersOf(this.#runtime, container).catch(() => []) : [];
     const mayBeHidden = container?.config.runtime !== undefined && reachablePorts(listeners).length === 0;
-    return mayBeHidden ? {} : { listeners };
+    if (mayBeHidden) return {};
+    if (container === undefined || greetings.length === 0) return { listeners };
+    return { listeners, speaks: await this.#greet(container, listeners, greetings) };
+  }
+
+  /** Connects only to ports that the container listens on. */
+  async #greet(
+    { config }: ContainerState,
+    listeners: ListeningPort[],
+    greetings: string[],
+  ): Promise<Record<string, boolean>> {
+    const { mode, interfaces } = config.network;
+    const answers: Record<string, boolean> = {};
+    const ask = async (greeting: string): Promise<void> => {
+      const [protocol, port] = greeting.split(':');
+      const listener = listeners.find((each) => String(each.port) === port && !each.isLoopback);
+      if (listener === undefined || (protocol !== 'h2c' && protocol !== 'https')) return;
+      const host = listener.address ?? (mode === 'host' ? '127.0.0.1' : interfaces[0]?.address);
+      const to = { host, port: listener.port, localAddress: mode === 'host' ? undefined : this.#source };
+      const answer = host === undefined ? undefined : await speaks(protocol, to, greetingWaitMs);
+      if (answer !== undefined) answers[greeting] = answer;
+    };
+    await Promise.all(greetings.slice(0, greetingsMax).map(ask));
+    return answers;
   }
 
   async report(): Promise<Pick<NodeHealth, 'memoryKills' | 'pausedTasks'>> {

@@ -47,6 +47,7 @@ export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
       ['State:', shownState.replace('-', ' ')],
       ['Message:', printable(message)],
       ...(record?.failedTask?.error ? [['Error:', printable(record.failedTask.error)]] : []),
+      ...(record?.unconfirmed ?? []).map((doubt) => ['Not confirmed:', printable(doubt)]),
       ['Tasks:', `${rollout.updatedTasks} updated, ${rollout.oldTasks} old`],
       ...(percent === undefined ? [] : [['Traffic:', `${percent}% to the new version`]]),
     ]),

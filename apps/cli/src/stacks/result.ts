@@ -13,7 +13,7 @@ type NameOf = (name: string) => string;
 
 export async function printSuccess(
   api: ApiClient,
-  { stack: name, state, steps, restores, kind, notes, since = [] }: Deployment,
+  { stack: name, state, steps, restores, kind, notes, since = [], unconfirmed = [] }: Deployment,
   nameOf: NameOf,
   terminal: Terminal,
 ): Promise<void> {
@@ -23,7 +23,11 @@ export async function printSuccess(
   // For an undo, print only the notes that qualify its result. The plan has already shown the others.
   terminal.print(
     ...notes.filter(
-      (note) => kind !== 'undo' || note.startsWith('The replaced data') || isAboutDigests(note),
+      (note) =>
+        kind !== 'undo' ||
+        note.startsWith('The replaced data') ||
+        isAboutDigests(note) ||
+        unconfirmed.includes(note),
     ),
   );
   const waiting = steps.filter((step) => step.state === 'waiting').map((step) => nameOf(step.name));
@@ -31,7 +35,9 @@ export async function printSuccess(
     state === 'waiting'
       ? `waits for the promotion of ${waiting.join(', ')}`
       : restores === undefined
-        ? 'is up'
+        ? unconfirmed.length > 0
+          ? 'is running, but not all its ports are confirmed'
+          : 'is up'
         : undoResult({ restores, notes });
   if (state === 'waiting' && steps.some(({ action, state }) => action === 'remove' && state === 'queued'))
     terminal.print('Pruning follows the last promotion.');

@@ -1,15 +1,8 @@
 /** The TCP ports on which clients reach a service's tasks: those that routes and published ports lead to. Pure. */
-import {
-  changedListeners,
-  declarationOf,
-  isOwnRoute,
-  targetFor,
-  type Route,
-  type Target,
-} from '#libs/gateway';
+import { isOwnRoute, targetFor, type Route, type Target } from '#libs/gateway';
 import { chosenPortMin, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
-import { readingOf, routesIn } from './gateway/cluster-routes.js';
-import { changedListenersOf } from './gateway/gateway-endpoints.js';
+import { routesIn } from './gateway/cluster-routes.js';
+import { changedListenersOf, previousListenersOf } from './gateway/gateway-endpoints.js';
 import { isLeftToTraefik } from './gateway/route-list.js';
 
 /** Includes the routes whose host name another service still holds, because a deployment may be about to remove that one. */
@@ -50,11 +43,6 @@ function tcpPortsOf(spec: ServiceSpec): { target: number; published: number }[] 
 
 export function publishedTargetsOf(spec: ServiceSpec): number[] {
   return [...new Set(tcpPortsOf(spec).map(({ target }) => target))];
-}
-
-function previousListenersOf(view: ClusterView, { spec, previousSpec = spec }: Readonly<Service>) {
-  const reading = readingOf(view);
-  return changedListeners(declarationOf(spec, reading), declarationOf(previousSpec, reading));
 }
 
 /** True if the last change of the spec kept the tasks, but sends their clients to other ports. */

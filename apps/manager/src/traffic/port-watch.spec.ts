@@ -1,3 +1,4 @@
+import { targetFor } from '#libs/gateway';
 import {
   isTerminal,
   isWanted,
@@ -14,6 +15,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { awaitsPorts } from '../../../../libs/orchestrator/src/rollouts/status.js';
 import { World } from '../cluster/leader/testing/world.js';
 import { PortAdviser } from './awaited-ports.js';
+import { routedTargets } from './entry-ports.js';
+import { gatewayEndpoints } from './gateway/gateway-endpoints.js';
 import { PortWatch } from './port-watch.js';
 
 const web = 'web' as ServiceId;
@@ -24,6 +27,7 @@ interface Options {
   failureAction?: 'continue';
   parallelism?: number;
   port?: number;
+  protocol?: 'h2c';
   isPublished?: true;
   alsoPublishes?: number;
   hasVolume?: true;
@@ -51,6 +55,8 @@ class Cluster {
   tookS = 0;
   /** The seconds in which the autoscaler may not scale down for the sake of a closed port. */
   awakeS = 0;
+  /** The `PROTOCOL:PORT` that the gateways have connected to in the last release. */
+  readonly routed = new Set<string>();
 
   constructor(options: Options) {
     this.#options = options;
@@ -61,9 +67,11 @@ class Cluster {
 
   #beginWatch(): void {
     const watch = new PortWatch({
-      portsOf: async (task) => {
+      portsOf: async (task, greetings) => {
         if (this.tookS < this.#silentForS) throw new Error('the node is reconnecting');
-        return { listeners: this.#listeners(task) };
+        const tag = this.#tagOf(task);
+        const speaks = Object.fromEntries(greetings.map((greeting) => [greeting, tag === 'grpc']));
+        return { listeners: this.#listeners(task), ...(tag !== 'onoldnode' && { speaks }) };
       },
       replan: () => undefined,
       nowMs: () => this.#world.leaderMs,
@@ -146,12 +154,18 @@ class Cluster {
       failureAction,
       parallelism = 1,
       port = 80,
+      protocol,
       isPublished,
       hasVolume,
     } = { ...this.#options, ...more };
     const spec: ServiceSpec = {
       Name: web,
-      Labels: isPublished ? {} : { 'enxame.http': port ? `a.test:${port}` : 'a.test' },
+      Labels: isPublished
+        ? {}
+        : {
+            'enxame.http': port ? `a.test:${port}` : 'a.test',
+            ...(protocol && { 'enxame.http.protocol': protocol }),
+          },
       Mode: { Replicated: { Replicas: replicas } },
       UpdateConfig: { Order: order, Parallelism: parallelism, FailureAction: failureAction },
       EndpointSpec: {
@@ -171,6 +185,7 @@ class Cluster {
     const { id } = world.service(web).rollouts!.at(-1)!;
     this.downS = this.refusingS = 0;
     this.#silentForS = more.silentForS ?? 0;
+    this.routed.clear();
     for (this.tookS = 0; world.service(web).rollouts!.at(-1)!.state === 'running'; this.tookS++) {
       expect(this.tookS, 'the rollout ends').to.be.below(4_000);
       if (this.tookS === more.untilS) break;
@@ -179,6 +194,7 @@ class Cluster {
         this.#beginWatch();
         world.changeLeader(0, 3_600_000);
       }
+      this.#noteRouting();
       await this.#advanceStartingTasks();
       await nextTurn();
       world.replan(web);
@@ -188,8 +204,18 @@ class Cluster {
       if (awaitsPorts(world.service(web))) this.awakeS++;
       world.runFor(1_000);
     }
-    const { state, reason } = world.service(web).rollouts!.find((rollout) => rollout.id === id)!;
-    return reason === undefined ? state : `${state}: ${reason}`;
+    this.#noteRouting();
+    const { state, reason, unconfirmed = [] } = world.service(web).rollouts!.find((each) => each.id === id)!;
+    return [state, reason ?? [], unconfirmed].flat().join(': ');
+  }
+
+  #noteRouting(): void {
+    const { view } = this.#world;
+    for (const target of routedTargets(view, this.#world.service(web)))
+      for (const endpoint of gatewayEndpoints(view, web)) {
+        const { protocol, port } = targetFor(target, endpoint);
+        this.routed.add(`${protocol}:${port}`);
+      }
   }
 
   #storeAsVersion8(): void {
@@ -370,10 +396,43 @@ describe("the ports in a rollout's proof", () => {
       expect(await cluster.release('hung')).to.match(/^rolled-back/);
     });
 
-  it('ignore a published port that was never open', async () => {
-    const cluster = await running('moved', { isPublished: true, order: 'start-first' });
-    expect(await cluster.release('moved2')).to.equal('succeeded');
-    expect(cluster.tookS).to.be.below(10);
+  it('only note a published port that was never open', async () => {
+    const cluster = new Cluster({ isPublished: true, order: 'start-first' });
+    const facts = {
+      moved: 'listens on 8080, but not on port 80',
+      local: 'listens on port 80 only on localhost',
+      hung: 'did not listen on port 80. It may still be starting',
+    };
+    for (const [tag, fact] of Object.entries(facts))
+      for (const _ of ['release', 'unchanged']) {
+        expect(await cluster.release(tag)).to.equal(
+          `succeeded: a published port was closed: task web.1 ${fact}`,
+        );
+        expect(cluster.tookS).to.be.below(10);
+      }
+    expect(await cluster.release('good')).to.equal('succeeded');
+  });
+
+  it('fail a wrong protocol, and note one that could not be tested', async () => {
+    const first = (tag: string) => new Cluster({ protocol: 'h2c' }).release(tag);
+    expect(await first('good')).to.match(
+      /^failed: a wrong protocol: task web.1 does not speak h2c on port 80/,
+    );
+    expect(await first('grpc')).to.equal('succeeded');
+    expect(await first('onoldnode')).to.match(/^succeeded: task web.1 may not speak h2c on port 80/);
+    const cluster = await running('grpc', { protocol: 'h2c' });
+    expect(await cluster.release('good')).to.match(/^rolled-back: a wrong protocol/);
+  });
+
+  it('send no request to a port or in a protocol that a label names, until it is seen to work', async () => {
+    const cluster = await running('both');
+    for (const mistake of [{ port: 81 }, { protocol: 'h2c' }, { port: 81, replicas: 2 }] as const) {
+      expect(await cluster.release('both', mistake)).to.match(/^rolled-back/);
+      expect([...cluster.routed]).to.deep.equal(['http:80']);
+    }
+    // The added replica is still being monitored.
+    expect(await cluster.release('both', { port: 8080, replicas: 3, untilS: 4 })).to.equal('running');
+    expect([...cluster.routed]).to.deep.equal(['http:80', 'http:8080']);
   });
 
   it('fail an update that closes the published port, and its retry', async () => {

@@ -35,7 +35,10 @@ const reconnectMs = 10_000;
 
 export interface PortWatchOptions {
   /** Has no `listeners` if the task's runtime hides its sockets. Rejects if the task's node does not answer. */
-  portsOf(task: Readonly<Task>): Promise<Pick<NodeHealth, 'listeners'>>;
+  portsOf(
+    task: Readonly<Task>,
+    greetings: readonly string[],
+  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks'>>;
   /** Has the service planned again, after `delayMs`. */
   replan(serviceId: ServiceId, delayMs: number): void;
   nowMs(): number;
@@ -45,8 +48,9 @@ type Answer = readonly ListeningPort[] | 'hidden' | 'unanswered';
 
 interface Look {
   answer: Answer;
-  /** The task's status when it was asked about. */
-  status: string;
+  speaks?: NodeHealth['speaks'];
+  /** The task's status when it was asked about, and the greetings. */
+  question: string;
   sinceMs: number;
   againAtMs: number;
 }
@@ -92,14 +96,20 @@ export class PortWatch {
     const entrance = (
       facts: Omit<Entrance, 'findingOf'>,
       portOf: (task: Readonly<Task>) => number | undefined,
+      protocol?: string,
     ): Entrance => {
       const usual = facts.servedBy === 'none' ? [] : answered.flatMap(({ like }) => like.others);
       const findingOf = (task: Readonly<Task>): PortFinding | undefined => {
         const routed = targets.flatMap((target) => routedPortOf(view, target, task) ?? []);
         const port = portOf(task);
         if (port === undefined) return { is: 'portless', sinceMs: 0 };
+        const greetings = targets
+          .filter((target) => target.protocol !== 'http')
+          .map((target) => `${target.protocol}:${routedPortOf(view, target, task)}`);
         return this.#findingOf(service, watch, task, {
           port,
+          protocol,
+          greetings,
           explained: [...usual, ...published, ...routed],
         });
       };
@@ -109,14 +119,12 @@ export class PortWatch {
       const serves = (model: Model): boolean => formerPortOf(view, service, target, model) !== undefined;
       const key = String(target.port ?? 'exposed');
       const facts = { key, isPublished: false, servedBy: servedBy(key, serves) };
-      return entrance(facts, (task) => routedPortOf(view, target, task));
+      return entrance(facts, (task) => routedPortOf(view, target, task), target.protocol);
     });
-    // A program may publish a port that it never opens, so a published port counts only if it was served before.
-    const ports = published.flatMap((port) => {
+    const ports = published.map((port) => {
       const key = String(port);
       const before = servedBy(key, ({ like }) => like.published.includes(port));
-      const counts = before !== 'unknown' && before !== 'none';
-      return counts ? entrance({ key, isPublished: true, servedBy: before }, () => port) : [];
+      return entrance({ key, isPublished: true, servedBy: before }, () => port);
     });
     return [...routes, ...ports];
   }
@@ -160,7 +168,7 @@ export class PortWatch {
       .slice(0, questionsMax);
     if (old.length === 0) return void (watch.old = []);
     for (const { id } of old) watch.asked.add(id);
-    const answers = await Promise.all(old.map((task) => this.#ask(task)));
+    const answers = await Promise.all(old.map(async (task) => (await this.#ask(task, [])).answer));
     watch.asked.clear();
     const isEarly = this.#options.nowMs() - watch.sinceMs < reconnectMs;
     if (isEarly && answers.every((answer) => answer === 'unanswered'))
@@ -181,53 +189,71 @@ export class PortWatch {
   ): PortFinding | undefined {
     const look = watch.looks.get(task.id);
     // An open port is asked about again when the task has outlived its monitor time.
-    const finding = look?.status === statusOf(task) ? findingIn(look, ports) : undefined;
-    if (finding?.is === 'open') return finding;
+    const finding = look?.question === questionOf(task, ports) ? findingIn(look, ports) : undefined;
+    if (finding?.is === 'open' || finding?.is === 'assumed') return finding;
     const delayMs = finding === undefined ? 0 : look!.againAtMs - this.#options.nowMs();
     if (delayMs > 0) this.#options.replan(service.id, delayMs);
     else if (!watch.asked.has(task.id) && watch.asked.size < questionsMax)
-      void this.#look(service, watch, task);
+      void this.#look(service, watch, task, ports);
     return finding;
   }
 
-  async #look({ id, rollouts }: Readonly<Service>, watch: Watch, task: Readonly<Task>): Promise<void> {
+  async #look(
+    { id, rollouts }: Readonly<Service>,
+    watch: Watch,
+    task: Readonly<Task>,
+    ports: Ports,
+  ): Promise<void> {
     watch.asked.add(task.id);
-    const answer = await this.#ask(task);
+    const { answer, speaks } = await this.#ask(task, ports.greetings);
     watch.asked.delete(task.id);
     const [before, nowMs] = [watch.looks.get(task.id), this.#options.nowMs()];
     const sinceMs = before && gistOf(before.answer) === gistOf(answer) ? before.sinceMs : nowMs;
     const pauseMsMax = rollouts!.at(-1)!.state === 'running' ? pauseMs.rolloutMax : pauseMs.afterwardsMax;
     const againAtMs = nowMs + Math.min(pauseMs.min + (nowMs - sinceMs) / 10, pauseMsMax);
-    watch.looks.set(task.id, { answer, status: statusOf(task), sinceMs, againAtMs });
+    watch.looks.set(task.id, { answer, speaks, question: questionOf(task, ports), sinceMs, againAtMs });
     this.#options.replan(id, 0);
   }
 
-  #ask(task: Readonly<Task>): Promise<Answer> {
-    return this.#options.portsOf(task).then(
-      ({ listeners }) => listeners ?? 'hidden',
-      () => 'unanswered',
+  #ask(task: Readonly<Task>, greetings: readonly string[]): Promise<Pick<Look, 'answer' | 'speaks'>> {
+    return this.#options.portsOf(task, greetings).then(
+      ({ listeners, speaks }) => ({ answer: listeners ?? 'hidden', speaks }),
+      () => ({ answer: 'unanswered' }),
     );
   }
 }
 
 interface Ports {
   port: number;
+  protocol?: string;
+  /** The `PROTOCOL:PORT` of the task's routes. Plain HTTP is left out, because only a request could test it. */
+  greetings: readonly string[];
   /** A task that listens on one of these has not mistaken its port. */
   explained: readonly number[];
 }
 
-function findingIn({ answer, sinceMs }: Look, { port, explained }: Ports): PortFinding {
+function findingIn(
+  { answer, speaks, sinceMs }: Look,
+  { port, protocol, greetings, explained }: Ports,
+): PortFinding {
   if (answer === 'unanswered') return { is: answer, sinceMs };
-  // Nothing could ever prove such a task's ports, so its uptime has to do.
-  if (answer === 'hidden') return { is: 'open', sinceMs };
-  if (reachablePorts(answer).includes(port)) return { is: 'open', sinceMs };
-  const local = answer.find((each) => each.port === port);
+  if (answer === 'hidden')
+    return { is: 'assumed', doubt: `may not listen on port ${port}: its runtime hides its sockets`, sinceMs };
   const others = strayPorts(answer, explained);
-  const is = local ? 'loopback' : others.length > 0 ? 'elsewhere' : 'silent';
-  return { is, port, others, address: local?.address, sinceMs };
+  if (!reachablePorts(answer).includes(port)) {
+    const local = answer.find((each) => each.port === port);
+    const is = local ? 'loopback' : others.length > 0 ? 'elsewhere' : 'silent';
+    return { is, port, others, address: local?.address, sinceMs };
+  }
+  const greeting = `${protocol}:${port}`;
+  if (!greetings.includes(greeting) || speaks?.[greeting]) return { is: 'open', sinceMs };
+  if (speaks?.[greeting] === false) return { is: 'mismatch', port, others, protocol, sinceMs };
+  const why = speaks ? 'it did not answer a test connection' : 'its node needs Enxame 0.9.0 to test that';
+  return { is: 'assumed', doubt: `may not speak ${protocol} on port ${port}: ${why}`, sinceMs };
 }
 
-const statusOf = ({ status }: Readonly<Task>): string => `${status.state} ${status.upMs}`;
+const questionOf = ({ status }: Readonly<Task>, { greetings }: Ports): string =>
+  `${status.state} ${status.upMs} ${greetings.join()}`;
 
 function gistOf(answer: Answer): string {
   if (typeof answer === 'string') return answer;

@@ -399,6 +399,8 @@ export interface Deployment {
   notes: Array<string>;
   /** For the latest deployment, if it succeeded: how the stack differs now */
   since?: Array<string>;
+  /** The notes that say what was not seen to work, such as a published port that no task had opened */
+  unconfirmed?: Array<string>;
   steps: Array<DeploymentStep>;
   /** The snapshot that it took first, while that is kept */
   snapshot?: StackSnapshot;
@@ -1171,6 +1173,8 @@ export interface RolloutRecord {
   state: 'running' | 'succeeded' | 'failed' | 'rolled-back' | 'superseded' | 'untried';
   /** Why the rollout did not succeed */
   reason?: string;
+  /** What was not seen to work when it succeeded, such as a published port that no task had opened */
+  unconfirmed?: Array<string>;
   failedTask?: FailedTask;
   /** Set while a canary or blue-green rollout stands still */
   waitsFor?: 'promotion' | 'verdict';

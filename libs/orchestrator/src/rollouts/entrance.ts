@@ -12,19 +12,23 @@ export interface Entrance {
   findingOf(task: Readonly<Task>): PortFinding | undefined;
 }
 
-/** `sinceMs` is the time, by the leader's clock, since which the node has given this answer. `portless`: neither a label nor the image names the route's port. */
+/** `sinceMs` is the time, by the leader's clock, since which the node has given this answer. */
 export type PortFinding = { sinceMs: number } & (
   | { is: 'open' }
+  /** Nothing could tell whether it works. `doubt` is worded to follow the task's name. */
+  | { is: 'assumed'; doubt: string }
   | { is: 'unanswered' }
+  /** Neither a label nor the image names the route's port. */
   | { is: 'portless' }
   | ClosedPort
 );
 
 export interface ClosedPort {
-  /** `elsewhere`: the task listens on `others`, which nothing explains. */
-  is: 'loopback' | 'elsewhere' | 'silent';
+  /** `elsewhere`: the task listens on `others`, which nothing explains. `mismatch`: it does not speak `protocol`. */
+  is: 'loopback' | 'elsewhere' | 'silent' | 'mismatch';
   port: number;
   /** For `loopback`: the address that the task listens on, if that is not localhost. */
   address?: string;
   others: readonly number[];
+  protocol?: string;
 }

@@ -15,7 +15,15 @@ import { end, failUpdate, failureOf } from './failure.js';
 import { endingWithoutNode, nodesMeantFor } from './no-node.js';
 import { judgePorts } from './ports.js';
 import { adoptTasks, gatherEvidence, hasFailedEarly, isOfRollout, type Evidence } from './proof.js';
-import { amended, appended, isProven, latestOf, rolloutRules, type Failure } from './record.js';
+import {
+  amended,
+  appended,
+  holdsEarlierPorts,
+  isProven,
+  latestOf,
+  rolloutRules,
+  type Failure,
+} from './record.js';
 import { dirtySlots, replaceSlots } from './replace.js';
 import { rolloutSettings } from './settings.js';
 import { isScheduled } from '../cron/labels.js';
@@ -105,7 +113,8 @@ function planReplacing(board: ServiceBoard): void {
   if (evidence.waiting > 0 || dirtySlots(board).length > 0) return;
   if (evidence.hasFailed)
     end(board, { state: 'failed', stage: 'replaced', ...failureOf(evidence.failed.at(-1)!) });
-  else if (hasRun) end(board, { state: 'succeeded', stage: 'replaced' });
+  else if (hasRun && ports?.is === 'open')
+    end(board, { state: 'succeeded', stage: 'replaced', unconfirmed: ports.unconfirmed });
   else if (!isComplete(evidence) && hasNoNode(board))
     end(board, {
       ...endingWithoutNode(board.service),
@@ -133,12 +142,20 @@ function planWatching(board: ServiceBoard): void {
   if (failure !== undefined) end(board, { state: 'failed', ...failure });
   else if (isHalted(service) && evidence.waiting === 0 && !hasCompletedRun(board, evidence))
     end(board, { state: 'failed', reason: 'the job could not go on, and its deployment stopped it' });
-  else if (isComplete(evidence)) {
-    const ports = judgePorts(board, 'end');
-    if (ports.is !== 'failed') return ports.is === 'open' ? end(board, { state: 'succeeded' }) : undefined;
+  else if (evidence.waiting === 0 && !isComplete(evidence) && hasNoNode(board))
+    end(board, endingWithoutNode(service));
+  else if (isComplete(evidence) || holdsEarlierPorts(service)) planWatchedPorts(board, isComplete(evidence));
+}
+
+function planWatchedPorts(board: ServiceBoard, hasRun: boolean): void {
+  const ports = judgePorts(board, 'end');
+  if (ports.is === 'failed') {
     if (ports.action === 'rollback') failUpdate(board, ports.failure, true);
     else end(board, { state: 'failed', ...ports.failure });
-  } else if (evidence.waiting === 0 && hasNoNode(board)) end(board, endingWithoutNode(service));
+  } else if (ports.is === 'open') {
+    if (hasRun) end(board, { state: 'succeeded', unconfirmed: ports.unconfirmed });
+    else board.patchService(amended(board.service, { arePortsChecked: true }));
+  }
 }
 
 /**

@@ -5,16 +5,18 @@
  * A task that listens in the wrong place is evidence against its version. A task that listens nowhere gets more time,
  * because it may be slow, or follow an elected replica.
  */
-import { formatDuration, isWanted, waitingForPorts, type ServedBy, type Task } from '#libs/model';
+import { isWanted, waitingForPorts, type ServedBy, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { isWriter } from '../task-data.js';
 import type { ClosedPort, Entrance, PortFinding } from './entrance.js';
-import { amended, isProven, latestOf, rolloutRules, type Failure } from './record.js';
+import { closedReason, doubtOf, noAnswer, portless } from './port-texts.js';
+import { amended, isProven, keepsTasks, latestOf, rolloutRules, type Failure } from './record.js';
 import { rolloutSettings } from './settings.js';
 import { startedAtMsOf } from './uptime.js';
 
 export type PortVerdict =
-  | { is: 'open' | 'waiting' }
+  | { is: 'open'; unconfirmed?: string[] }
+  | { is: 'waiting' }
   /**
    * `rollback` whatever the failure action says, because a pause would leave the service down. `stop` rolls back
    * only if the failure action says so. `record` changes only the outcome, because the earlier version is not known to be better.
@@ -24,10 +26,10 @@ export type PortVerdict =
 /** How long a task may keep a port closed, counted from its start. */
 const closedMsMax = {
   /** A sole writer may be initializing or migrating its data, and stopping that could do harm. */
-  writer: { loopback: 300_000, elsewhere: 300_000, silent: 3_600_000 },
+  writer: { loopback: 300_000, elsewhere: 300_000, silent: 3_600_000, mismatch: 300_000 },
   /** The task takes no connections yet, so patience costs nothing. */
-  waiting: { loopback: 30_000, elsewhere: 300_000, silent: 300_000 },
-  running: { loopback: 30_000, elsewhere: 120_000, silent: 300_000 },
+  waiting: { loopback: 30_000, elsewhere: 300_000, silent: 300_000, mismatch: 10_000 },
+  running: { loopback: 30_000, elsewhere: 120_000, silent: 300_000, mismatch: 10_000 },
 };
 /** How long a task gets after another replica has begun to listen. */
 const followMs = 30_000;
@@ -36,8 +38,10 @@ const confirmMs = 10_000;
 const unansweredMsMax = 120_000;
 const noticeMs = 2_000;
 
-const portless =
-  'a route without a port: the image does not expose exactly one. Set the label enxame.http.port';
+/** How long a new service gets to open its published ports, before its rollout ends without them. */
+const optionalMs = 5_000;
+/** How many tasks are asked about a published port that need not be open. */
+const sampleSize = 16;
 
 const hasServed = (entrance: Entrance): entrance is Entrance & { servedBy: ServedBy } =>
   entrance.servedBy !== 'none' && entrance.servedBy !== 'unknown';
@@ -64,37 +68,62 @@ export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortV
   recordServedPorts(board, entrances);
   const verdicts = entrances
     .filter(({ servedBy }) => moment === 'end' || servedBy === 'every' || servedBy === 'one')
-    .flatMap((entrance) => judgeEntrance(board, entrance, moment));
-  const failed = verdicts.find(({ is }) => is === 'failed');
-  return failed ?? { is: mayWait && verdicts.length > 0 ? 'waiting' : 'open' };
+    .flatMap((entrance) =>
+      entrance.isPublished && !hasServed(entrance)
+        ? judgeOptional(board, entrance)
+        : judgeEntrance(board, entrance, moment),
+    );
+  const obstacle =
+    verdicts.find(({ is }) => is === 'failed') ?? verdicts.find(({ is }) => is === 'waiting' && mayWait);
+  const doubts = verdicts.flatMap((verdict) => (verdict.is === 'open' && verdict.unconfirmed) || []);
+  return obstacle ?? { is: 'open', ...(doubts.length > 0 && { unconfirmed: [...new Set(doubts)] }) };
 }
 
 const isWaiting = ({ status }: Readonly<Task>): boolean =>
   status.state === 'starting' && status.message.startsWith(waitingForPorts);
 
-/** Returns a verdict for each task that stands in the way. */
-function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during' | 'end'): PortVerdict[] {
-  const { servedBy } = entrance;
-  const found = board
+function judgedTasks(board: ServiceBoard): Readonly<Task>[] {
+  return board
     .tasks()
-    .filter((task) => isWanted(task) && board.isCurrent(task) && (board.isRunning(task) || isWaiting(task)))
-    .map((task) => ({ task, finding: entrance.findingOf(task) }));
+    .filter((task) => isWanted(task) && board.isCurrent(task) && (board.isRunning(task) || isWaiting(task)));
+}
+
+/** A program may publish a port that it opens late or never, so one that was not served before only gets a note. */
+function judgeOptional(board: ServiceBoard, entrance: Entrance): PortVerdict[] {
+  const tasks = judgedTasks(board).slice(0, sampleSize);
+  const findings = tasks.map((task) => entrance.findingOf(task));
+  const [task] = tasks;
+  if (task === undefined || findings.some((finding) => finding?.is === 'open')) return [];
+  const mayOpen = entrance.servedBy === 'unknown' && !isProven(board.service);
+  if (findings.includes(undefined) || (mayOpen && !isPast(board, startedAtMsOf(board, task) + optionalMs)))
+    return [{ is: 'waiting' }];
+  return [{ is: 'open', unconfirmed: doubtOf(board, task, findings[0]!) }];
+}
+
+/** Returns a verdict for each task that stands in the way, and for the first one that leaves a doubt. */
+function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during' | 'end'): PortVerdict[] {
+  const { servedBy, isPublished } = entrance;
+  const found = judgedTasks(board).map((task) => ({ task, finding: entrance.findingOf(task) }));
+  const doubted = found.find(({ finding }) => finding?.is === 'assumed')?.task;
   const openSinceMs = found.reduce(
-    (first, { finding }) => (finding?.is === 'open' ? Math.min(first, finding.sinceMs) : first),
+    (first, { finding }) =>
+      finding?.is === 'open' || finding?.is === 'assumed' ? Math.min(first, finding.sinceMs) : first,
     Infinity,
   );
   const waiting: PortVerdict[] = moment === 'end' || servedBy === 'every' ? [{ is: 'waiting' }] : [];
   return found.flatMap(({ task, finding }): PortVerdict[] => {
     const blocks = isWaiting(task) ? [] : waiting;
     if (finding === undefined) return blocks;
-    if (finding.is === 'open') return [];
+    if (finding.is === 'open' || finding.is === 'assumed')
+      return task === doubted ? [{ is: 'open', unconfirmed: doubtOf(board, task, finding) }] : [];
     const fail = (reason: string): PortVerdict[] => [
       { is: 'failed', action: actionFor(board, entrance, task), failure: { reason } },
     ];
     if (finding.is === 'portless') return fail(portless);
     if (finding.is === 'unanswered') {
       if (moment === 'during') return [];
-      return isPast(board, finding.sinceMs + unansweredMsMax) ? [unanswered(board, task)] : blocks;
+      if (!isPast(board, finding.sinceMs + unansweredMsMax)) return blocks;
+      return [{ is: 'failed', action: 'record', failure: { reason: noAnswer(board, task) } }];
     }
     const mayFollow = servedBy === 'some' || (servedBy !== 'every' && finding.is !== 'loopback');
     if (mayFollow && openSinceMs < Infinity && !isWaiting(task)) {
@@ -102,12 +131,13 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
       const isSettled = servedBy === 'some' || isProven(board.service);
       return isSettled || isPast(board, openSinceMs + followMs) ? [] : blocks;
     }
-    if (moment === 'end') announce(board, finding);
+    if (moment === 'end' && finding.is !== 'mismatch') announce(board, finding);
     // A task that served before the change has finished starting, and its clients are being refused now.
     const wasServing =
-      hasServed(entrance) && keepsTasks(board) && task.rolloutId !== latestOf(board.service).id;
+      hasServed(entrance) && keepsTasks(board.service) && task.rolloutId !== latestOf(board.service).id;
     const isDue = wasServing ? isPast(board, finding.sinceMs + noticeMs) : isOverdue(board, task, finding);
-    return isDue ? fail(reasonOf(board, entrance, task, finding)) : blocks;
+    const limitMs = wasServing ? undefined : limitMsOf(board, task, finding);
+    return isDue ? fail(closedReason(board, task, { ...finding, isPublished, limitMs })) : blocks;
   });
 }
 
@@ -126,7 +156,8 @@ function isSoleWriter(board: ServiceBoard, task: Readonly<Task>): boolean {
 function limitMsOf(board: ServiceBoard, task: Readonly<Task>, { is }: ClosedPort): number {
   const kind = isSoleWriter(board, task) ? 'writer' : isWaiting(task) ? 'waiting' : 'running';
   const { deadlineMs } = rolloutSettings(board.service.spec);
-  return is === 'loopback' || isWaiting(task) ? closedMsMax[kind][is] : (deadlineMs ?? closedMsMax[kind][is]);
+  const mayBeSlow = (is === 'silent' || is === 'elsewhere') && !isWaiting(task);
+  return (mayBeSlow ? deadlineMs : undefined) ?? closedMsMax[kind][is];
 }
 
 function isOverdue(board: ServiceBoard, task: Readonly<Task>, closed: ClosedPort & PortFinding): boolean {
@@ -134,16 +165,10 @@ function isOverdue(board: ServiceBoard, task: Readonly<Task>, closed: ClosedPort
   return isPast(board, Math.max(endMs, closed.sinceMs + confirmMs));
 }
 
-/** True if the rollout is for a change that replaces no task, such as that of a label. */
-function keepsTasks({ service }: ServiceBoard): boolean {
-  const { kind, from, to } = latestOf(service);
-  return kind === 'check' && from?.number !== to.number && service.previousRevisionId === service.revisionId;
-}
-
 function actionFor(board: ServiceBoard, entrance: Entrance, task: Readonly<Task>) {
   const { stableRevisionId, revisionId } = board.service;
   if (latestOf(board.service).stage === 'watching')
-    return hasServed(entrance) && keepsTasks(board) ? 'rollback' : 'record';
+    return hasServed(entrance) && keepsTasks(board.service) ? 'rollback' : 'record';
   const mayHaveServed = entrance.servedBy === 'unknown' && (stableRevisionId ?? revisionId) !== revisionId;
   if (!hasServed(entrance) && !mayHaveServed) return 'record';
   // The new version may have converted the data.
@@ -156,29 +181,4 @@ function announce(board: ServiceBoard, { port, sinceMs }: ClosedPort & PortFindi
   if (state !== 'running' || kind === 'rollback' || message?.startsWith(waitingForPorts)) return;
   if (isPast(board, sinceMs + noticeMs))
     board.patchService(amended(board.service, { message: `${waitingForPorts} port ${port}` }));
-}
-
-function nameOf({ input, service }: ServiceBoard, { slot, nodeId }: Readonly<Task>): string {
-  return `${service.spec.Name}.${slot || input.view.nodes.get(nodeId ?? '')?.description.hostname}`;
-}
-
-function reasonOf(
-  board: ServiceBoard,
-  { isPublished }: Entrance,
-  task: Readonly<Task>,
-  closed: ClosedPort,
-): string {
-  const { is, port, others, address = 'localhost' } = closed;
-  const texts = {
-    loopback: `listens on port ${port} only on ${address}. Make the program listen on 0.0.0.0`,
-    elsewhere: `listens on ${others.slice(0, 3).join(', ')}, but not on port ${port}. Correct the port, or give a slow program a health check`,
-    silent: `did not listen on port ${port} within ${formatDuration(limitMsOf(board, task, closed))}. If the program needs longer, give it a health check. If it waits for the old task to exit, use the order stop-first`,
-  };
-  return `a closed ${isPublished ? 'published ' : ''}port: task ${nameOf(board, task)} ${texts[is]}`;
-}
-
-function unanswered(board: ServiceBoard, task: Readonly<Task>): PortVerdict {
-  const node = board.input.view.nodes.get(task.nodeId ?? '')?.description.hostname;
-  const reason = `no answer from node ${node} about the ports of task ${nameOf(board, task)}. Run "enxame check"`;
-  return { is: 'failed', action: 'record', failure: { reason } };
 }

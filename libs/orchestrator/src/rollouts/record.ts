@@ -27,6 +27,17 @@ export function isProven({ revisionId, stableRevisionId }: Readonly<Service>): b
   return revisionId === stableRevisionId;
 }
 
+/** True if the latest rollout is for a change that replaces no task, such as that of a label. */
+export function keepsTasks({ rollouts, previousRevisionId, revisionId }: Readonly<Service>): boolean {
+  const { kind, from, to } = rollouts?.at(-1) ?? {};
+  return kind === 'check' && from?.number !== to?.number && previousRevisionId === revisionId;
+}
+
+/** True until such a change's ports are checked. Meanwhile the gateways keep to the ports of the previous spec. */
+export function holdsEarlierPorts(service: Readonly<Service>): boolean {
+  return keepsTasks(service) && latestOf(service).state === 'running' && !latestOf(service).arePortsChecked;
+}
+
 export function serviceOfRollout(id: string): ServiceId {
   return id.slice(0, Math.max(0, id.lastIndexOf('.'))) as ServiceId;
 }

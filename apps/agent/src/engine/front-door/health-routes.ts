@@ -57,7 +57,8 @@ export function healthRoutes(options: {
       path: nodeHealth,
       async handler(request, response) {
         const containerId = request.query.get('listeners');
-        const ports = containerId ? await options.containers.listeners(containerId) : {};
+        const greetings = request.query.get('greet')?.split(',').filter(Boolean);
+        const ports = containerId ? await options.containers.listeners(containerId, greetings) : {};
         if (queryFlag(request.query, 'brief')) return response.json(200, ports);
         const [report] = await Promise.all([links.look(queryFlag(request.query, 'check')), askForApiFault()]);
         const startFault = queryFlag(request.query, 'start')

@@ -221,6 +221,12 @@ export class DeploymentDto extends DeploymentSummaryDto {
     description: 'For the latest deployment, if it succeeded: how the stack differs now',
   })
   since?: string[];
+  @Field(['string'], {
+    optional: true,
+    description:
+      'The notes that say what was not seen to work, such as a published port that no task had opened',
+  })
+  unconfirmed?: string[];
   @Field([DeploymentStepDto]) steps!: DeploymentStepDto[];
   @Field(StackSnapshotDto, { optional, description: 'The snapshot that it took first, while that is kept' })
   snapshot?: StackSnapshotDto;

@@ -1,6 +1,6 @@
 /** Deployments as the API shows them: without specs and registry logins. */
 import { isCommandRun, stackLabel, type ClusterView } from '#libs/model';
-import { keptSnapshots, type StackSnapshot } from '#libs/orchestrator';
+import { findRollout, keptSnapshots, type StackSnapshot } from '#libs/orchestrator';
 import { seesValues, type Access } from '../../api/routing/index.js';
 import { changesSince } from './changes-since.js';
 import {
@@ -48,8 +48,23 @@ export function presentDeployment(
     keptSnapshots(view, row.stack).find(({ takenBy }) => takenBy === row.number),
   );
   const since = changesSince(view, row);
-  const summary = { ...presentSummary(row), ...(since.length > 0 && { since }) };
-  return { ...summary, version, onFailure, cancelledBy: cancel?.by, notes, steps, snapshot };
+  const unconfirmed = row.steps
+    .flatMap(({ rolloutId = '' }) => findRollout(view, rolloutId)?.unconfirmed ?? [])
+    .map((doubt) => `Not confirmed: ${doubt}.`);
+  const summary = {
+    ...presentSummary(row),
+    ...(since.length > 0 && { since }),
+    ...(unconfirmed.length > 0 && { unconfirmed }),
+  };
+  return {
+    ...summary,
+    version,
+    onFailure,
+    cancelledBy: cancel?.by,
+    notes: [...notes, ...unconfirmed],
+    steps,
+    snapshot,
+  };
 }
 
 export function presentSnapshot(row: Readonly<StackSnapshot> | undefined): StackSnapshotDto | undefined {

@@ -44,6 +44,12 @@ export class RolloutRecordDto {
   })
   state!: Rollout['state'];
   @Field('string', { optional: true, description: 'Why the rollout did not succeed' }) reason?: string;
+  @Field(['string'], {
+    optional: true,
+    description:
+      'What was not seen to work when it succeeded, such as a published port that no task had opened',
+  })
+  unconfirmed?: string[];
   @Field(FailedTaskDto, { optional: true }) failedTask?: FailedTaskDto;
   @Field('string', {
     optional: true,

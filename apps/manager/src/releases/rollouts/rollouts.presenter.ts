@@ -69,6 +69,7 @@ export function presentRecord(view: ClusterView, rollout: Readonly<Rollout>): Ro
     kind,
     state,
     reason,
+    unconfirmed: rollout.unconfirmed,
     failedTask,
     waitsFor: open && rolloutWaitOf(view, open)?.awaits,
     from: from?.number,

@@ -4,10 +4,11 @@ import {
   withRevisionLabels,
   type ClusterView,
   type RevisionId,
+  type Service,
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { specOfRevision, TemplateComparison } from '#libs/orchestrator';
+import { holdsEarlierPorts, specOfRevision, TemplateComparison } from '#libs/orchestrator';
 import { isUnconfined, mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
 import { readingOf } from './cluster-routes.js';
 
@@ -23,6 +24,8 @@ export function gatewayEndpoints(
   serviceId: ServiceId,
   kept?: ReadonlySet<string>,
 ): GatewayEndpoint[] {
+  const service = view.services.get(serviceId);
+  const held = service && holdsEarlierPorts(service) ? previousListenersOf(view, service) : undefined;
   const byRevision = new Map<RevisionId, GatewayEndpoint['listeners']>();
   return view.tasksOfService(serviceId).flatMap((task): GatewayEndpoint | [] => {
     const isKept = kept?.has(task.id) === true;
@@ -33,7 +36,7 @@ export function gatewayEndpoints(
     if (!address) return [];
     const [exposedPort, another] = task.status.container?.exposedPorts ?? [];
     if (!byRevision.has(task.revisionId)) byRevision.set(task.revisionId, changedListenersOf(view, task));
-    const listeners = byRevision.get(task.revisionId);
+    const listeners = byRevision.get(task.revisionId) ?? held;
     return {
       taskId: task.id,
       revisionId: task.revisionId,
@@ -44,6 +47,11 @@ export function gatewayEndpoints(
       ...(listeners && { listeners }),
     };
   });
+}
+
+export function previousListenersOf(view: ClusterView, { spec, previousSpec = spec }: Readonly<Service>) {
+  const reading = readingOf(view);
+  return changedListeners(declarationOf(spec, reading), declarationOf(previousSpec, reading));
 }
 
 export function changedListenersOf(view: ClusterView, task: Readonly<Task>): GatewayEndpoint['listeners'] {

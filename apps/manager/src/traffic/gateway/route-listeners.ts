@@ -23,9 +23,10 @@ const askedTasksMax = 8;
 export async function askPorts(
   client: Pick<EngineClient, 'call'>,
   { id, nodeId, networks, status: { container } }: Readonly<Task>,
-): Promise<Pick<NodeHealth, 'listeners'>> {
+  greetings: readonly string[] = [],
+): Promise<Pick<NodeHealth, 'listeners' | 'speaks'>> {
   if (nodeId === undefined || container === undefined) return { listeners: [] };
-  const path = `${nodeHealth}?listeners=${encodeURIComponent(container.id)}&brief=1`;
+  const path = `${nodeHealth}?listeners=${encodeURIComponent(container.id)}&greet=${greetings.join()}&brief=1`;
   const { status, body } = await client.call(
     nodeId,
     'GET',
@@ -35,8 +36,8 @@ export async function askPorts(
   );
   if (status >= 400)
     throw new EnxameError('unavailable', `node ${nodeId} cannot list the ports of task ${id}`);
-  const { listeners } = (body ?? {}) as Partial<NodeHealth>;
-  return { listeners: listeners && seenByClients(listeners, { networks }) };
+  const { listeners, speaks } = (body ?? {}) as Partial<NodeHealth>;
+  return { listeners: listeners && seenByClients(listeners, { networks }), speaks };
 }
 
 /**
