@@ -35,6 +35,7 @@ describe('the listeners of an earlier revision', () => {
       traefik({ a: '81', b: '90' }),
       { 'http-81': at80 },
     ],
+    ['a move to a port in use', traefik({ a: '80', b: '90' }), traefik({ a: '80', b: '80' }), undefined],
     ['a second Traefik service', traefik({ a: '80' }), traefik({ a: '80', b: '90' }), undefined],
   ];
   const declared = (Labels: Labels) =>

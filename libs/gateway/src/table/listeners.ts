@@ -23,9 +23,14 @@ export function changedListeners(current: Declaration, earlier: Declaration): Ga
   const [now, before] = [listenersOf(current), listenersOf(earlier)];
   // If each version has exactly one listener, treat them as the same, even if the update renames the route.
   const only = onlyListener(now) && onlyListener(before);
+  // Routes with the same listener share an entry, so a route that moves to one must not redirect those already there.
+  const kept = [...now].flatMap(([name, listener]) => {
+    const old = before.get(name);
+    return old && listenerKey(old) === listenerKey(listener) ? listenerKey(listener) : [];
+  });
   const changed = [...now].flatMap(([name, listener]): [string, Listener][] => {
     const old = before.get(name) ?? only;
-    if (old === undefined || listenerKey(old) === listenerKey(listener)) return [];
+    if (old === undefined || [listenerKey(old), ...kept].includes(listenerKey(listener))) return [];
     return [[listenerKey(listener), { protocol: old.protocol, ...(old.port && { port: old.port }) }]];
   });
   return changed.length > 0 ? Object.fromEntries(changed) : undefined;

@@ -8,7 +8,7 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { holdsEarlierPorts, specOfRevision, TemplateComparison } from '#libs/orchestrator';
+import { holdsEarlierPorts, latestRollout, specOfRevision, TemplateComparison } from '#libs/orchestrator';
 import { isUnconfined, mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
 import { readingOf } from './cluster-routes.js';
 
@@ -25,7 +25,9 @@ export function gatewayEndpoints(
   kept?: ReadonlySet<string>,
 ): GatewayEndpoint[] {
   const service = view.services.get(serviceId);
-  const held = service && holdsEarlierPorts(service) ? previousListenersOf(view, service) : undefined;
+  // Beside a manager that keeps no records, the stored one may never end.
+  const isHeld = service && holdsEarlierPorts(service) && latestRollout(view, service).state === 'running';
+  const held = isHeld ? previousListenersOf(view, service) : undefined;
   const byRevision = new Map<RevisionId, GatewayEndpoint['listeners']>();
   return view.tasksOfService(serviceId).flatMap((task): GatewayEndpoint | [] => {
     const isKept = kept?.has(task.id) === true;
