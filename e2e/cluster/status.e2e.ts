@@ -1,7 +1,9 @@
 /** `enxame status` explains why services are not running, on a real cluster. */
 import { expect } from 'chai';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
 import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
+import { writeFaultyRuntime } from '../harness/faulty-runtime.js';
 
 interface Finding {
   message: string;
@@ -107,5 +109,26 @@ describe('enxame status', function () {
     await cluster.allRunning('web', 2);
     await cluster.docker(['node', 'update', '--availability', 'active', 'node-2']);
     await shows(/^All 2 replicas of service web run on node-1/);
+  });
+
+  it('fails the self-test of a node whose containers cannot change user, share memory or be limited', async () => {
+    const file = `${cluster.stateDir}/node-2/config.json`;
+    const config = JSON.parse(readFileSync(file, 'utf8')) as object;
+    const runtimes = { faulty: writeFaultyRuntime(cluster.stateDir) };
+    writeFileSync(file, JSON.stringify({ ...config, runtimes, containerDefaults: { Runtime: 'faulty' } }));
+    process.kill(cluster.agentPid(2), 'SIGHUP');
+    await eventually('the faulty runtime', 30_000, async () =>
+      (await cluster.docker(['info', '--format', '{{json .Runtimes}}'], { node: 2 })).includes('faulty'),
+    );
+    const { code, stdout } = await enxame('check');
+    expect([code, stdout.match(/Node node-\d .*/g)], stdout).to.deep.equal([
+      1,
+      [
+        'Node node-2 does not let a container change its user: operation not permitted',
+        'Node node-2 does not let a container use shared memory: no space left on device',
+        'Node node-2 does not enforce memory limits: it had no effect',
+      ],
+    ]);
+    expect(stdout).to.contain('/dev/shm is too small').and.not.contain('the disk is full');
   });
 });

@@ -41,6 +41,14 @@ export function suspectsOf(
   settings: MachineSettings,
   dataRoot: string,
 ): Suspects {
+  // That step writes to a tmpfs, so the disk is not what is full.
+  if (step === 'shared-memory' && /no space/i.test(error))
+    return [
+      {
+        reason: "a container's /dev/shm is too small. Check the setting default-shm-size",
+        command: 'cat /etc/enxame/config.json',
+      },
+    ];
   const isTraffic = step === 'dns' || step === 'outgoing' || step === 'published-port';
   const suspects = isTraffic
     ? trafficSuspects(step === 'dns' ? ['input', 'output'] : ['forward'], settings)
