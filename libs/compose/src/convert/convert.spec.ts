@@ -316,6 +316,14 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     }
   });
 
+  it("warns if a secret's variable is empty", () => {
+    const file = withWeb('secrets: [pw]', 'secrets: {pw: {environment: PW}}');
+    const warningsFor = (PW: string): string =>
+      warningsOf(stackOf({ 'compose.yaml': file, '.env': `PW=${PW}` })).join();
+    expect(warningsFor('')).to.include('variable PW is empty, so the secret will be empty too');
+    expect(warningsFor('x')).not.to.include('is empty');
+  });
+
   it('warns that a hook does not see anonymous volumes', () => {
     const { warnings } = stackOf(withWeb('volumes: [/data]\npre_start: [{command: migrate}]'));
     expect(warnings.map(({ message }) => message).join()).to.contain(
