@@ -2,6 +2,7 @@
 import { isPublicAddress, type TrafficEncryption } from '#libs/model';
 import { chooseAddressPool, overlap, parsePrefix } from '#libs/network';
 import { apiPort, clusterPorts, type ClusterNode, type MachineFacts } from './machine-facts.js';
+import { hostNameOf } from './machine.js';
 import { closedPortsProblem } from './manual-firewall.js';
 import type { Step } from './step.js';
 
@@ -29,7 +30,8 @@ const libcMin = [2, 34] as const;
 export function planGrowth(request: GrowthRequest): GrowthPlan {
   const { machines, known } = request;
   const manager = machines.find(isManager) ?? known;
-  const members = manager?.nodes ?? [];
+  const earlier = (manager?.nodes ?? []).filter((node) => machines.some((machine) => wasOn(machine, node)));
+  const members = (manager?.nodes ?? []).filter((node) => !earlier.includes(node));
   const memberIds = new Set(members.map(({ id }) => id));
   const isMember = ({ node }: MachineFacts): boolean => node !== undefined && memberIds.has(node.id);
   const present = manager === undefined ? undefined : (manager.node?.encryption ?? 'off');
@@ -87,6 +89,10 @@ export function planGrowth(request: GrowthRequest): GrowthPlan {
         prepare(machine, request, portsOf(machine, wanted, willManage(machine))),
       ),
       ...begins,
+      ...earlier.flatMap(({ id: nodeId, name, isManager }): Step[] => [
+        ...(isManager ? [{ do: 'demote', nodeId, name } as const] : []),
+        { do: 'forget', nodeId, name, isEarlier: true },
+      ]),
       ...others.map(({ host, name }, place): Step => {
         return { do: 'join', host, name, as: place < roles.joiningManagers ? 'manager' : 'worker' };
       }),
@@ -96,6 +102,14 @@ export function planGrowth(request: GrowthRequest): GrowthPlan {
         : [{ do: 'encrypt', name: manager.name, encryption } as const]),
     ],
   };
+}
+
+/** True if the node ran on this machine before the machine was rebuilt or left the cluster. It can never come back. */
+function wasOn(machine: MachineFacts, node: ClusterNode): boolean {
+  const isInNoCluster =
+    machine.silentNode === undefined && (machine.node?.state ?? 'inactive') === 'inactive';
+  const hasAddress = [machine.address, hostNameOf(machine.host)].includes(node.address);
+  return isInNoCluster && !node.isUp && node.name === machine.name && hasAddress;
 }
 
 export const isManager = ({ node }: MachineFacts): boolean => node?.state === 'active' && node.isManager;

@@ -466,3 +466,27 @@ dpkg=installed\nversion=0.2.0\npackage=0.2.0 5feceb66\nkept=0.1.9 0.2.0 \ninfo=$
     });
   });
 });
+
+describe('a rebuilt machine', () => {
+  const nodes = nodesOf(3, 3).map((node) => ({ ...node, isUp: node.name !== 'm2' }));
+  const stepsFor = (fields: Partial<MachineFacts>): string[] =>
+    planGrowth({
+      machines: [fresh(2, fields)],
+      known: member(1, nodes),
+      version: '0.2.0',
+      packageFor: () => 'enxame.deb',
+    }).steps.map((step) => (step.do === 'join' ? step.as : step.do));
+
+  it('takes the place of its dead node', () => {
+    expect(stepsFor({})).to.deep.equal(['install', 'demote', 'forget', 'manager']);
+  });
+
+  it('is told apart from a stopped member, and from a machine that shares only its name or its address', () => {
+    const others: Partial<MachineFacts>[] = [
+      { silentNode: { address: '10.0.1.12', managers: ['10.0.1.11:2377'] } },
+      { host: 'root@10.0.9.9', address: '10.0.9.9' },
+      { name: 'other' },
+    ];
+    expect(others.flatMap(stepsFor)).to.not.include('forget');
+  });
+});

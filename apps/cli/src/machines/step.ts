@@ -17,7 +17,9 @@ export type Step =
   | { do: 'add-user'; host: string; name: string; user: string }
   | { do: 'encrypt'; name: string; encryption: TrafficEncryption }
   | { do: 'join'; host: string; name: string; as: 'manager' | 'worker' }
-  | { do: 'promote' | 'demote' | 'drain' | 'forget'; nodeId: string; name: string }
+  | { do: 'promote' | 'demote' | 'drain'; nodeId: string; name: string }
+  /** `isEarlier`: the machine is about to join as a new node. */
+  | { do: 'forget'; nodeId: string; name: string; isEarlier?: true }
   | { do: 'leave'; host: string; name: string; containers: number; isLast?: true }
   | { do: 'close-ports'; host: string; name: string }
   | { do: 'uninstall'; host: string; name: string; withState: boolean };
@@ -56,7 +58,7 @@ export function describeStep(step: Step): string {
     case 'drain':
       return 'move its services to other machines';
     case 'forget':
-      return 'remove from the list of nodes';
+      return `remove ${step.isEarlier ? 'its earlier node, which is down, ' : ''}from the list of nodes`;
     case 'leave':
       if (step.isLast)
         return 'erase the cluster with its services, secrets and configs, and stop its containers';
