@@ -97,3 +97,20 @@ export function takenBack(history: History, snapshots: Snapshots): DataChange[] 
     statesOf(history, snapshots).get(history.at(-1)?.number ?? 0)?.after ?? untouched;
   return changes.filter(({ number }) => number > version);
 }
+
+/**
+ * While the data has changes that were taken back, returns the newest snapshot without any. It may have been taken after
+ * those changes, between a restore that removed them and one that brought them back.
+ */
+export function lastUnspoiled<T extends Snapshots[number]>(
+  history: History,
+  snapshots: readonly T[],
+): T | undefined {
+  const states = statesOf(history, snapshots);
+  const { version, changes } = states.get(history.at(-1)?.number ?? 0)?.after ?? untouched;
+  const spoils = ({ number, written }: DataChange): boolean => number > version && written.length > 0;
+  if (!changes.some(spoils)) return undefined;
+  return snapshots.findLast(
+    ({ takenBy = 0 }) => takenBy > version && states.get(takenBy)?.before.changes.some(spoils) === false,
+  );
+}

@@ -29,7 +29,7 @@ import {
 import type { WriteContext } from '../../objects/services/service-changes.js';
 import { Ownership } from '../../access/tokens/policy/ownership.js';
 import { sourceNodeOf } from '../../data/volume-backups/backup-sources.js';
-import { takenBack, writtenBy } from './data-history.js';
+import { lastUnspoiled, takenBack, writtenBy } from './data-history.js';
 import { historyOf, type DataChange, type DataStep, type Deployment, type Step } from './deployment-table.js';
 import { lastOtherSuccess } from './history.js';
 import { needsAnotherTry } from './judge-service.js';
@@ -243,7 +243,8 @@ export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>
   const needed = target === undefined ? undefined : snapshotFor<Snapshot>(history, [...older, added], target);
   const unspoiled = [history, history.filter(({ number }) => number <= (target ?? 0))]
     .flatMap((rows) => beforeFailures(rows, older))
-    .map(({ snapshot }) => snapshot);
+    .map(({ snapshot }) => snapshot)
+    .concat(lastUnspoiled(history, older) ?? []);
   const hasSucceeded = history.some(({ state }) => state === 'succeeded');
   const wanted = older.filter(
     (row) => row === needed || unspoiled.includes(row) || (row.precedesFailure && !hasSucceeded),

@@ -128,7 +128,7 @@ function play(seed: number, model: Model): void {
 }
 
 describe('the snapshots of a stack', () => {
-  const first = Number(process.env['SEED'] ?? 1);
+  const first = Number(process.env['SEED'] ?? 10);
   for (let seed = first; seed < first + Number(process.env['SEEDS'] ?? 6); seed++)
     it(`keep the data from before failed and undone changes, with seed ${seed}`, () => {
       const model = new Model();
