@@ -126,7 +126,8 @@ export async function listBackups(name: string | undefined, { json }: { json: bo
   const rows = backups.map(({ id, at, isKept, kind, sizeBytes, addedBytes, pauseMs, line, drill }) => [
     id.slice(0, 8),
     time(at),
-    age(at, Date.now()),
+    // Clocks may differ a little.
+    Date.parse(at) > Date.now() + 60_000 ? 'in the future' : age(at, Date.now()),
     isKept ? `${kind}, kept` : kind,
     formatBytes(sizeBytes),
     formatBytes(addedBytes),

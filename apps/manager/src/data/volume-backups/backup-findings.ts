@@ -24,6 +24,7 @@ import { targetOf } from '../backup/target-table.js';
 import { setWith, sharedVolumesOf, volumeSetsOf } from './backup-sources.js';
 import { backupStates, protectionOf, type BackupState } from './backup-states.js';
 import { otherBackersOf } from './connected-volumes.js';
+import { firstUsedAtMs } from './first-backup.js';
 import type { Fault } from './protection.js';
 import { backupSchedules, type BackupRecord } from './tables.js';
 
@@ -127,6 +128,19 @@ function* ofScheduled(
   // Doubts, failed drills and damaged repositories have their own findings.
   const fault = faults.find((each) => each !== 'drill-failed' && each !== 'damaged');
   if (fault === 'replaced' || fault === 'collapsed' || fault === 'vanished') return;
+  if (!isReadOnly && awaitsDump(view, state))
+    return yield [
+      'backup-unloaded',
+      {
+        ...problem(
+          `Volume ${volume} was started empty, and no backup shows yet that its dump was loaded.`,
+          `enxame volume backup ${volume}   # once you have loaded the dump`,
+        ),
+        details: [
+          `If you no longer have the dump's file: enxame volume restore ${volume} --as ${volume}-dump`,
+        ],
+      },
+    ];
   if (fault !== undefined) yield ofFault(view, state, fault, nowMs);
   else if (isPending)
     yield [
@@ -157,6 +171,14 @@ function* ofScheduled(
         `enxame volume backups ${volume}`,
       ),
     ];
+}
+
+/** Whether the volume is newer than its last dump, and this cluster has not backed it up, as after a total restore. */
+function awaitsDump(view: ClusterView, { volume, record }: BackupState): boolean {
+  const last = record?.baseline ?? latestOf(record);
+  return (
+    record?.lastBackup === undefined && last?.kind === 'command' && firstUsedAtMs(view, volume) > last.atMs
+  );
 }
 
 /** Says what was lost, or undefined if the volume's backups are not in doubt. */

@@ -234,6 +234,18 @@ describe('volumes that services share', () => {
     expect(keys()).to.include('backup-shared/service/db');
   });
 
+  it('are a problem from when they start empty until a backup shows their dump as loaded', () => {
+    world.runFor(60_000);
+    const latest = { atMs: world.nowMs - 1_000, kind: 'command', sizeBytes: 9 } as const;
+    world.commit([backupRecords.put({ id: 'rows', target: '/backups', listing: { atMs: 1, latest } })]);
+    deploy('db', dumps, 'rows');
+    const keys = () => backupFindings(world.view, world.nowMs).map(({ key }) => key);
+    backUpAfter(0);
+    expect(keys()).to.deep.equal(['backup-unloaded/volume/rows']);
+    backUpAfter(60_000);
+    expect(keys()).not.to.include('backup-unloaded/volume/rows');
+  });
+
   it('never get the dumps of two services', () => {
     deploy('a', dumps, 'shared');
     const listing = { atMs: 1, latest: { atMs: 1, kind: 'command', sizeBytes: 1 } } as const;

@@ -262,7 +262,8 @@ export function planRestored(
       ? afterRestore(recordOf(view, id), backup, loss)
       : afterUndo(recordOf(view, id), copy);
     return [
-      changeRecord(view, { id, target, lastRestore, ...known }),
+      // A failure was about the former data. The backup that is now due shows whether its cause remains.
+      changeRecord(view, { id, target, lastRestore, failure: undefined, ...known }),
       // The data of an undo comes from no backup. The empty ID makes its next backup begin a new line, so that
       // retention cannot remove the backups of the data that the undo has replaced.
       ...changeRepository(view, repositoryNameOf(id), { restoredFrom: fromVolume ? '' : backupId }),

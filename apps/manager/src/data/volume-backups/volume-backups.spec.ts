@@ -390,6 +390,14 @@ describe('volume backups on the leader', () => {
     const formerNode = { id: 'cut-off', hostname: 'cut-off' };
     expect(dueAfter({ backup: latest }, { formerNode }), 'on another node').to.deep.equal(['backup data']);
     finish();
+    const { lastBackup: backup } = recordOf(world.view, 'data')!;
+    const failure = { atMs: world.nowMs, error: 'volume data is missing' };
+    world.commit([changeRecord(world.view, { id: 'data', target: '/backups', failure })]);
+    expect([dueAfter({ backup }), recordOf(world.view, 'data')!.failure]).to.deep.equal([
+      ['backup data'],
+      undefined,
+    ]);
+    finish();
     expect(dueAfter({ backup: { ...latest, atMs: 1 } })).to.deep.equal(['backup data']);
     finish();
     expect(dueAfter({ fromVolume: 'data-replaced-1' })).to.deep.equal(['backup data']);
