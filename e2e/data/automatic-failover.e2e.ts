@@ -15,14 +15,15 @@ describe('a database with an automatic failover', function () {
       .stdout;
 
   before(async () => {
-    alerts = await HttpReceiver.start('127.0.0.1');
     await database.start('5s');
+    // Any of the three managers may lead by then, and only node 1 shares this machine's loopback.
+    alerts = await HttpReceiver.start(cluster.addressOf(1));
     await enxame(`alert add ops --webhook ${alerts.url} --after 1h`);
   });
 
   after(async () => {
     await database.end();
-    await alerts.close();
+    await alerts?.close();
   });
 
   it('outlives its lease without a quorum, because the standby renews it', async () => {
