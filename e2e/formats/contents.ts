@@ -199,6 +199,7 @@ async function fillOperations(cluster: TestCluster): Promise<void> {
     'db',
   ]);
   await enxame(cluster, 'volume backup rows');
+  await enxame(cluster, 'volume drill rows');
   await fillDeployments(cluster);
   await fillStandby(cluster);
   await enxame(cluster, 'backup now');

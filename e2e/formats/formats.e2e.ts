@@ -57,6 +57,7 @@ describe('stored state in', function () {
     [5, '5159433f'],
     [6, '8061365f'],
     [7, '3fa41e9f'],
+    [8, '047944f3'],
   ] as const) {
     it(`format ${format} (${commit}) loads completely: three managers with expired certificates`, async () => {
       await cluster.purge();
