@@ -50,6 +50,8 @@ export interface NodeHealth {
   pausedTasks?: string[];
   /** The TCP ports of the container that was named in `?listeners=ID`, if it runs. */
   listeners?: ListeningPort[];
+  /** That container has a TCP connection to another address than localhost, or had one in the last minute. */
+  isConnected?: boolean;
   /**
    * Whether that container speaks each `PROTOCOL:PORT` that was named in `&greet=`. A port that gave no answer is left
    * out. Absent before 0.9.0.

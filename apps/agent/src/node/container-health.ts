@@ -1,5 +1,6 @@
 /** Facts about running containers that only the node can see, for its health report. */
 import { reachablePorts, type ContainerId, type ListeningPort, type NodeHealth } from '#libs/model';
+import { isConnected } from '#libs/network';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { listenersOf } from './container-listeners.js';
@@ -32,14 +33,18 @@ export class ContainerHealth {
   async listeners(
     containerId: string,
     greetings: string[] = [],
-  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks'>> {
+  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'isConnected'>> {
     const container = this.#runtime.get(containerId as ContainerId);
     // The process may have exited.
     const listeners = container ? await listenersOf(this.#runtime, container).catch(() => []) : [];
     const mayBeHidden = container?.config.runtime !== undefined && reachablePorts(listeners).length === 0;
     if (mayBeHidden) return {};
-    if (container === undefined || greetings.length === 0) return { listeners };
-    return { listeners, speaks: await this.#greet(container, listeners, greetings) };
+    const seen = {
+      listeners,
+      isConnected: container?.pid ? await isConnected(container.pid).catch(() => false) : false,
+    };
+    if (container === undefined || greetings.length === 0) return seen;
+    return { ...seen, speaks: await this.#greet(container, listeners, greetings) };
   }
 
   /** Connects only to ports that the container listens on. */

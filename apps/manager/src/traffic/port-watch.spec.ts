@@ -71,7 +71,8 @@ class Cluster {
         if (this.tookS < this.#silentForS) throw new Error('the node is reconnecting');
         const tag = this.#tagOf(task);
         const speaks = Object.fromEntries(greetings.map((greeting) => [greeting, tag === 'grpc']));
-        return { listeners: this.#listeners(task), ...(tag !== 'onoldnode' && { speaks }) };
+        const isConnected = /^(lock|stuck)/.test(tag);
+        return { listeners: this.#listeners(task), isConnected, ...(tag !== 'onoldnode' && { speaks }) };
       },
       replan: () => undefined,
       nowMs: () => this.#world.leaderMs,
@@ -102,6 +103,7 @@ class Cluster {
       case 'both':
         return [...at80(true), { port: 8080, isLoopback: false }];
       case 'hung':
+      case 'stuck':
         return [];
       case 'mute':
         throw new Error('the node does not answer');
@@ -273,9 +275,9 @@ describe("the ports in a rollout's proof", () => {
       });
   }
 
-  it('keep old tasks serving if all new ones hang', async () => {
+  it('keep old tasks serving if all new ones may be waiting for a lock', async () => {
     const cluster = await running('good', { replicas: 3, parallelism: 3, order: 'start-first' });
-    expect(await cluster.release('hung')).to.match(/^rolled-back/);
+    expect(await cluster.release('stuck')).to.match(/^rolled-back/);
     expect(cluster.downS).to.equal(0);
   });
 
@@ -331,10 +333,10 @@ describe("the ports in a rollout's proof", () => {
     expect(await cluster.release('hung')).to.match(/^failed: .* within 1h/);
   });
 
-  it('keep the predecessor of a start-first writer that hangs', async () => {
+  it('roll back a task that may have waited for a lock, before the gateways stop holding requests', async () => {
     const cluster = await running('good', { order: 'start-first', hasVolume: true });
     expect(await cluster.release('hung')).to.match(/^rolled-back/);
-    expect(cluster.downS).to.equal(0);
+    expect(cluster.downS).to.be.within(30, 35);
   });
 
   for (const options of [{ order: 'start-first' }, { replicas: 2 }] as const)
@@ -381,11 +383,10 @@ describe("the ports in a rollout's proof", () => {
   });
 
   for (const replicas of [1, 2])
-    it(`advise stop-first for ${replicas} replicas that wait for their predecessors to exit`, async () => {
+    it(`let ${replicas} replicas listen only after their predecessors have exited`, async () => {
       const cluster = await running('lock', { replicas, order: 'start-first' });
-      expect(await cluster.release('lock2')).to.match(/^rolled-back: .* use the order stop-first$/);
-      expect(cluster.downS).to.equal(0);
-      expect(await cluster.release('lock2', { order: undefined })).to.equal('succeeded');
+      expect(await cluster.release('lock2')).to.equal('succeeded');
+      expect(cluster.downS).to.be.below(3);
     });
 
   for (const options of [{ replicas: 2 }, { replicas: 3, order: 'start-first' }] as const)

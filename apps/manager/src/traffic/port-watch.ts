@@ -38,7 +38,7 @@ export interface PortWatchOptions {
   portsOf(
     task: Readonly<Task>,
     greetings: readonly string[],
-  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks'>>;
+  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'isConnected'>>;
   /** Has the service planned again, after `delayMs`. */
   replan(serviceId: ServiceId, delayMs: number): void;
   nowMs(): number;
@@ -49,6 +49,7 @@ type Answer = readonly ListeningPort[] | 'hidden' | 'unanswered';
 interface Look {
   answer: Answer;
   speaks?: NodeHealth['speaks'];
+  isConnected?: boolean;
   /** The task's status when it was asked about, and the greetings. */
   question: string;
   sinceMs: number;
@@ -205,19 +206,22 @@ export class PortWatch {
     ports: Ports,
   ): Promise<void> {
     watch.asked.add(task.id);
-    const { answer, speaks } = await this.#ask(task, ports.greetings);
+    const { answer, ...facts } = await this.#ask(task, ports.greetings);
     watch.asked.delete(task.id);
     const [before, nowMs] = [watch.looks.get(task.id), this.#options.nowMs()];
     const sinceMs = before && gistOf(before.answer) === gistOf(answer) ? before.sinceMs : nowMs;
     const pauseMsMax = rollouts!.at(-1)!.state === 'running' ? pauseMs.rolloutMax : pauseMs.afterwardsMax;
     const againAtMs = nowMs + Math.min(pauseMs.min + (nowMs - sinceMs) / 10, pauseMsMax);
-    watch.looks.set(task.id, { answer, speaks, question: questionOf(task, ports), sinceMs, againAtMs });
+    watch.looks.set(task.id, { answer, ...facts, question: questionOf(task, ports), sinceMs, againAtMs });
     this.#options.replan(id, 0);
   }
 
-  #ask(task: Readonly<Task>, greetings: readonly string[]): Promise<Pick<Look, 'answer' | 'speaks'>> {
+  #ask(
+    task: Readonly<Task>,
+    greetings: readonly string[],
+  ): Promise<Pick<Look, 'answer' | 'speaks' | 'isConnected'>> {
     return this.#options.portsOf(task, greetings).then(
-      ({ listeners, speaks }) => ({ answer: listeners ?? 'hidden', speaks }),
+      ({ listeners, ...facts }) => ({ answer: listeners ?? 'hidden', ...facts }),
       () => ({ answer: 'unanswered' }),
     );
   }
@@ -233,7 +237,7 @@ interface Ports {
 }
 
 function findingIn(
-  { answer, speaks, sinceMs }: Look,
+  { answer, speaks, isConnected, sinceMs }: Look,
   { port, protocol, greetings, explained }: Ports,
 ): PortFinding {
   if (answer === 'unanswered') return { is: answer, sinceMs };
@@ -243,7 +247,7 @@ function findingIn(
   if (!reachablePorts(answer).includes(port)) {
     const local = answer.find((each) => each.port === port);
     const is = local ? 'loopback' : others.length > 0 ? 'elsewhere' : 'silent';
-    return { is, port, others, address: local?.address, sinceMs };
+    return { is, port, others, address: local?.address, isConnected, sinceMs };
   }
   const greeting = `${protocol}:${port}`;
   if (!greetings.includes(greeting) || speaks?.[greeting]) return { is: 'open', sinceMs };

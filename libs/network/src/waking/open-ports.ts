@@ -5,7 +5,7 @@ import { readdir, readFile, readlink } from 'node:fs/promises';
 /** 127.0.0.0/8, also mapped to IPv6, and ::1. The kernel prints each 32-bit word with its last byte first. */
 const loopback = /^((0{16}FFFF0000)?.{6}7F|0{24}01000000)$/;
 const socketLine = /^ *\d+: (\w+):(\w+) \S+ (\w+)(?:(?: +\S+){5} +(\d+))?/gm;
-const states = { listening: '0A', unconnected: '07' };
+const states = { listening: '0A', unconnected: '07', established: '01', timeWait: '06' };
 /** A UDP socket from this port upwards probably belongs to a client, such as a resolver. */
 const clientPortMin = 32_768;
 
@@ -25,6 +25,14 @@ export async function listeningPorts(pid: number, owners?: readonly number[]): P
     state === states.listening && (held?.has(`socket:[${inode}]`) ?? true)
       ? { port: Number.parseInt(port, 16), isLoopback: loopback.test(address), ...boundAddress(address) }
       : [],
+  );
+}
+
+/** True if the network namespace of `pid` has a connection that leaves it, or has just closed one. */
+export async function isConnected(pid: number): Promise<boolean> {
+  return [...(await tcpTableOf(pid)).matchAll(socketLine)].some(
+    ([, address = '', , state]) =>
+      !loopback.test(address) && (state === states.established || state === states.timeWait),
   );
 }
 

@@ -31,4 +31,6 @@ export interface ClosedPort {
   address?: string;
   others: readonly number[];
   protocol?: string;
+  /** The task talks to another machine or container. */
+  isConnected?: boolean;
 }

@@ -37,7 +37,7 @@ export function closedReason(
     silent:
       closed.limitMs === undefined
         ? '. Correct the port'
-        : ` within ${formatDuration(closed.limitMs)}. If the program needs longer, give it a health check. If it waits for the old task to exit, use the order stop-first`,
+        : ` within ${formatDuration(closed.limitMs)}. If the program needs longer or waits for the old task to exit, give it a health check`,
     mismatch: ". Correct the route's protocol",
   }[closed.is];
   const kind =

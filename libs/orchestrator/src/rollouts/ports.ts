@@ -3,15 +3,19 @@
  * nodes where the tasks listen, and passes the answers in as `PlanningInput.entrancesOf`.
  *
  * A task that listens in the wrong place is evidence against its version. A task that listens nowhere gets more time,
- * because it may be slow, or follow an elected replica.
+ * because it may be slow, wait for its predecessor's lock, or follow an elected replica.
  */
 import { isWanted, waitingForPorts, type ServedBy, type Task } from '#libs/model';
+import { isGatewayAway } from '../handover.js';
 import type { ServiceBoard } from '../service-board.js';
 import { isWriter } from '../task-data.js';
+import { hasEnded, isLost } from '../task-predicates.js';
+import { ownTime } from '../term.js';
 import type { ClosedPort, Entrance, PortFinding } from './entrance.js';
 import { closedReason, doubtOf, noAnswer, portless } from './port-texts.js';
 import { amended, isProven, keepsTasks, latestOf, rolloutRules, type Failure } from './record.js';
 import { rolloutSettings } from './settings.js';
+import { isOnTrial } from './status.js';
 import { startedAtMsOf } from './uptime.js';
 
 export type PortVerdict =
@@ -31,7 +35,7 @@ const closedMsMax = {
   waiting: { loopback: 30_000, elsewhere: 300_000, silent: 300_000, mismatch: 10_000 },
   running: { loopback: 30_000, elsewhere: 120_000, silent: 300_000, mismatch: 10_000 },
 };
-/** How long a task gets after another replica has begun to listen. */
+/** How long a task gets after its predecessor has exited, or after another replica has begun to listen. */
 const followMs = 30_000;
 /** A task that has run for long may close its port for a moment. */
 const confirmMs = 10_000;
@@ -111,14 +115,21 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
     Infinity,
   );
   const waiting: PortVerdict[] = moment === 'end' || servedBy === 'every' ? [{ is: 'waiting' }] : [];
+  // Silent tasks get their chance one at a time, so that the other replicas' old tasks keep serving.
+  const [, ...queued] = found.filter(({ task, finding }) => isWaiting(task) && finding?.is === 'silent');
+  const isQueued = new Set(queued.map(({ task }) => task));
   return found.flatMap(({ task, finding }): PortVerdict[] => {
     const blocks = isWaiting(task) ? [] : waiting;
     if (finding === undefined) return blocks;
+    if (isQueued.has(task)) return [];
     if (finding.is === 'open' || finding.is === 'assumed')
       return task === doubted ? [{ is: 'open', unconfirmed: doubtOf(board, task, finding) }] : [];
-    const fail = (reason: string): PortVerdict[] => [
-      { is: 'failed', action: actionFor(board, entrance, task), failure: { reason } },
-    ];
+    const fail = (reason: string): PortVerdict[] => {
+      const action = actionFor(board, entrance, task);
+      return action === 'record' && moment === 'during'
+        ? []
+        : [{ is: 'failed', action, failure: { reason } }];
+    };
     if (finding.is === 'portless') return fail(portless);
     if (finding.is === 'unanswered') {
       if (moment === 'during') return [];
@@ -160,13 +171,27 @@ function limitMsOf(board: ServiceBoard, task: Readonly<Task>, { is }: ClosedPort
   return (mayBeSlow ? deadlineMs : undefined) ?? closedMsMax[kind][is];
 }
 
+/** A task can wait for another's lock only through a file that both write, or through a server. */
+function mayAwaitLock(board: ServiceBoard, task: Readonly<Task>, { is, isConnected }: ClosedPort): boolean {
+  return is === 'silent' && (isConnected === true || isWriter(board.input.view, task));
+}
+
+/** Before it gives up on a task that may be waiting for its predecessor's lock, stops that predecessor. */
 function isOverdue(board: ServiceBoard, task: Readonly<Task>, closed: ClosedPort & PortFinding): boolean {
   const endMs = startedAtMsOf(board, task) + limitMsOf(board, task, closed);
-  return isPast(board, Math.max(endMs, closed.sinceMs + confirmMs));
+  if (!isPast(board, Math.max(endMs, closed.sinceMs + confirmMs))) return false;
+  if (!mayAwaitLock(board, task, closed) || isOnTrial(board.service)) return true;
+  const earlier = board.slotFor(task).tasks.filter((other) => !board.isCurrent(other));
+  const left = earlier.filter((other) => !hasEnded(other) && !isLost(board.input.view, other));
+  for (const other of left) if (!isGatewayAway(board, other)) board.desire(other, 'shutdown');
+  const goneAtMs = Math.max(...earlier.map((other) => ownTime(board.input, other, other.updatedAtMs)));
+  return left.length === 0 && isPast(board, goneAtMs + followMs);
 }
 
 function actionFor(board: ServiceBoard, entrance: Entrance, task: Readonly<Task>) {
   const { stableRevisionId, revisionId } = board.service;
+  // An update cannot continue past a task that waits for its ports, because that task never starts running.
+  if (rolloutRules(board.service).failureAction === 'continue' && !isWaiting(task)) return 'record';
   if (latestOf(board.service).stage === 'watching')
     return hasServed(entrance) && keepsTasks(board.service) ? 'rollback' : 'record';
   const mayHaveServed = entrance.servedBy === 'unknown' && (stableRevisionId ?? revisionId) !== revisionId;

@@ -72,7 +72,10 @@ export function* backupRule({ view, spec, before }: RuleInput): Objections {
     yield `nothing is backed up until the cluster has a backup target: enxame backup target set TARGET`;
 }
 
-/** A restore uses a volume's latest backup, so a volume that gets a service's dumps must get no other backups. */
+/**
+ * A restore uses a volume's latest backup, so a volume that gets a service's dumps should get no other backups.
+ * Earlier versions accepted dumps beside backups of files, so that is a warning here, and a problem in the status.
+ */
 function* sharedDumpObjections(
   view: RuleInput['view'],
   spec: RuleInput['spec'],
@@ -80,11 +83,10 @@ function* sharedDumpObjections(
 ): Objections {
   if (labels.command.isSetOn(spec)) {
     const volume = dumpVolumeOf(view, spec, fixed) ?? '';
-    for (const { service, isDump } of otherBackersOf(view, volume, spec.Name))
-      yield labels.command.invalid(
-        spec,
-        `service ${service} already ${isDump ? 'stores its dumps as the backups of' : 'backs up the files of'} volume ${volume}, and a restore would bring back only one of the two. Give ${spec.Name} a writable volume of its own`,
-      );
+    for (const { service, isDump } of otherBackersOf(view, volume, spec.Name)) {
+      const reason = `service ${service} already ${isDump ? 'stores its dumps as the backups of' : 'backs up the files of'} volume ${volume}, and a restore would bring back only one of the two. Give ${spec.Name} a writable volume of its own`;
+      yield isDump ? labels.command.invalid(spec, reason) : reason;
+    }
     return;
   }
   for (const volume of fixed)
@@ -95,10 +97,7 @@ function* sharedDumpObjections(
         dumpVolumeOf(view, other, [...fixedVolumesOf(other.TaskTemplate).keys()], spec) ?? volume;
       yield fixed.includes(holder) ||
       otherBackersOf(view, holder, service).some((each) => each.service !== spec.Name)
-        ? labels.schedule.invalid(
-            spec,
-            `service ${service} stores its dumps as the backups of volume ${volume}, and a restore would bring back only the dump or the files. Give ${service} a writable volume that no other service backs up`,
-          )
+        ? `service ${service} stores its dumps as the backups of volume ${volume}, and a restore would bring back only the dump or the files. Give ${service} a writable volume that no other service backs up`
         : `service ${service} will store its dumps as the backups of volume ${holder}, because ${spec.Name} backs up the files of ${volume}`;
     }
 }

@@ -219,14 +219,14 @@ describe('volumes that services share', () => {
     expect(objections(every(9), 'socket')).to.match(
       /^warning: service db will store its dumps .* volume rows/,
     );
-    expect(objections(every(9), 'socket rows')).to.match(/^invalid .*service db stores its dumps/);
+    expect(objections(every(9), 'socket rows')).to.match(/^warning: service db stores its dumps/);
     deploy('app', every(9), 'socket');
     expect([...backUpAfter(0), ...backUpAfter(600_000)].sort(), 'both are due').to.deep.equal([
       'rows',
       'socket',
     ]);
     expect([manual('rows').service, manual('socket').service]).to.deep.equal(['db', 'app']);
-    expect(objections(dumps, 'socket')).to.match(/^invalid .*service app already backs up the files/);
+    expect(objections(dumps, 'socket')).to.match(/^warning: service app already backs up the files/);
     expect(objections(dumps, 'socket', 'app'), 'its own earlier spec').to.equal('');
     const keys = () => backupFindings(world.view, world.nowMs).map(({ key }) => key);
     expect(keys()).not.to.include('backup-shared/service/db');
@@ -254,7 +254,7 @@ describe('volumes that services share', () => {
     deploy('writer', dumps, 'shared two');
     expect(['a', 'reader', 'writer'].map(holderOf)).to.deep.equal(['shared', 'one', 'two']);
     expect(objections(dumps, 'shared')).to.match(/^invalid .*service a already stores its dumps/);
-    expect(objections(every(1), 'shared')).to.match(/^invalid .*service a stores its dumps/);
+    expect(objections(every(1), 'shared')).to.match(/^warning: service a stores its dumps/);
     deploy('stored', dumps, 'shared');
     for (const { id } of world.view.services.all()) world.commit(planSchedule(world.view, id, world).changes);
     expect(backupFindings(world.view, world.nowMs).map(({ key }) => key)).to.include(
