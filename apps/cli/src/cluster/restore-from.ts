@@ -20,7 +20,7 @@ import {
   type ClusterView,
   type NodeConfig,
 } from '#libs/model';
-import { parseLimitMs, servicesMounting } from '#libs/orchestrator';
+import { parseLimitMs, scheduledKindOf, servicesMounting } from '#libs/orchestrator';
 import { findRunningManager, findNodeAt } from '#libs/pki';
 import {
   backupTargets,
@@ -338,6 +338,7 @@ async function restoreLostVolume(
     gap,
     files,
     failedDrill,
+    laterDumper,
   } = (await findVolumeBackup(source, state, name, choice)) ?? {};
   if (backup === undefined) {
     if (volume.chosen !== undefined || !needsNoBackup(state, name))
@@ -347,6 +348,14 @@ async function restoreLostVolume(
     await api.call('forgetVolumeLocation', { params: { name } });
     return undefined;
   }
+  // A dump does not load over the database's old files. Files with scheduled backups are another service's.
+  const isScheduled = servicesMounting(state, name).some(({ spec }) => scheduledKindOf(spec) === 'files');
+  if (laterDumper !== undefined && !isScheduled && volume.chosen === undefined)
+    return (
+      `Volume ${name} was not restored, because its backup, from ${ageOf(backup.atMs)}, is older than the dump of service ${laterDumper}. ` +
+      `If the dump does not contain its files, run "enxame volume restore ${name} --id ${backup.id.slice(0, 8)}". ` +
+      `If they are the database's, the dump loads only into an empty volume: enxame volume forget ${name}`
+    );
   const [at, size] = [new Date(backup.atMs).toISOString(), formatBytes(backup.sizeBytes)];
   console.log(`  From line ${lineOf(backup)}: ${size}, backed up ${ageOf(at)}`);
   const loss = [gap, emptied].filter(Boolean).join(' ') || undefined;

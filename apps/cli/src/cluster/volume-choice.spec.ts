@@ -210,6 +210,20 @@ describe('two volumes that a cluster and its restored copy back up together', ()
     expect(gapOf('data', [], [])).to.equal('The target has no dump of service db.');
   });
 
+  it("are reported if one has files from before the other's dump", () => {
+    const laterDumper = (dumpAtMs: number, service = 'db') => {
+      const dump: VolumeBackup = { ...made(dumpAtMs, ['log']), kind: 'command', service };
+      const listed = new Map(Object.entries({ data: [made(3, ['data'])], log: [dump] }));
+      const dumpers = [{ service: 'db', holder: 'log' }];
+      return chooseForCluster('data', listed, { writer, dumpers })!.laterDumper;
+    };
+    expect([laterDumper(4), laterDumper(2), laterDumper(4, 'other')]).to.deep.equal([
+      'db',
+      undefined,
+      undefined,
+    ]);
+  });
+
   it('are reported if the target has lost the latest backup on record', () => {
     const gapOf = (times: number[], more: object) =>
       both(

@@ -58,6 +58,8 @@ export function chooseForCluster(
       gap: string | undefined;
       doubt: Doubt | undefined;
       files: VolumeBackup | undefined;
+      /** A service that mounts the volume, and whose dump in another volume is newer than these files. */
+      laterDumper: string | undefined;
     }
   | undefined {
   const all = listed.get(volume) ?? [];
@@ -90,6 +92,11 @@ export function chooseForCluster(
     backup,
     warnings: warningsAbout(volume, backup, all, writer),
     files: ofSameWriter(backup)!.findLast(({ kind }) => kind === 'files'),
+    laterDumper: dumpers.find(({ service, holder = volume }) => {
+      const dump = holder === volume ? undefined : histories.get(holder)?.at(-1);
+      const isLater = dump?.kind === 'command' && dump.service === service && dump.atMs > backup.atMs;
+      return isLater && backup.kind === 'files';
+    })?.service,
     gap:
       vanished ??
       describeHiddenDump(volume, backup, histories, dumpers) ??
