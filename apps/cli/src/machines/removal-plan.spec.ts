@@ -7,6 +7,7 @@ import {
   planRemoval,
   servicesLeftBy,
   standingsOf,
+  volumesLostBy,
   type Standing,
 } from './removal-plan.js';
 import { nodesOf } from './testing/nodes-of.js';
@@ -32,6 +33,12 @@ describe('the data that a removed machine would take away', () => {
     );
     expect(problemOf('silent', ready)).to.contain('the writes since noon: promote it');
     expect(problemOf('removed', ready)).to.contain('--purge would delete it');
+  });
+
+  it('is named when a rebuilt machine joins without it', () => {
+    expect(volumesLostBy({ name: 'm2' }, [pinned]).join()).to.match(/^m2 no longer has volume data of db/);
+    expect(volumesLostBy({ name: 'm2', volumes: ['data'] }, [pinned])).to.deep.equal([]);
+    expect(volumesLostBy({ name: 'm3' }, [pinned])).to.deep.equal([]);
   });
 
   it('only warns if the machine is unreachable', () => {

@@ -165,6 +165,20 @@ export function dataLeftOn(
   };
 }
 
+/** Names the pinned volumes that a rebuilt machine had as its earlier node, and no longer has. */
+export function volumesLostBy(
+  { name, volumes = [] }: Pick<MachineFacts, 'name' | 'volumes'>,
+  homes: readonly VolumeHome[],
+): string[] {
+  return homes
+    .filter((home) => home.node === name && home.isPinned && home.hasData && home.services.length > 0)
+    .filter(({ volume }) => !volumes.includes(volume))
+    .map(
+      ({ volume, services }) =>
+        `${name} no longer has volume ${volume} of ${services.join(', ')}, whose tasks wait for it. See the choices in "enxame status"`,
+    );
+}
+
 /**
  * Sorts what the removal does to services into reasons to stop and warnings. `drainWarnings` come from the manager's
  * plan of a drain. A node that does not run is not drained, and keeping it would help no service.

@@ -1,5 +1,5 @@
 /** `enxame up HOST...`: joins these machines into one cluster. Running it again does only what is missing. */
-import type { DockerNode } from '#libs/api-client';
+import type { DockerNode, VolumeHomeList } from '#libs/api-client';
 import type { TrafficEncryption } from '#libs/model';
 import { aligned, warningLine } from '../output.js';
 import { checkContextName, readContext } from '../endpoint/docker-contexts.js';
@@ -20,6 +20,7 @@ import type { MachineFacts } from './machine-facts.js';
 import { callNode, hostNameOf, machineAt, userPrefixOf, type Machine } from './machine.js';
 import { reinstallOnlyManager } from './only-manager.js';
 import { packageFinder, targetOf, versionOfPackage } from './package-file.js';
+import { volumesLostBy } from './removal-plan.js';
 import { confirm, refusal, runStep } from './run-steps.js';
 import type { Step } from './step.js';
 import { waitForNode } from './wait-for-node.js';
@@ -52,6 +53,8 @@ export async function growCluster(hosts: string[], options: UpOptions): Promise<
   });
   console.log(`${machineTable(machines).join('\n')}\n`);
   if (problems.length > 0) throw refusal(problems);
+  const lost = await lostVolumes(machines, steps, machines.find(isManager) ?? known);
+  for (const warning of lost) console.error(`Warning: ${warning}`);
   if (steps.length > 0) await confirm(steps, options);
   else console.log('Nothing to do.');
   const started = steps.find((step) => step.do === 'begin')?.host;
@@ -65,11 +68,29 @@ export async function growCluster(hosts: string[], options: UpOptions): Promise<
   const problemsFound = await testCluster(manager);
   console.log(`\nCluster "${options.name}" is up: ${summaryOf(nodes)}.`);
   for (const command of [...commands, 'docker stack deploy -c compose.yml shop']) console.log(`  ${command}`);
-  for (const warning of warnings) console.log(`\n${warningLine(warning)}`);
+  for (const warning of [...warnings, ...lost]) console.log(`\n${warningLine(warning)}`);
   if (problemsFound)
     throw new UserError(
       'the cluster was set up, but failed the checks above. After fixing the problems, run: enxame check',
     );
+}
+
+async function lostVolumes(
+  machines: readonly MachineFacts[],
+  steps: readonly Step[],
+  manager: MachineFacts | undefined,
+): Promise<string[]> {
+  const rebuilt = machines.filter(({ name }) =>
+    steps.some((step) => step.do === 'forget' && step.name === name),
+  );
+  if (manager === undefined || rebuilt.length === 0) return [];
+  // Older managers lack the route, and a missing warning must not keep the machine out.
+  const { homes = [] } = await callNode<Partial<VolumeHomeList>>(
+    machineAt(manager.host),
+    'GET',
+    '/enxame/v1/volume-homes',
+  ).catch(() => ({ homes: undefined }));
+  return rebuilt.flatMap((machine) => volumesLostBy(machine, homes));
 }
 
 /** `known` is the context's manager, if none of the machines is a manager. */
