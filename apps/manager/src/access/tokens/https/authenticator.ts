@@ -93,7 +93,11 @@ export class Authenticator {
     this.#isConfirming = true;
     try {
       await this.leadership.current(withoutQuorumMsMax);
-    } catch {
+    } catch (error) {
+      this.#warn('warn', 'closing the open requests of tokens, because the quorum cannot be confirmed', {
+        requests: this.#open.size,
+        error,
+      });
       for (const exchange of this.#open.keys()) this.#close(exchange);
     } finally {
       this.#isConfirming = false;
