@@ -112,6 +112,10 @@ describe('backups of a volume', function () {
     );
     // The first of the two services passes.
     expect(await db.refused('volume drill files')).to.contain('shop exited with code 3');
+    // Now the service that failed comes first.
+    const { code, stdout } = await db.tryEnxame('volume drill files');
+    expect(stdout).to.match(/service shop\.\n[^]*Drill: failed\n.*service search\.\n[^]*Drill: passed/);
+    expect(code).to.equal(1);
     expect(await db.enxame('volume backups orders')).to.match(/ failed\n\n/);
     const keyFile = join(db.directory, 'key');
     writeFileSync(keyFile, await db.enxame('backup key'));

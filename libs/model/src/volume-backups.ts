@@ -187,3 +187,6 @@ export interface KeepJob<Access> {
   backup: Pick<VolumeBackup, 'id' | 'atMs' | 'line'>;
   isKept: boolean;
 }
+
+/** The error of a backup, drill or restore that was cancelled. */
+export const cancelledError = 'it was cancelled';

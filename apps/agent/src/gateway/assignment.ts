@@ -14,4 +14,6 @@ export interface GatewayAssignment {
   challenges: ChallengeItem[];
   /** Services that publish one of the gateway's ports on this node. */
   publishers: { port: number; service: string }[];
+  /** The cluster is a rehearsal, which must not ask auth servers outside it. */
+  blocksOutside?: true;
 }

@@ -10,6 +10,7 @@ import { endpointsOf, webId } from './testing/example-items.js';
 
 describe('forward auth', () => {
   let asked: IncomingHttpHeaders[];
+  let isRehearsal = false;
   const server = createServer((request, response) => {
     asked.push(request.headers);
     const headers = { 'X-User': 'ana', 'Remote-Group': 'admins', 'Set-Cookie': ['a=1', 'b=2'] };
@@ -18,6 +19,7 @@ describe('forward auth', () => {
   const client = new ForwardAuthClient({
     source: '127.0.0.1',
     endpointsOf: () => endpointsOf(['a']),
+    blocksOutside: () => isRehearsal,
     lookup: async (address) =>
       address.endsWith('.test') ? Promise.reject(new Error('no such host')) : { address, family: 4 },
   });
@@ -41,7 +43,7 @@ describe('forward auth', () => {
     );
   };
   before(() => once(server.listen(0, '127.0.0.1'), 'listening'));
-  beforeEach(() => (asked = []));
+  beforeEach(() => ([asked, isRehearsal] = [[], false]));
   after(() => {
     client.stop();
     server.close();
@@ -88,6 +90,12 @@ describe('forward auth', () => {
       secure.close().closeAllConnections();
       network.leave();
     }
+  });
+
+  it("asks only the cluster's own services in a rehearsal", async () => {
+    isRehearsal = true;
+    expect(await ask('http://auth.test:PORT/', {})).to.include({ isAllowed: false, status: 503 });
+    expect(await ask('http://auth:PORT/', { serviceId: webId })).to.include({ isAllowed: true });
   });
 
   it("does not ask programs on the node's loopback", async () => {

@@ -27,10 +27,19 @@ nodeOnly.addSubnet('0.0.0.0', 8);
 nodeOnly.addSubnet('169.254.0.0', 16);
 nodeOnly.addSubnet('::', 127, 'ipv6');
 
+const deniedInRehearsal: Verdict = {
+  isAllowed: false,
+  status: 503,
+  headers: [['content-type', 'text/plain']],
+  body: Buffer.from('This cluster is a rehearsal, and does not ask auth servers outside it.\n'),
+};
+
 export interface ForwardAuthOptions {
   /** The source address for connections to tasks. */
   source: string;
   endpointsOf(serviceId: NonNullable<ForwardAuth['serviceId']>): EndpointsItem | undefined;
+  /** Whether the cluster is a rehearsal that must not reach the outside. */
+  blocksOutside?(): boolean;
   /** Replaces the machine's resolver. */
   lookup?(name: string): Promise<{ address: string; family: number }>;
 }
@@ -48,6 +57,7 @@ export class ForwardAuthClient {
 
   /** Rejects if the auth server cannot be reached. */
   async ask(auth: ForwardAuth, check: Check): Promise<Verdict> {
+    if (auth.serviceId === undefined && this.#options.blocksOutside?.()) return deniedInRehearsal;
     const signal = AbortSignal.timeout(answerMsMax);
     // The second try goes to the next task, in case the first is stopping.
     const response = await this.#send(auth, check, signal).catch(() => this.#send(auth, check, signal));

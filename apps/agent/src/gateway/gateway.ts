@@ -84,7 +84,11 @@ export class Gateway {
     const haproxy = new Haproxy(folder, findHaproxy());
     const endpointsOf = (serviceId: ServiceId): EndpointsItem | undefined => this.#endpoints.get(serviceId);
     this.#haproxyLog = new LogLimiter(folder.pathOf(haproxyLogFile), haproxyLogBytesMax);
-    this.#forwardAuth = new ForwardAuthClient({ source: config.network.linkLocalGateway, endpointsOf });
+    this.#forwardAuth = new ForwardAuthClient({
+      source: config.network.linkLocalGateway,
+      endpointsOf,
+      blocksOutside: () => this.#assignment?.blocksOutside === true,
+    });
     this.#held = new HeldRequests({
       verdict: (serviceId, entrance) => this.#verdictOnHeld(serviceId, entrance),
       isBeingReplaced: (serviceId) => this.#replacements.has(serviceId),

@@ -17,6 +17,7 @@ export function gatewayConsumer(
       'gateway/endpoints',
       'certificates/certificate',
       'certificates/challenge',
+      'settings',
       'balance',
       'task',
     ],
@@ -36,6 +37,7 @@ function gatewayAssignmentOf(set: AssignmentSet, nodeId: NodeId): GatewayAssignm
       certificates: [...set.items<CertificateItem>('certificates/certificate').values()],
       challenges: [...set.items<ChallengeItem>('certificates/challenge').values()],
       publishers: publishersOf(set),
+      ...(set.tables.settings.get('settings')?.blocksOutside && { blocksOutside: true }),
     }
   );
 }

@@ -21,7 +21,7 @@ export function planRehearsal(
     'This is a rehearsal. It writes nothing to the backup target and orders no certificates. Its alert destinations were removed, and its scheduled jobs are paused.',
     allowsOutside
       ? "Its containers have production's secrets, and can reach the outside."
-      : 'Its containers cannot connect to anything outside the cluster or look up outside names, and their logs stay on the node.',
+      : 'Its containers cannot connect to anything outside the cluster or look up outside names, and their logs stay on the node. Routes with an outside forward-auth server answer 503.',
   ];
   for (const { id } of view.table(destinationTable).all())
     changes.push({ op: 'delete', table: destinationTable, id });

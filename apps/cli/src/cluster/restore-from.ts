@@ -20,7 +20,7 @@ import {
   type ClusterView,
   type NodeConfig,
 } from '#libs/model';
-import { parseLimitMs, scheduledKindOf, servicesMounting } from '#libs/orchestrator';
+import { parseLimitMs, servicesMounting } from '#libs/orchestrator';
 import { findRunningManager, findNodeAt } from '#libs/pki';
 import {
   backupTargets,
@@ -348,9 +348,8 @@ async function restoreLostVolume(
     await api.call('forgetVolumeLocation', { params: { name } });
     return undefined;
   }
-  // A dump does not load over the database's old files. Files with scheduled backups are another service's.
-  const isScheduled = servicesMounting(state, name).some(({ spec }) => scheduledKindOf(spec) === 'files');
-  if (laterDumper !== undefined && !isScheduled && volume.chosen === undefined)
+  // A dump does not load over the database's old files.
+  if (laterDumper !== undefined && volume.chosen === undefined)
     return (
       `Volume ${name} was not restored, because its backup, from ${ageOf(backup.atMs)}, is older than the dump of service ${laterDumper}. ` +
       `If the dump does not contain its files, run "enxame volume restore ${name} --id ${backup.id.slice(0, 8)}". ` +

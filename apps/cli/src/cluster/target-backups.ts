@@ -1,10 +1,11 @@
 /** Finds and reads a backup of the cluster at a target, without a cluster. */
 import { formatBytes, historyOf, type Cluster, type ClusterView, type VolumeBackup } from '#libs/model';
 import {
+  areFailedDrillsOff,
   drillOfBackup,
-  dumpVolumeOf,
+  dumpersOf,
   failedDrillOf,
-  scheduledKindOf,
+  hasScheduledFiles,
   fixedVolumesOf,
   restoreWarnings,
   servicesMounting,
@@ -146,18 +147,17 @@ export async function findVolumeBackup(
   volume: string,
   wanted: Parameters<typeof chooseForCluster>[2],
 ): Promise<
-  (ReturnType<typeof chooseForCluster> & { failedDrill: ReturnType<typeof failedDrillOf> }) | undefined
+  | (ReturnType<typeof chooseForCluster> & {
+      failedDrill: ReturnType<typeof failedDrillOf>;
+      hasDrillsOff: boolean;
+    })
+  | undefined
 > {
   const record = recordIn(view, volume);
   const companions = servicesMounting(view, volume).flatMap(({ spec }) => [
     ...fixedVolumesOf(spec.TaskTemplate).keys(),
   ]);
-  const dumpers = servicesMounting(view, volume)
-    .filter(({ spec }) => scheduledKindOf(spec) === 'command')
-    .map(({ spec }) => ({
-      service: spec.Name,
-      holder: dumpVolumeOf(view, spec, [...fixedVolumesOf(spec.TaskTemplate).keys()]),
-    }));
+  const dumpers = dumpersOf(view, volume);
   const choice = {
     ...wanted,
     companions,
@@ -182,7 +182,13 @@ export async function findVolumeBackup(
   const lastState = wanted.limitMs === undefined ? undefined : await source.lastStateOf(wanted.writer.id);
   const later = lastState && recordIn(lastState, volume);
   const drilled = drillOfBackup(later, chosen.backup) ? later : record;
-  return { ...chosen, failedDrill: failedDrillOf(volume, drilled, chosen.backup) };
+  return {
+    ...chosen,
+    // Files with scheduled backups are another service's.
+    laterDumper: hasScheduledFiles(view, volume) ? undefined : chosen.laterDumper,
+    failedDrill: failedDrillOf(volume, drilled, chosen.backup),
+    hasDrillsOff: areFailedDrillsOff(view, volume, drilled),
+  };
 }
 
 export async function readState(repository: Repository, { id }: StateSnapshot): Promise<Buffer> {

@@ -1,6 +1,6 @@
 /** `enxame restore --from --drill`: reads everything that a restore would read, without storing it. */
 import { describeError, formatBytes, settingsOf, writerOf, type ClusterView } from '#libs/model';
-import { dumpVolumeOf, servicesMounting } from '#libs/orchestrator';
+import { dumpVolumeOf, olderFilesWarning, servicesMounting } from '#libs/orchestrator';
 import { imageFile, readAll, type StateSnapshot } from '#libs/restic';
 import { printable } from '../output.js';
 import { UserError } from '../user-error.js';
@@ -43,6 +43,8 @@ export async function drillTarget(
         loss,
         gap,
         failedDrill,
+        hasDrillsOff,
+        laterDumper,
       } = (await findVolumeBackup(source, state, volume, choice)) ?? {};
       if (backup === undefined) {
         if (isExpected(state, volume)) throw new Error('the target has no backup of it');
@@ -51,12 +53,19 @@ export async function drillTarget(
       }
       await readAll(source.volume(volume), backup.id);
       console.log(`Volume ${volume} is whole: ${formatBytes(backup.sizeBytes)}, from ${ageOf(backup.atMs)}.`);
+      if (laterDumper !== undefined) warnings.push(olderFilesWarning(volume, laterDumper));
+      if (backup.kind === 'command')
+        untested.push(`The dump in volume ${volume} was not loaded into a database.`);
       for (const warning of warnings) console.log(`  Note: ${printable(warning)}`);
       failures.push(...[gap, loss].filter((text) => text !== undefined));
       if (failedDrill === undefined) continue;
       // As in the status, turning drills off dismisses a failure, except for the backup that failed.
-      if (failedDrill.isOwn || !hasDrillsOff(state, volume))
-        failures.push(`Volume ${volume}: ${failedDrill.text}`);
+      if (!hasDrillsOff) failures.push(`Volume ${volume}: ${failedDrill.text}`);
+      else if (failedDrill.isOwn)
+        failures.push(
+          `Volume ${volume}: ${failedDrill.text}`,
+          `The service that failed has no drills any more, so a new backup ends this: enxame volume backup ${volume}`,
+        );
       else console.log(`  Note: ${printable(failedDrill.text)}`);
     } catch (error) {
       failures.push(`Volume ${volume}: ${describeError(error)}`);
@@ -83,13 +92,6 @@ export async function drillTarget(
       ),
     );
   console.log('\nThe backup is good.');
-}
-
-function hasDrillsOff(view: ClusterView, volume: string): boolean {
-  const scheduled = servicesMounting(view, volume)
-    .map(({ spec }) => settingsOf(spec).backup)
-    .filter(({ schedule }) => schedule !== undefined);
-  return scheduled.length > 0 && scheduled.every(({ drill }) => drill === undefined);
 }
 
 /**

@@ -1,6 +1,6 @@
 /** `enxame volume backup`, `backups`, `drill` and `restore`. The leader does the work; these commands request it and wait. */
 import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
-import { dumpFileName, formatBytes, formatDuration, formatSpan } from '#libs/model';
+import { cancelledError, dumpFileName, formatBytes, formatDuration, formatSpan } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { apiClient } from '../api.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
@@ -89,11 +89,18 @@ async function warnOfFailedStateBackup(client: ApiClient): Promise<void> {
 export async function drillVolume(name: string): Promise<void> {
   const client = apiClient();
   const tested = new Set<string>();
+  const failures: string[] = [];
+  let isCancelled = false;
   const drill = async (service?: string): Promise<string | undefined> => {
     const operation = await client.call('drillVolume', { params: { name }, query: { service } });
     const user = operation.service ? `, for service ${operation.service}` : '';
     console.log(`Testing the latest backup of ${operation.volumes.join(', ')} in scratch space${user}.`);
-    console.log(`Drill: ${describeDrill((await untilDone(client, operation)).drill!)}`);
+    const ended = await untilEnded(client, operation);
+    if (ended.state === 'failed') {
+      console.log('Drill: failed');
+      failures.push(describeFailure(ended));
+      isCancelled = ended.error === cancelledError;
+    } else console.log(`Drill: ${describeDrill(ended.drill!)}`);
     for (const volume of operation.volumes) tested.add(volume);
     return operation.service;
   };
@@ -102,8 +109,10 @@ export async function drillVolume(name: string): Promise<void> {
   const { volumes } = await retryDuringOutage(() => client.call('listVolumeBackupStates'));
   const { services = [], drillServices = [] } = volumes.find(({ volume }) => volume === name) ?? {};
   for (const service of first === undefined ? [] : services.filter((each) => each !== first))
-    if (drillServices.includes(service)) await drill(service);
+    if (isCancelled) console.log(`Not tested: service ${service}.`);
+    else if (drillServices.includes(service)) await drill(service);
     else console.log(`Not tested: service ${service}, which has no scheduled drills of ${name}.`);
+  if (failures.length > 0) throw new UserError([...new Set(failures)].join('\n'));
   // The backup of an emptied volume restores well, and a database is healthy on it.
   const [doubted] = await doubtedOf(client, [...tested]);
   if (doubted !== undefined)
@@ -258,12 +267,18 @@ export async function cancelOperations(name: string): Promise<boolean> {
 
 /** Throws if the operation fails. */
 export async function untilDone(client: ApiClient, started: Operation): Promise<Operation> {
+  const operation = await untilEnded(client, started);
+  if (operation.state === 'failed') throw new UserError(describeFailure(operation));
+  return operation;
+}
+
+const describeFailure = ({ kind, volumes, error = '' }: Operation): string =>
+  `the ${kind} of ${volumes.join(', ')} failed: ${indented(error)}`;
+
+async function untilEnded(client: ApiClient, started: Operation): Promise<Operation> {
   let operation = started;
   let [waitsFor, polls] = ['', 0];
-  while (operation.state !== 'done') {
-    const { kind, volumes, state, error = '' } = operation;
-    if (state === 'failed')
-      throw new UserError(`the ${kind} of ${volumes.join(', ')} failed: ${indented(error)}`);
+  while (operation.state !== 'done' && operation.state !== 'failed') {
     polls = describeWait(operation) === waitsFor ? polls + 1 : 0;
     waitsFor = describeWait(operation);
     if (waitsFor !== '' && polls === quietPolls) console.log(waitsFor);

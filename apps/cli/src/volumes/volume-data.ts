@@ -49,6 +49,11 @@ export function backupLines({ backup, targetError }: VolumeData, nowMs: number):
   return [
     ...unread,
     `To restore ${backup.description} instead, made ${age(backup.at, nowMs)}${image}: ${backup.command}`,
+    ...(backup.laterDumper === undefined
+      ? []
+      : [
+          "Restore it only if the dump does not contain its files: a dump does not load over a database's old files.",
+        ]),
   ];
 }
 

@@ -66,6 +66,7 @@ function Copies({ volume }: { volume: string }) {
           <p>
             <strong>Newest good backup:</strong> <Time at={backup.at} /> ({bytes(backup.sizeBytes)})
             {backup.image && `, made by ${shortImage(backup.image)}`}
+            {backup.laterDumper && `. It is older than the dump of service ${backup.laterDumper}.`}
           </p>
           <Command text={backup.command} />
         </>

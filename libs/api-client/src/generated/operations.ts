@@ -1089,6 +1089,8 @@ export interface Restorable {
   description: string;
   /** The command that restores it */
   command: string;
+  /** A service whose dump is later, and may contain these files */
+  laterDumper?: string;
 }
 
 export interface RestorePlan {

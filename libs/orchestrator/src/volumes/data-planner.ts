@@ -36,6 +36,7 @@ import {
   type VolumeHome,
 } from './tables.js';
 import { hasUsedHome, localVolumesOf, moveHolding, nodeOf, type TaskVolume } from './task-volumes.js';
+import { dumpersElsewhere } from './dump-volume.js';
 import { describeBackup, volumeDataOf, type VolumeData } from './volume-data.js';
 import { servicesMounting } from './volume-users.js';
 
@@ -271,9 +272,14 @@ function howToDoWithoutNode(view: ClusterView, { kind, name }: Pick<Tie, 'kind' 
   const { backup, standby } = volumeDataOf(view, name);
   if (standby !== undefined)
     return `Bring the node back, or promote the standby on ${standby.node.hostname}: ${standby.command}${newerBackupHint({ backup, standby })}`;
+  if (backup?.laterDumper) return `Bring the node back, or choose. ${filesOrDump(name, backup)}`;
   return backup === undefined
     ? `Bring the node back, or start without the data: enxame volume forget ${name}`
     : `Bring the node back, or restore ${describeBackup(backup)}: ${backup.command}`;
+}
+
+function filesOrDump(volume: string, backup: NonNullable<VolumeData['backup']>): string {
+  return `If the volume has files that no dump contains, restore ${describeBackup(backup)} with "${backup.command}". If they are the database's, its dump loads only into an empty volume: enxame volume forget ${volume}`;
 }
 
 function newerBackupHint({ backup, standby }: Pick<VolumeData, 'backup' | 'standby'>): string {
@@ -291,6 +297,11 @@ function howToRecover(view: ClusterView, volume: string): string {
   const { backup, standby } = volumeDataOf(view, volume);
   if (standby !== undefined)
     return `Promote its standby on ${standby.node.hostname}: ${standby.command}${newerBackupHint({ backup, standby })}`;
+  if (backup?.laterDumper) return filesOrDump(volume, backup);
+  // A restored cluster has no record of the backups that were made by hand.
+  const [dumper] = backup ? [] : dumpersElsewhere(view, volume);
+  if (dumper !== undefined)
+    return `If the dump of service ${dumper.service} has its data, start it empty, because a dump does not load over older files: enxame volume forget ${volume}. Otherwise, if it has a backup, run "enxame volume restore ${volume}"`;
   const advice = backup
     ? `Restore it with "${backup.command}"`
     : `If it has a backup, run "enxame volume restore ${volume}"`;

@@ -1,6 +1,7 @@
 /** Remembers which backups have passed or failed a drill, and with which service. Pure. */
-import type { DrillResult } from '#libs/model';
+import { settingsOf, type ClusterView, type DrillResult } from '#libs/model';
 import { latestOf, type BackupRecord, type KnownBackup, type PastDrill } from './backup-records.js';
+import { servicesMounting } from './volume-users.js';
 
 type Drilled = Pick<BackupRecord, 'drills' | 'lastDrill' | 'listing' | 'lastBackup'>;
 
@@ -19,6 +20,26 @@ export function drillOfBackup(
 export function openFailuresIn(drills: readonly PastDrill[] = []): PastDrill[] {
   const last = new Map(drills.map((each) => [each.service, each]));
   return drills.filter((each) => each.result === 'failed' && last.get(each.service) === each);
+}
+
+/**
+ * Whether the volume has scheduled backups, but the services that failed its drill have no drills any more. Their
+ * failure then no longer counts, because no drill of theirs can end it.
+ */
+export function areFailedDrillsOff(view: ClusterView, volume: string, record: Drilled | undefined): boolean {
+  const users = servicesMounting(view, volume);
+  const scheduled = users.filter(({ spec }) => settingsOf(spec).backup.schedule !== undefined);
+  const drilled = scheduled.filter(({ spec }) => settingsOf(spec).backup.drill !== undefined);
+  if (drilled.length === 0) return scheduled.length > 0;
+  const failed = openFailuresIn(record?.drills).map(({ service }) => service);
+  // Earlier versions did not record which service failed.
+  if (failed.length === 0 || failed.includes('')) return false;
+  // A service that was created after the failure may be the removed one under a new name.
+  const isOneGone = failed.some((name) => !users.some(({ spec }) => spec.Name === name));
+  return !drilled.some(
+    ({ spec, createdAtMs }) =>
+      failed.includes(spec.Name) || (isOneGone && createdAtMs > (record?.lastDrill?.atMs ?? 0)),
+  );
 }
 
 /** Adds a drill, and drops old ones. The last backup that passed is never dropped, nor are the latest open failures. */

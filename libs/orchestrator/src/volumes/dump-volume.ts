@@ -34,6 +34,48 @@ export function dumpVolumeOf(
   return candidates.find((volume) => !isTaken(volume)) ?? candidates[0];
 }
 
+/** The services that mount the volume and make scheduled dumps, each with the volume that gets them. */
+export function dumpersOf(
+  view: ClusterView,
+  volume: string,
+): { service: string; holder: string | undefined }[] {
+  return servicesMounting(view, volume)
+    .filter(({ spec }) => scheduledKindOf(spec) === 'command')
+    .map(({ spec }) => ({
+      service: spec.Name,
+      holder: dumpVolumeOf(view, spec, [...fixedVolumesOf(spec.TaskTemplate).keys()]),
+    }));
+}
+
+export const hasScheduledFiles = (view: ClusterView, volume: string): boolean =>
+  servicesMounting(view, volume).some(({ spec }) => scheduledKindOf(spec) === 'files');
+
+/**
+ * The services that mount the volume and store their dumps under another one. The volume may have such a database's
+ * files. Files with scheduled backups are another service's.
+ */
+export function dumpersElsewhere(view: ClusterView, volume: string): ReturnType<typeof dumpersOf> {
+  return hasScheduledFiles(view, volume)
+    ? []
+    : dumpersOf(view, volume).filter(({ holder = volume }) => holder !== volume);
+}
+
+/** Returns a service whose dump is later than this backup of the volume's files, and would not load over them. */
+export function laterDumperOf(
+  view: ClusterView,
+  volume: string,
+  backup: Pick<VolumeBackup, 'kind' | 'atMs'>,
+): string | undefined {
+  if (backup.kind !== 'files') return undefined;
+  return dumpersElsewhere(view, volume).find(({ holder }) => {
+    const dump = latestOf(backupRecords.rows(view).get(holder!));
+    return dump?.kind === 'command' && dump.atMs > backup.atMs;
+  })?.service;
+}
+
+export const olderFilesWarning = (volume: string, dumper: string): string =>
+  `the backup of ${volume} is older than the dump of service ${dumper}. Restore it only if the dump does not contain its files, because a dump does not load over a database's old files`;
+
 /** The kind of backup that the service's schedule makes, if it has one. */
 export function scheduledKindOf(spec: Readonly<ServiceSpec>): VolumeBackup['kind'] | undefined {
   const { schedule, command } = settingsOf(spec).backup;

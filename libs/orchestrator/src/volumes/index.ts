@@ -15,7 +15,7 @@ export * from './locks.js';
 export * from './backup-doubts.js';
 export * from './backup-records.js';
 export * from './drill-history.js';
-export { dumpVolumeOf, scheduledKindOf } from './dump-volume.js';
+export * from './dump-volume.js';
 export * from './volume-data.js';
 export * from './stack-snapshots.js';
 export * from './standbys.js';

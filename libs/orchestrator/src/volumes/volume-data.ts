@@ -3,6 +3,7 @@ import { formatBytes, isCommandRun, type Change, type ClusterView } from '#libs/
 import { fixedVolumesOf } from '../task-data.js';
 import { lossOf } from './backup-doubts.js';
 import { backupRecords, latestOf, type BackupRecord, type KnownBackup } from './backup-records.js';
+import { laterDumperOf } from './dump-volume.js';
 import { isLostVolume } from './lost-volumes.js';
 import { isPerNode } from './pins.js';
 import { keptSnapshots } from './stack-snapshots.js';
@@ -38,7 +39,11 @@ export interface VolumeData {
   /** The standby that can be promoted, and the command that does it. It is usually newer than any backup. */
   standby?: { node: NodeReference; atMs: number; command: string };
   /** The newest backup that is not in doubt (or the latest, if the target lacks that one), and the command that restores it. */
-  backup?: KnownBackup & { command: string };
+  backup?: KnownBackup & {
+    command: string;
+    /** A service whose dump is later than these files, and may contain them. */
+    laterDumper?: string;
+  };
 }
 
 /** `record` replaces the stored one, for a caller that has just read the target. */
@@ -64,6 +69,7 @@ export function volumeDataOf(
   const latest = latestOf(record);
   const backup =
     doubt === undefined || doubt.kind === 'vanished' || doubt.good.id === '' ? latest : doubt.good;
+  const laterDumper = backup && laterDumperOf(view, volume, backup);
   const standby = completeStandbysOf(view, volume).find(
     ({ node }) => copy('current', node).isReachable && !current.some((home) => isSameNode(view, home, node)),
   );
@@ -106,7 +112,9 @@ export function volumeDataOf(
             ]),
         ),
     ],
-    ...(backup && { backup: { ...backup, command: commandFor(backup) } }),
+    ...(backup && {
+      backup: { ...backup, command: commandFor(backup), ...(laterDumper && { laterDumper }) },
+    }),
   };
 }
 
@@ -159,8 +167,11 @@ const timeOfBackup = ({ atMs }: Pick<KnownBackup, 'atMs'>): string =>
   new Date(atMs).toISOString().replace(/\.\d+/, '');
 
 /** Gives the backup's time and not its age, because tasks and alerts store the text and an age would go stale. */
-export function describeBackup(backup: Pick<KnownBackup, 'kind' | 'atMs' | 'sizeBytes'>): string {
-  return `the ${backup.kind === 'command' ? 'dump' : 'backup'} of ${timeOfBackup(backup)} (${formatBytes(backup.sizeBytes)})`;
+export function describeBackup(
+  backup: Pick<KnownBackup, 'kind' | 'atMs' | 'sizeBytes'> & { laterDumper?: string },
+): string {
+  const older = backup.laterDumper ? `, older than the dump of service ${backup.laterDumper}` : '';
+  return `the ${backup.kind === 'command' ? 'dump' : 'backup'} of ${timeOfBackup(backup)} (${formatBytes(backup.sizeBytes)}${older})`;
 }
 
 /** Empty if the cluster has not seen data in the volume. More than one node means that the volume is split. */

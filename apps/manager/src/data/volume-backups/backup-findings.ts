@@ -24,7 +24,7 @@ import { targetOf } from '../backup/target-table.js';
 import { setWith, sharedVolumesOf, volumeSetsOf } from './backup-sources.js';
 import { backupStates, protectionOf, type BackupState } from './backup-states.js';
 import { otherBackersOf } from './connected-volumes.js';
-import { firstUsedAtMs } from './first-backup.js';
+import { firstUsedAtMs, hasOtherKind } from './first-backup.js';
 import type { Fault } from './protection.js';
 import { backupSchedules, type BackupRecord } from './tables.js';
 
@@ -145,12 +145,7 @@ function* ofScheduled(
   else if (isPending)
     yield [
       'backup-pending',
-      advice(
-        record?.lastBackup && (record.lastRestore ?? record.replacedAtMs)
-          ? `Volume ${volume} has not been backed up since its data was replaced. A backup is due or running.`
-          : `Volume ${volume} has no backup yet. The first one is due or running.`,
-        `enxame volume backups ${volume}`,
-      ),
+      advice(describePending(view, state, service), `enxame volume backups ${volume}`),
     ];
   else if (record?.cleanupError !== undefined)
     yield [
@@ -171,6 +166,16 @@ function* ofScheduled(
         `enxame volume backups ${volume}`,
       ),
     ];
+}
+
+function describePending(view: ClusterView, { volume, record }: BackupState, service: string): string {
+  if (hasOtherKind(view, volume, view.serviceByName(service)!.spec))
+    return record!.lastBackup!.kind === 'command'
+      ? `The last backup of volume ${volume} is a dump. A backup of its files is due or running.`
+      : `The last backup of volume ${volume} is not a dump of service ${service}. A dump is due or running.`;
+  return record?.lastBackup && (record.lastRestore ?? record.replacedAtMs)
+    ? `Volume ${volume} has not been backed up since its data was replaced. A backup is due or running.`
+    : `Volume ${volume} has no backup yet. The first one is due or running.`;
 }
 
 /** Whether the volume is newer than its last dump, and this cluster has not backed it up, as after a total restore. */

@@ -1,6 +1,6 @@
 /** How well each volume is protected, for the API, the findings and the metrics. Pure. */
 import { serviceLabels, settingsOf, type ClusterView, type Service } from '#libs/model';
-import { nextTime, servicesMounting, volumeHomes } from '#libs/orchestrator';
+import { areFailedDrillsOff, nextTime, servicesMounting, volumeHomes } from '#libs/orchestrator';
 import { whyReadOnly } from '#libs/restic';
 import { repositoryNameOf, repositoryRecordOf } from '../backup/repository-records.js';
 import { targetOf } from '../backup/target-table.js';
@@ -106,7 +106,8 @@ function evidenceOf(
     record,
     missingAtMs: dueAtMs + (isUnderWay ? graceMs.max : graceMs.min),
     lateAtMs: dataNodesOf(view, volume).length > 0 ? lateAtMs(service, row, record) : Infinity,
-    hasDrills: settingsOf(service.spec).backup.drill !== undefined,
+    hasDrills:
+      settingsOf(service.spec).backup.drill !== undefined && !areFailedDrillsOff(view, volume, record),
     isDamaged: repositoryRecordOf(view, repositoryNameOf(volume))?.damage !== undefined,
     nowMs,
   };

@@ -1,6 +1,7 @@
 import { type Mount, type NodeId, type ServiceId, type ServiceSpec, type VolumeBackup } from '#libs/model';
 import {
   dataPlacementOf,
+  describeBackup,
   homeOf,
   locationsOfVolume,
   lostVolumes,
@@ -20,7 +21,7 @@ import { maxPauseMsOf, ownerOf, withConnected } from './connected-volumes.js';
 import { planEnd } from './operation-rules.js';
 import { retentionOf } from './retention-rule.js';
 import { planSchedule } from './schedule.js';
-import { activeOperations, backupOperations, backupRecords } from './tables.js';
+import { activeOperations, backupOperations, backupRecords, changeRecord } from './tables.js';
 import { backupWorld } from './testing/backup-world.js';
 
 const hourMs = 3_600_000;
@@ -232,6 +233,52 @@ describe('volumes that services share', () => {
     expect(keys()).not.to.include('backup-shared/service/db');
     deploy('stored', every(9), 'rows');
     expect(keys()).to.include('backup-shared/service/db');
+  });
+
+  function recordBackup(id: string, kind: VolumeBackup['kind']): void {
+    const lastBackup = { atMs: ++world.nowMs, kind, sizeBytes: 9, addedBytes: 9, pauseMs: 0, durationMs: 1 };
+    const listing = { atMs: world.nowMs, latest: lastBackup };
+    world.commit([changeRecord(world.view, { id, target: '/backups', lastBackup, listing })]);
+  }
+
+  it('get a dump at once when another service stops backing up their files, and not before', () => {
+    deploy('db', { ...dumps, 'enxame.backup': '@yearly' }, 'rows');
+    deploy('app', every(99), 'rows');
+    for (const ms of [0, 60_000]) backUpAfter(ms);
+    expect(backUpAfter(hourMs)).to.deep.equal([]);
+    recordBackup('rows', 'files');
+    world.updateService('app' as ServiceId, specOf('app', {}, 'other'));
+    expect(backupFindings(world.view, world.nowMs).map(({ what }) => what)).to.include(
+      'The last backup of volume rows is not a dump of service db. A dump is due or running.',
+    );
+    expect(backUpAfter(2_000)).to.deep.equal(['rows']);
+    recordBackup('rows', 'command');
+    expect(backUpAfter(hourMs)).to.deep.equal([]);
+    world.updateService('db' as ServiceId, specOf('db', { 'enxame.backup': '@yearly' }, 'rows'));
+    expect(backUpAfter(2_000), 'the files, once the command is gone').to.deep.equal(['rows']);
+  });
+
+  it('are not offered for a restore without a warning if a later dump may contain their files', () => {
+    deploy('db', dumps, 'socket rows');
+    const offered = () => describeBackup(volumeDataOf(world.view, 'rows').backup!);
+    recordBackup('socket', 'command');
+    recordBackup('rows', 'files');
+    expect(offered()).not.to.contain('older');
+    recordBackup('socket', 'command');
+    expect(offered()).to.contain('older than the dump of service db');
+    world.commit([lostVolumes.put({ id: 'rows' })]);
+    const task = world.view.tasksOfService('db' as ServiceId).at(-1)!;
+    expect(dataPlacementOf(world.view, task)!.wayOut).to.match(/older than the dump.*forget rows$/);
+    world.commit([backupRecords.delete('rows')]);
+    expect(dataPlacementOf(world.view, task)!.wayOut).to.match(/^If the dump of service db has its data/);
+    world.commit([lostVolumes.delete('rows')]);
+    deploy('app', every(9), 'rows');
+    for (const [id, kind] of [
+      ['rows', 'files'],
+      ['socket', 'command'],
+    ] as const)
+      recordBackup(id, kind);
+    expect(offered(), "another service's files").not.to.contain('older');
   });
 
   it('are a problem from when they start empty until a backup shows their dump as loaded', () => {

@@ -7,6 +7,7 @@ import { backupTargets, targetOf } from '../backup/target-table.js';
 import { failingServicesOf, planDrillResult } from './drill-results.js';
 import { planForgottenRecords } from './forgotten-records.js';
 import type { Outcome } from './operation-rules.js';
+import { retentionOf } from './retention-rule.js';
 import { changeRecord, recordOf, type BackupOperation } from './tables.js';
 import { backupWorld } from './testing/backup-world.js';
 
@@ -114,6 +115,26 @@ describe('the results of drills', () => {
     ]);
     drill({ drill: { result: 'restored', wasOnlyRead: true } });
     expect(record().lastDrill!.result).to.equal('restored');
+  });
+
+  it('stop being a problem when the service that failed has no drills any more', () => {
+    const keepsAll = () => retentionOf(world.view, 'data', {}, world.nowMs).keep.length === 0;
+    const { id, spec } = world.view.serviceByName('db')!;
+    const setDrill = (value: string): void =>
+      void world.updateService(id, { ...spec, Labels: { ...spec.Labels, 'enxame.backup.drill': value } });
+    backUp(world.nowMs);
+    drill(crashed);
+    world.runFor(10_000);
+    expect(keepsAll()).to.equal(true);
+    setDrill('off');
+    expect(keepsAll()).to.equal(false);
+    setDrill('@daily');
+    expect(keepsAll()).to.equal(true);
+    world.removeService(id);
+    expect(keepsAll()).to.equal(false);
+    world.nowMs += 10_000;
+    world.createService({ ...spec, Name: 'renamed' });
+    expect(keepsAll()).to.equal(true);
   });
 
   it('include the failures that version 0.8.0 stored as text', () => {

@@ -1,13 +1,6 @@
 /** Schedules the first backup of a volume's current data at once, instead of at the next scheduled time. Pure. */
-import { isWanted, compareTaskStates, type ClusterView, type Service } from '#libs/model';
-import {
-  dataNodesOf,
-  isLostVolume,
-  latestOf,
-  locationsOfVolume,
-  scheduledKindOf,
-  servicesMounting,
-} from '#libs/orchestrator';
+import { isWanted, compareTaskStates, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
+import { dataNodesOf, isLostVolume, latestOf, locationsOfVolume, scheduledKindOf } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
 import { otherBackersOf } from './connected-volumes.js';
 import { isFuture } from './doubts.js';
@@ -28,6 +21,17 @@ export function firstUsedAtMs(view: ClusterView, volume: string): number {
   return created.length > 0 ? Math.min(...created) : 0;
 }
 
+/**
+ * Whether the volume's last backup is a dump although the service backs up files, or the reverse. A restore would then
+ * not bring back what the service asks for. This is false while another service still makes backups of that kind,
+ * because the two would otherwise make each other due without end.
+ */
+export function hasOtherKind(view: ClusterView, volume: string, spec: Readonly<ServiceSpec>): boolean {
+  const kind = recordOf(view, volume)?.lastBackup?.kind;
+  if (kind === undefined || kind === (scheduledKindOf(spec) ?? kind)) return false;
+  return !otherBackersOf(view, volume, spec.Name).some(({ isDump }) => isDump === (kind === 'command'));
+}
+
 /** Returns the time since which the volume's data has lacked a backup. Undefined if it has one, or has no data. */
 export function unprotectedSinceMs(
   view: ClusterView,
@@ -41,23 +45,18 @@ export function unprotectedSinceMs(
   // Restoring an older backup calls for a new one. Otherwise recovering from a total loss would bring back the data
   // that the user has just replaced.
   const { atMs: restoredAtMs = 0, isOfLatest } = record?.lastRestore ?? {};
+  const service = view.services.get(id);
+  const isOtherKind = service !== undefined && hasOtherKind(view, volume, service.spec);
   const times = [
     Math.max(firstUsedAtMs(view, volume), isOfLatest ? 0 : restoredAtMs, record?.replacedAtMs ?? 0),
     sinceMs,
     targetOf(view)?.updatedAtMs ?? 0,
+    ...(isOtherKind ? [madeAtMs, service.updatedAtMs] : []),
   ];
   // A time in the future comes from a clock that has been set back since.
-  const [usedSinceMs = 0, ...changedAtMs] = times.map((atMs) => (atMs > nowMs ? 0 : atMs));
-  // The last backup may be the dump of another service, which now stores its dumps elsewhere.
-  const { spec } = view.services.get(id) ?? {};
-  const lacksFiles =
-    record?.lastBackup?.kind === 'command' &&
-    spec !== undefined &&
-    scheduledKindOf(spec) === 'files' &&
-    servicesMounting(view, volume).some((other) => scheduledKindOf(other.spec) === 'command') &&
-    !otherBackersOf(view, volume, spec.Name).some(({ isDump }) => isDump);
+  const [usedSinceMs = 0, ...changedAtMs] = times.map((atMs = 0) => (atMs > nowMs ? 0 : atMs));
   const isProtected =
-    !lacksFiles &&
+    !isOtherKind &&
     madeAtMs !== undefined &&
     madeAtMs >= usedSinceMs &&
     !isFuture(madeAtMs, nowMs) &&

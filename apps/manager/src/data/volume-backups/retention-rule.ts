@@ -1,6 +1,6 @@
 /** Which backups a node may remove after it has made a new one. Pure. */
 import { settingsOf, type BackupJob, type ClusterView } from '#libs/model';
-import { collapseLimitOf, referenceOf, servicesMounting } from '#libs/orchestrator';
+import { areFailedDrillsOff, collapseLimitOf, referenceOf, servicesMounting } from '#libs/orchestrator';
 import { servicesOf } from './connected-volumes.js';
 import { faultsOf, stopsRetention } from './protection.js';
 import { activeOperationsOn, recordOf, type BackupOperation } from './tables.js';
@@ -21,7 +21,7 @@ export function retentionOf(
   const stored = recordOf(view, volume);
   const isAccepted = accepts === volume;
   const record = stored && isAccepted ? { ...stored, doubt: undefined } : stored;
-  const hasDrills = settings.some(({ drill }) => drill !== undefined);
+  const hasDrills = settings.length > 0 && !areFailedDrillsOff(view, volume, stored);
   const evidence = { hasTarget: true, record, missingAtMs: Infinity, lateAtMs: Infinity, hasDrills, nowMs };
   const keepsAll =
     faultsOf(evidence).some(stopsRetention) ||

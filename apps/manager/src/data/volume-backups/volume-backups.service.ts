@@ -1,5 +1,6 @@
 /** Checks and stores requests for backups, drills and restores, on any manager. */
 import {
+  cancelledError,
   chooseVolumeBackup,
   dumpFileName,
   EnxameError,
@@ -12,7 +13,15 @@ import {
   type IdSource,
   type VolumeBackup,
 } from '#libs/model';
-import { failedDrillOf, knownBackup, operationOn, referenceTo, restoreWarnings } from '#libs/orchestrator';
+import {
+  failedDrillOf,
+  knownBackup,
+  laterDumperOf,
+  olderFilesWarning,
+  operationOn,
+  referenceTo,
+  restoreWarnings,
+} from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
@@ -180,6 +189,8 @@ export class VolumeBackupsService {
       const failedDrill = failedDrillOf(volume, recordOf(view, volume), backup);
       if (failedDrill !== undefined) warnings.push(failedDrill.text);
       if (as === undefined) warnings.push(...restoreWarnings(view, volume, backup));
+      const dumper = as === undefined ? laterDumperOf(view, volume, backup) : undefined;
+      if (dumper !== undefined) warnings.push(olderFilesWarning(volume, dumper));
       backups.push({ volume, backup, all });
     }
     const [{ backup: first }] = backups as [(typeof backups)[number]];
@@ -249,7 +260,7 @@ export class VolumeBackupsService {
   #cancellation(operation: Readonly<BackupOperation>): Change {
     return backupOperations.patch(operation, {
       state: 'failed',
-      error: 'it was cancelled',
+      error: cancelledError,
       endedAtMs: this.clock.nowMs(),
     });
   }

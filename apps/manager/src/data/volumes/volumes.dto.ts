@@ -74,6 +74,11 @@ export class RestorableDto {
   @Field('string', { optional: true, description: 'The image that wrote the data' }) image?: string;
   @Field('string', { description: 'Names the backup in a sentence' }) description!: string;
   @Field('string', { description: 'The command that restores it' }) command!: string;
+  @Field('string', {
+    optional: true,
+    description: 'A service whose dump is later, and may contain these files',
+  })
+  laterDumper?: string;
 }
 
 export class PromotableDto {

@@ -137,7 +137,7 @@ export function presentPromotable({ standby }: VolumeData): PromotableDto | unde
 
 export function presentRestorable({ backup }: VolumeData): RestorableDto | undefined {
   if (backup === undefined) return undefined;
-  const { id, atMs, kind, sizeBytes, image, command } = backup;
+  const { id, atMs, kind, sizeBytes, image, command, laterDumper } = backup;
   return {
     id,
     at: new Date(atMs).toISOString(),
@@ -146,5 +146,6 @@ export function presentRestorable({ backup }: VolumeData): RestorableDto | undef
     image,
     description: describeBackup(backup),
     command,
+    laterDumper,
   };
 }
