@@ -44,6 +44,23 @@ describe('a repository with a lost backup', function () {
   });
 });
 
+describe('a repository without its oldest files', function () {
+  this.timeout(300_000);
+  let address: string;
+  before(() => void (address = mkdtempSync(join(tmpdir(), 'enxame-damage-'))));
+  after(() => rmSync(address, { recursive: true }));
+
+  it('names them, and a way to start again', async () => {
+    const repository = new Repository({ target: { address, variables: {} }, name: 'r', password: 'key' });
+    await repository.ensure();
+    await repository.backup({ stdin: Readable.from(['rows']), filename: 'dump' });
+    rmSync(join(address, 'r/keys'), { recursive: true });
+    expect(await repository.ensure().catch(String)).to.match(/"keys" there has lost.*set a new target/);
+    rmSync(join(address, 'r/config'));
+    expect(await repository.ensure().catch(String)).to.match(/without the file "config".*set a new target/);
+  });
+});
+
 describe('a repository with a corrupt file, on a node that has cached the good one', function () {
   this.timeout(300_000);
   let address: string;

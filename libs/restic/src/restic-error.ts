@@ -48,6 +48,9 @@ const symptoms: readonly [ResticFailure, RegExp][] = [
   ],
 ];
 const detailLengthMax = 400;
+/** A repository's `config` and key file are its oldest objects, so a bucket's lifecycle rule expires them first. */
+const putBack =
+  'Put back what is missing. If that is impossible, its backups are lost: move that repository elsewhere, or set a new target';
 
 /** What restic prints when a file at the target has the wrong contents. */
 export const wrongContents = /ciphertext verification failed|invalid data returned/;
@@ -72,6 +75,19 @@ export function failureOf(
   // Since restic 0.19, `forget` also exits with 3: when it could not remove a snapshot.
   if (code === 3 && command === 'forget') return new ResticError('not-removed', location, lines[0]);
   const known = code === 3 && command !== 'backup' ? undefined : exitCodes[code ?? 1];
+  // restic says the same about a wrong password and a repository without a key file.
+  if (known === 'wrong-key')
+    return new ResticError(
+      known,
+      location,
+      `if the key is right, the directory "keys" there has lost its file. ${putBack}`,
+    );
+  if (/repository already contains (keys|snapshots)/.test(stderr))
+    return new ResticError(
+      'damaged',
+      location,
+      `its backups cannot be read without the file "config" and the one in "keys". ${putBack}`,
+    );
   if (known !== undefined)
     return new ResticError(known, location, known === 'incomplete' || known === 'locked' ? lines[0] : '');
   if (stderr.includes('Host key verification failed'))

@@ -66,7 +66,7 @@ export function chooseForCluster(
   const vanished = describeVanished(volume, all, { writer, limitMs, record });
   if (all.length === 0) {
     if (vanished === undefined) return undefined;
-    throw new Error('the target has lost all of its backups');
+    throw new Error('the target has lost all of its backups, or the file "config" of their repository');
   }
   const { backup: latest } = chooseVolumeBackup(volume, all, { writer, limitMs });
   const family = [writer.id, ...writer.ancestors];

@@ -218,6 +218,9 @@ function* ofDoubt(view: ClusterView, { volume, record, schedule }: BackupState):
     ...(record.failure && kind !== 'replaced'
       ? [`The last attempt failed: ${firstLine(record.failure.error)}`]
       : []),
+    ...(kind === 'vanished' && latestOf(record) === undefined
+      ? [`If only the file volumes/${volume}/config is missing there, putting it back recovers all of them.`]
+      : []),
     ...(kind !== 'vanished' && good.id === ''
       ? ['If an earlier target has that backup, set that target again, and restore it from there.']
       : []),
