@@ -169,7 +169,7 @@ function* ofScheduled(
 }
 
 function describePending(view: ClusterView, { volume, record }: BackupState, service: string): string {
-  if (hasOtherKind(view, volume, view.serviceByName(service)!.spec))
+  if (hasOtherKind(view, volume, view.serviceByName(service)!))
     return record!.lastBackup!.kind === 'command'
       ? `The last backup of volume ${volume} is a dump. A backup of its files is due or running.`
       : `The last backup of volume ${volume} is not a dump of service ${service}. A dump is due or running.`;

@@ -19,6 +19,7 @@ import { backupRule } from './backup-rule.js';
 import { setWith, volumeSetsOf } from './backup-sources.js';
 import { maxPauseMsOf, ownerOf, withConnected } from './connected-volumes.js';
 import { planEnd } from './operation-rules.js';
+import { checkRestore } from './restore-rules.js';
 import { retentionOf } from './retention-rule.js';
 import { planSchedule } from './schedule.js';
 import { activeOperations, backupOperations, backupRecords, changeRecord } from './tables.js';
@@ -155,6 +156,16 @@ describe('volumes that services share', () => {
     expect(dataPlacementOf(world.view, task)!.wayOut).to.match(/: enxame volume restore db files$/);
   });
 
+  it('are not said to be left out by the restore that finishes an interrupted one', () => {
+    deploy('a', every(1), 'db files');
+    const node = world.view.nodes.get('n1')!;
+    const lastRestore = { atMs: 1, node: referenceTo(node), moment: 'first' };
+    world.commit([changeRecord(world.view, { id: 'db', target: '/backups', lastRestore })]);
+    expect(checkRestore(world.view, ['files'], node).join()).to.contain('db will not be restored');
+    world.commit([lostVolumes.put({ id: 'files', restoreId: 'first' })]);
+    expect(checkRestore(world.view, ['files'], node)).to.deep.equal([]);
+  });
+
   it('leave out a service whose other volumes are on another node, lost or not in use yet', () => {
     deploy('a', every(1), 'db files');
     deploy('away', every(1), 'far', { node: 'n2' });
@@ -255,7 +266,7 @@ describe('volumes that services share', () => {
     recordBackup('rows', 'command');
     expect(backUpAfter(hourMs)).to.deep.equal([]);
     world.updateService('db' as ServiceId, specOf('db', { 'enxame.backup': '@yearly' }, 'rows'));
-    expect(backUpAfter(2_000), 'the files, once the command is gone').to.deep.equal(['rows']);
+    expect(backUpAfter(2_000), 'its own dump still counts').to.deep.equal([]);
   });
 
   it('are not offered for a restore without a warning if a later dump may contain their files', () => {

@@ -1,5 +1,5 @@
 /** Schedules the first backup of a volume's current data at once, instead of at the next scheduled time. Pure. */
-import { isWanted, compareTaskStates, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
+import { isWanted, compareTaskStates, type ClusterView, type Service } from '#libs/model';
 import { dataNodesOf, isLostVolume, latestOf, locationsOfVolume, scheduledKindOf } from '#libs/orchestrator';
 import { targetOf } from '../backup/target-table.js';
 import { otherBackersOf } from './connected-volumes.js';
@@ -22,13 +22,19 @@ export function firstUsedAtMs(view: ClusterView, volume: string): number {
 }
 
 /**
- * Whether the volume's last backup is a dump although the service backs up files, or the reverse. A restore would then
- * not bring back what the service asks for. This is false while another service still makes backups of that kind,
- * because the two would otherwise make each other due without end.
+ * Whether another service has left a dump as the volume's last backup although this one backs up files, or the reverse.
+ * A restore would then not bring back what this service asks for. This is false while the other service still makes
+ * such backups, because the two would otherwise make each other due without end.
  */
-export function hasOtherKind(view: ClusterView, volume: string, spec: Readonly<ServiceSpec>): boolean {
-  const kind = recordOf(view, volume)?.lastBackup?.kind;
+export function hasOtherKind(view: ClusterView, volume: string, service: Readonly<Service>): boolean {
+  const { spec, previousSpec, updatedAtMs } = service;
+  const { kind, atMs = 0 } = recordOf(view, volume)?.lastBackup ?? {};
   if (kind === undefined || kind === (scheduledKindOf(spec) ?? kind)) return false;
+  // The service's own backup from before it changed its kind still has its data.
+  if (previousSpec !== undefined && scheduledKindOf(previousSpec) === kind && atMs < updatedAtMs)
+    return false;
+  // A backup that has failed since is repeated anyway.
+  if (recordOf(view, volume)?.failure !== undefined) return false;
   return !otherBackersOf(view, volume, spec.Name).some(({ isDump }) => isDump === (kind === 'command'));
 }
 
@@ -46,7 +52,7 @@ export function unprotectedSinceMs(
   // that the user has just replaced.
   const { atMs: restoredAtMs = 0, isOfLatest } = record?.lastRestore ?? {};
   const service = view.services.get(id);
-  const isOtherKind = service !== undefined && hasOtherKind(view, volume, service.spec);
+  const isOtherKind = service !== undefined && hasOtherKind(view, volume, service);
   const times = [
     Math.max(firstUsedAtMs(view, volume), isOfLatest ? 0 : restoredAtMs, record?.replacedAtMs ?? 0),
     sinceMs,

@@ -16,6 +16,7 @@ import {
   describeBackup,
   hasLostOriginal,
   isLostVolume,
+  lostVolumes,
   isWrittenAfter,
   referenceTo,
   resolveNode,
@@ -113,7 +114,12 @@ export function checkRestore(view: ClusterView, volumes: readonly string[], node
   const obstacle = obstacleOn(view, volumes, node);
   if (obstacle !== undefined && holdersOf(view, volumes).some(({ id }) => id !== node.id))
     throw refusal(obstacle);
-  const companions = companionsOf(view, volumes);
+  // A restore that finishes an interrupted one leaves out the volumes that already have their data.
+  const interrupted = volumes.flatMap((name) => lostVolumes.rows(view).get(name)?.restoreId ?? []);
+  const companions = companionsOf(view, volumes).filter(
+    (name) =>
+      isLostVolume(view, name) || !interrupted.includes(recordOf(view, name)?.lastRestore?.moment ?? ''),
+  );
   return [
     ...(obstacle === undefined ? [] : [`tasks will wait after the restore: ${obstacle}`]),
     ...(companions.length === 0

@@ -73,7 +73,7 @@ export function planUndo(view: ClusterView, volumes: readonly string[]): Undo {
       );
     if (last.replacedVolume === undefined)
       throw refusal(
-        `nothing to undo: volume ${volume} had no files before its last restore. ${byName(volume)}`,
+        `the last restore of volume ${volume} found no files to set aside. If an interrupted restore had done that already, its data is still there: ${byName(volume)}`,
       );
     return { ...last, volume, fromVolume: last.replacedVolume, at: new Date(last.atMs).toISOString() };
   });
