@@ -114,3 +114,19 @@ export function lastUnspoiled<T extends Snapshots[number]>(
     ({ takenBy = 0 }) => takenBy > version && states.get(takenBy)?.before.changes.some(spoils) === false,
   );
 }
+
+/** Returns the snapshots that lack what deployment `number` did: they are older, or follow a restore that removed it. */
+export function snapshotsWithout<T extends Snapshots[number]>(
+  history: History,
+  snapshots: readonly T[],
+  number: number,
+): T[] {
+  const states = statesOf(history, snapshots);
+  return snapshots.filter(
+    ({ takenBy = 0 }) =>
+      takenBy <= number ||
+      states
+        .get(takenBy)
+        ?.before.changes.some((each) => each.number === number && each.written.length > 0) === false,
+  );
+}

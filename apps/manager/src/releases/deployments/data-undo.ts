@@ -15,7 +15,7 @@ import {
   type StackSnapshot,
 } from '#libs/orchestrator';
 import type { WriteContext } from '../../objects/services/service-changes.js';
-import { takenBack, writtenBy } from './data-history.js';
+import { snapshotsWithout, takenBack, writtenBy } from './data-history.js';
 import { historyOf, type DataStep, type DataVolume, type Deployment, type Step } from './deployment-table.js';
 import { isRunningJob, isUp } from './judge-service.js';
 import { beforeFailures, refusal, requireVolumes, snapshotFor, usableNode } from './snapshot-rules.js';
@@ -130,18 +130,24 @@ export function earlierMigration(view: ClusterView, target: Readonly<Deployment>
   return sentences.length === 0 ? undefined : sentences.join('. ');
 }
 
-/** Names the jobs of newer versions that had already changed a deployment's data, and that no snapshot precedes. */
+/** Names the first job of a newer version that had already changed a deployment's data, unless `earlierMigration` does. */
 export function lastingMigrations(view: ClusterView, target: Readonly<Deployment>): string[] {
-  const history = historyUpTo(view, target);
-  const first = takenBack(history, keptSnapshots(view, target.stack)).find(({ jobs }) => jobs.length > 0);
-  const isPreceded = beforeFailures(history, keptSnapshots(view, target.stack)).some(
-    ({ number }) => number <= (first?.number ?? 0),
-  );
-  return first === undefined || isPreceded
-    ? []
-    : [
-        `The data of deployment ${target.number} still has what job ${first.jobs.join(', ')} did in deployment ${first.number}, and no snapshot is from before that.`,
-      ];
+  const { stack } = target;
+  const [history, kept] = [historyUpTo(view, target), keptSnapshots(view, stack)];
+  const first = takenBack(history, kept).find(({ jobs }) => jobs.length > 0);
+  if (first === undefined || beforeFailures(history, kept).some(({ number }) => number <= first.number))
+    return [];
+  const fact = `The data of deployment ${target.number} still has what job ${first.jobs.join(', ')} did in deployment ${first.number}`;
+  const all = historyOf(view, stack);
+  const clean = snapshotsWithout(all, kept, first.number);
+  if (clean.length === 0) return [`${fact}, and no snapshot is from before that.`];
+  const { dataOf: restores } =
+    clean.findLast((each) => snapshotFor(all, kept, each.dataOf ?? 0) === each) ?? {};
+  return [
+    restores === undefined
+      ? `${fact}.`
+      : `${fact}. For data without that, run "${finishCommand({ stack, restores })}".`,
+  ];
 }
 
 /** True if a service has had another version since this undo succeeded. That version may have migrated the data again. */

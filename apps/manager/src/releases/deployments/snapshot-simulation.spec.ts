@@ -7,6 +7,7 @@ import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
 import { historyOf, isOpen, type Deployment } from './deployment-table.js';
+import { snapshotFor } from './snapshot-rules.js';
 import { Stage } from './testing/stage.js';
 
 /** What one deployment did to the data. */
@@ -42,6 +43,7 @@ class Model {
     this.log.push(answer.startsWith('refused') ? `# refused: ${command}` : command);
     for (let row; (row = this.history.find(({ number }) => number > this.#seen)); this.#seen = row.number) {
       const { number, data } = row;
+      this.#checkOffers(row);
       if (data?.action === 'snapshot') this.#takeSnapshot(number);
       if (data?.action === 'restore') this.#restore(row);
       const read = () => this.history.find((each) => each.number === number)!;
@@ -61,6 +63,24 @@ class Model {
     const contents = snapshots.filter((takenBy) => takenBy > since).map((each) => this.#contents.get(each)!);
     const fitting = contents.filter((content) => content.every((each, at) => each === wanted[at]));
     return Math.max(-1, ...fitting.map(({ length }) => length));
+  }
+
+  /** Checks what the notes say about snapshots without a migration. */
+  #checkOffers({ notes }: Readonly<Deployment>): void {
+    const { view } = this.#stage.world;
+    for (const note of notes) {
+      const [, migration, offer] =
+        /in deployment (\d+)(?:, and no snapshot|\. For data without .* --to (\d+))/.exec(note) ?? [];
+      if (migration === undefined) continue;
+      const clean = this.kept.filter((each) =>
+        this.#contents.get(each)!.every(({ number }) => number !== Number(migration)),
+      );
+      if (offer === undefined) expect(clean, note).to.deep.equal([]);
+      else
+        expect(clean, note).to.include(
+          snapshotFor(this.history, keptSnapshots(view), Number(offer))?.takenBy,
+        );
+    }
   }
 
   #takeSnapshot(number: number): void {
