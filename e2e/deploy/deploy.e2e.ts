@@ -335,17 +335,20 @@ secrets: {key: {file: key.txt}}
     await enxame('gateway', 'enable');
     await project.deploy('--yes', '--resolve-image', 'never');
 
-    // A mistake in a label alone is taken back before any request meets it.
+    // A mistake in a label is taken back before any request meets it.
     await eventually(
       'the gateway is back',
       60_000,
       async () => (await gateway.send('https://y.test').catch(() => undefined))?.status === 200,
     );
-    for (const [label, reason] of [
+    for (const [label, reason, code = ''] of [
       ['port=81', 'but not on port 81'],
       ['protocol=h2c', 'does not speak h2c on port 80'],
+      ['protocol=h2c', 'does not speak h2c on port 80', 'environment: {NEW: code}, '],
     ]) {
-      project.write({ 'compose.override.yaml': `services: {a: {deploy: {labels: [enxame.http.${label}]}}}` });
+      project.write({
+        'compose.override.yaml': `services: {a: {${code}deploy: {labels: [enxame.http.${label}]}}}`,
+      });
       const mistake = project.tryDeploy('--yes', '--resolve-image', 'never');
       do expect((await gateway.send('https://y.test')).status).to.equal(200);
       while ((await Promise.race([mistake, sleep(100)])) === undefined);

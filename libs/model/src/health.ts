@@ -53,8 +53,8 @@ export interface NodeHealth {
   /** That container has a TCP connection to another address than localhost, or had one in the last minute. */
   isConnected?: boolean;
   /**
-   * Whether that container speaks each `PROTOCOL:PORT` that was named in `&greet=`. A port that gave no answer is left
-   * out. Absent before 0.9.0.
+   * Whether that container speaks each `PROTOCOL:PORT` that was named in `&greet=`. A port that gave no clear answer is
+   * left out. For `http`, which 0.9.0 ignores, `:HOST` may follow in the question. Absent before 0.9.0.
    */
   speaks?: Record<string, boolean>;
 }

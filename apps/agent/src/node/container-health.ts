@@ -1,15 +1,12 @@
 /** Facts about running containers that only the node can see, for its health report. */
-import { reachablePorts, type ContainerId, type ListeningPort, type NodeHealth } from '#libs/model';
+import { reachablePorts, type ContainerId, type NodeHealth } from '#libs/model';
 import { isConnected } from '#libs/network';
-import type { ContainerRuntime, ContainerState } from '#libs/runtime';
+import type { ContainerRuntime } from '#libs/runtime';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { listenersOf } from './container-listeners.js';
-import { speaks } from './protocol-greeting.js';
+import { greet } from './protocol-greeting.js';
 
 const containersPerTurn = 10;
-const greetingsMax = 16;
-/** Well below the time that a manager waits for the answer. */
-const greetingWaitMs = 1_000;
 
 export class ContainerHealth {
   readonly #runtime: Pick<ContainerRuntime, 'get' | 'list' | 'counters' | 'pids'>;
@@ -44,28 +41,7 @@ export class ContainerHealth {
       isConnected: container?.pid ? await isConnected(container.pid).catch(() => false) : false,
     };
     if (container === undefined || greetings.length === 0) return seen;
-    return { ...seen, speaks: await this.#greet(container, listeners, greetings) };
-  }
-
-  /** Connects only to ports that the container listens on. */
-  async #greet(
-    { config }: ContainerState,
-    listeners: ListeningPort[],
-    greetings: string[],
-  ): Promise<Record<string, boolean>> {
-    const { mode, interfaces } = config.network;
-    const answers: Record<string, boolean> = {};
-    const ask = async (greeting: string): Promise<void> => {
-      const [protocol, port] = greeting.split(':');
-      const listener = listeners.find((each) => String(each.port) === port && !each.isLoopback);
-      if (listener === undefined || (protocol !== 'h2c' && protocol !== 'https')) return;
-      const host = listener.address ?? (mode === 'host' ? '127.0.0.1' : interfaces[0]?.address);
-      const to = { host, port: listener.port, localAddress: mode === 'host' ? undefined : this.#source };
-      const answer = host === undefined ? undefined : await speaks(protocol, to, greetingWaitMs);
-      if (answer !== undefined) answers[greeting] = answer;
-    };
-    await Promise.all(greetings.slice(0, greetingsMax).map(ask));
-    return answers;
+    return { ...seen, speaks: await greet(container, listeners, greetings, this.#source) };
   }
 
   async report(): Promise<Pick<NodeHealth, 'memoryKills' | 'pausedTasks'>> {

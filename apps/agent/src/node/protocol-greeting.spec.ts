@@ -1,29 +1,86 @@
+import type { ContainerState } from '#libs/runtime';
 import { expect } from 'chai';
 import { once } from 'node:events';
 import { createServer as httpServer } from 'node:http';
 import { createServer as h2cServer } from 'node:http2';
-import { createServer, type AddressInfo, type Server } from 'node:net';
+import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { createServer as tlsServer } from 'node:tls';
-import { speaks } from './protocol-greeting.js';
+import { greet, speaks } from './protocol-greeting.js';
+
+/** Without a certificate, the server refuses the handshake, as one does that wants a name or a client's certificate. */
+const tls = (): Server => tlsServer();
+
+/** Refuses a TLS handshake with an alert, and passes other clients to `serve`. */
+const alsoTls = (serve: (socket: Socket, text: string) => void) => (): Server =>
+  createServer((socket) =>
+    socket
+      .on('error', () => undefined)
+      .once('data', (first: Buffer) =>
+        first[0] === 0x16 ? socket.end('\x15\x03\x03\0\x02\x02\x28', 'latin1') : serve(socket, String(first)),
+      ),
+  );
+
+const badRequest = (page: string) => (socket: Socket) =>
+  socket.end(`HTTP/1.1 400 Bad Request\r\n\r\n${page}`);
+
+async function listening(server: Server): Promise<number> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return (server.address() as AddressInfo).port;
+}
 
 describe('a greeting', () => {
-  const cases: [string, () => Server, 'h2c' | 'https', boolean | undefined][] = [
+  const hangsUp = (): Server => createServer((socket) => socket.destroy());
+  const nginx = alsoTls(badRequest('The plain HTTP request was sent to HTTPS port'));
+  const demandsHttps = (): Server =>
+    httpServer().on('checkExpectation', (_, response) => response.writeHead(400).end('Use HTTPS'));
+  const cases: [string, () => Server, 'http' | 'h2c' | 'https', boolean | undefined][] = [
+    ['HTTP/1.1', () => httpServer(() => expect.fail('the program got a request')), 'http', true],
     ['HTTP/1.1', () => httpServer(), 'h2c', false],
     ['HTTP/1.1', () => httpServer(), 'https', false],
+    ['h2c', () => h2cServer(), 'http', false],
     ['h2c', () => h2cServer(), 'h2c', true],
     ['h2c', () => h2cServer(), 'https', false],
-    // Without a certificate, the server refuses the handshake, as one does that wants a name or a client's certificate.
-    ['TLS', () => tlsServer(), 'https', true],
-    ['nothing', () => createServer((socket) => socket.destroy()), 'h2c', undefined],
-    ['nothing', () => createServer((socket) => socket.destroy()), 'https', undefined],
+    ['TLS', tls, 'http', false],
+    ['TLS', tls, 'https', true],
+    ['TLS, and says so in HTTP/1.1', nginx, 'http', false],
+    ['both TLS and HTTP/1.1', alsoTls(badRequest('No such method')), 'http', true],
+    ['HTTP/1.1, and asks for HTTPS', demandsHttps, 'http', undefined],
+    ['nothing', hangsUp, 'http', undefined],
+    ['nothing', hangsUp, 'h2c', undefined],
+    ['nothing', hangsUp, 'https', undefined],
   ];
   for (const [name, create, protocol, expected] of cases)
     it(`in ${protocol} to a server that speaks ${name} gives ${expected}`, async () => {
-      const server = create().listen(0, '127.0.0.1');
-      await once(server, 'listening');
-      const { port } = server.address() as AddressInfo;
-      const answer = await speaks(protocol, { host: '127.0.0.1', port }, 60_000);
+      const server = create();
+      const to = { host: '127.0.0.1', port: await listening(server), signal: AbortSignal.timeout(60_000) };
+      const answer = await speaks(protocol, to);
       server.close();
       expect(answer).to.equal(expected);
     });
+
+  it('does not fail a server of both protocols that drops the requests it dislikes', async () => {
+    const patience = new AbortController();
+    const server = alsoTls((socket, text) => (text.endsWith('\r\n\r\n') ? socket.end() : patience.abort()))();
+    const to = { host: '127.0.0.1', port: await listening(server), signal: patience.signal };
+    const answer = await speaks('http', to);
+    server.close();
+    expect(answer).to.equal(undefined);
+  });
+
+  it("reaches a container once, with the route's host name", async () => {
+    const hosts: unknown[] = [];
+    const server = httpServer().on('checkExpectation', ({ headers }, response) => {
+      hosts.push(headers.host);
+      response.writeHead(417).end();
+    });
+    const port = await listening(server);
+    const container = { config: { network: { mode: 'host' } } } as ContainerState;
+    const ask = () => greet(container, [{ port, isLoopback: false }], [`http:${port}:a.test`, 'http:1'], '');
+    // A loaded machine may miss the greeting's time limit.
+    while (!(await ask())[`http:${port}`]) hosts.length = 0;
+    const { length } = hosts;
+    expect(await ask()).to.deep.equal({ [`http:${port}`]: true });
+    server.close();
+    expect([hosts.length, hosts[0]]).to.deep.equal([length, 'a.test']);
+  });
 });

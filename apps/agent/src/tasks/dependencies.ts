@@ -46,6 +46,12 @@ export interface TaskDependencies {
   serverSockets(pid: number): Promise<readonly ServerSocket[]>;
   hasOpenPort(pid: number): Promise<boolean>;
   listenersOf(container: ContainerState): Promise<readonly ListeningPort[]>;
+  /** As `NodeHealth.speaks`. */
+  greet(
+    container: ContainerState,
+    listeners: readonly ListeningPort[],
+    greetings: readonly string[],
+  ): Promise<Record<string, boolean>>;
   /** Undefined if no leader answers. */
   awaitedPorts(taskId: TaskId, exposedPort: number | undefined): Promise<AwaitedPorts | undefined>;
   /** Looks up a secret or config that the leader has sent for this node's tasks. */

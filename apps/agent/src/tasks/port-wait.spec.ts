@@ -78,6 +78,7 @@ describe("the wait for a new task's ports", () => {
         entryPorts: [],
         otherPorts: [],
         requiredPorts: [],
+        greetings: [],
         failsAfterMs: 0,
         ...ports,
       });
@@ -86,8 +87,34 @@ describe("the wait for a new task's ports", () => {
       ).to.deep.equal(looks);
     });
 
+  it("waits for a route's protocol, also if the task is healthy, unless the port gives no answer", async () => {
+    const ports = {
+      entryPorts: [80],
+      otherPorts: [],
+      requiredPorts: [80],
+      greetings: ['h2c:80'],
+      failsAfterMs: 9,
+    };
+    const look = async (speaks: Record<string, boolean>, waitedMs = 0) =>
+      (await new PortWait(ports).look([{ port: 80, isLoopback: false }], true, waitedMs, async () => speaks))
+        .is;
+    const verdicts = [
+      look({ 'h2c:80': false }),
+      look({ 'h2c:80': false }, 9),
+      look({ 'h2c:80': true }),
+      look({}),
+    ];
+    expect(await Promise.all(verdicts)).to.deep.equal(['waiting', 'failed', 'ready', 'ready']);
+  });
+
   it('doubts a health check only if the program listens in the wrong place', () => {
-    const ports = { entryPorts: [80], otherPorts: [9090], requiredPorts: [80], failsAfterMs: 1 };
+    const ports = {
+      entryPorts: [80],
+      otherPorts: [9090],
+      requiredPorts: [80],
+      greetings: [],
+      failsAfterMs: 1,
+    };
     const isMisplaced = (open: number[], local: number[] = []): boolean =>
       new PortWait(ports).isMisplaced(
         [...open, ...local].map((port) => ({ port, isLoopback: local.includes(port) })),

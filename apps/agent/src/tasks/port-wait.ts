@@ -17,9 +17,12 @@ export const portWaitMsMax = {
   others: 15_000,
 };
 
+/** A program may log each greeting in the wrong protocol. */
+const greetingPauseMs = 1_000;
+
 export type PortVerdict =
   | { is: 'ready' }
-  | { is: 'waiting'; message: string }
+  | { is: 'waiting'; message: string; pauseMs?: number }
   | { is: 'failed'; error: string };
 
 export class PortWait {
@@ -33,6 +36,32 @@ export class PortWait {
 
   get isEmpty(): boolean {
     return this.#ports.entryPorts.length + this.#ports.otherPorts.length === 0;
+  }
+
+  /** Judges the ports, and then their protocols. `greet` answers as `NodeHealth.speaks`. */
+  async look(
+    listeners: readonly ListeningPort[],
+    isHealthy: boolean,
+    waitedMs: number,
+    greet: (greetings: readonly string[]) => Promise<Record<string, boolean>>,
+  ): Promise<PortVerdict> {
+    if (!isHealthy || this.isMisplaced(listeners)) {
+      const verdict = this.judge(reachablePorts(listeners), waitedMs);
+      if (verdict.is !== 'ready') return verdict;
+    }
+    const refused = Object.entries(await greet(this.#ports.greetings)).find(([, isSpoken]) => !isSpoken);
+    if (refused === undefined) return { is: 'ready' };
+    const [protocol, port] = refused[0].split(':');
+    return waitedMs < this.#ports.failsAfterMs
+      ? {
+          is: 'waiting',
+          message: `${waitingForPorts} port ${port} with ${protocol}`,
+          pauseMs: greetingPauseMs,
+        }
+      : {
+          is: 'failed',
+          error: `the program does not speak ${protocol} on port ${port}. Correct the route's protocol`,
+        };
   }
 
   /**

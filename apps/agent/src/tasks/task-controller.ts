@@ -13,7 +13,6 @@ import {
   isCommandRun,
   isTerminal,
   mayFollow,
-  reachablePorts,
   seenByClients,
   stackLabel,
   taskStateOrder,
@@ -37,7 +36,7 @@ import { drain } from './drain.js';
 import { drainLimitsOf, isLastTask } from './drain-progress.js';
 import { failingAs, failureOfExit, failureOfStart } from './failures.js';
 import { describeFault } from './volume-guard.js';
-import { PortWait, type PortVerdict } from './port-wait.js';
+import { PortWait } from './port-wait.js';
 import { prepareContainer, prepareFiles } from './preparation.js';
 
 /** The result of a step: run the next one, or wait for a kick. */
@@ -370,10 +369,13 @@ export class TaskController {
     }
     // The process may have exited, which the next step sees.
     const listeners = seenByClients(await this.#deps.listenersOf(container).catch(() => []), this.#task);
-    const isTrusted = container.health.status === 'healthy' && !this.#portWait.isMisplaced(listeners);
-    const verdict: PortVerdict = isTrusted
-      ? { is: 'ready' }
-      : this.#portWait.judge(reachablePorts(listeners), waitedMs);
+    const greet = (greetings: readonly string[]) => this.#deps.greet(container, listeners, greetings);
+    const verdict = await this.#portWait.look(
+      listeners,
+      container.health.status === 'healthy',
+      waitedMs,
+      greet,
+    );
     if (verdict.is === 'ready') return this.#report('running', 'started');
     if (verdict.is === 'failed') {
       const { exitCode } = await this.#stopContainer();
@@ -383,7 +385,7 @@ export class TaskController {
       this.#status = { ...this.#status, message: verdict.message };
       this.#deps.report({ taskId: this.#task.id, status: this.#status }, false);
     }
-    return sleep(Math.min(5 + waitedMs / 10, portsPollMsMax), 'again');
+    return sleep(verdict.pauseMs ?? Math.min(5 + waitedMs / 10, portsPollMsMax), 'again');
   }
 
   /**

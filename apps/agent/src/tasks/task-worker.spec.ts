@@ -127,7 +127,14 @@ describe('tasks of a node', () => {
       serverSockets: async () => [],
       hasOpenPort: async () => false,
       listenersOf: async () => (++program.looks > 0 ? program.listeners : []),
-      awaitedPorts: async () => ({ entryPorts: [80], otherPorts: [], requiredPorts: [], failsAfterMs: 0 }),
+      greet: async () => ({}),
+      awaitedPorts: async () => ({
+        entryPorts: [80],
+        otherPorts: [],
+        requiredPorts: [],
+        greetings: [],
+        failsAfterMs: 0,
+      }),
       cluster: { locateImage: async () => undefined },
       networkSettled: () => settled,
       balanceOf: (id) => ({

@@ -102,6 +102,7 @@ describe('the ports that a starting task waits for', () => {
         entryPorts,
         otherPorts,
         requiredPorts: entryPorts,
+        greetings: mayFail && entryPorts.includes(80) ? ['http:80:a.example.com'] : [],
         failsAfterMs: mayFail ? 900_000 : 0,
       }),
     );

@@ -13,11 +13,17 @@ import {
   type Task,
 } from '#libs/model';
 import { isWriter } from '#libs/orchestrator';
-import { portsLike, type Model } from './entry-ports.js';
+import { greetingsOf, portsLike, type Model } from './entry-ports.js';
 
 /** The tasks that start together share one answer from the running task's node. */
 const answerLifeMs = 1_000;
-const none: AwaitedPorts = { entryPorts: [], otherPorts: [], requiredPorts: [], failsAfterMs: 0 };
+const none: AwaitedPorts = {
+  entryPorts: [],
+  otherPorts: [],
+  requiredPorts: [],
+  greetings: [],
+  failsAfterMs: 0,
+};
 /** Longer than the rollout's own limits (`rollouts/ports.ts`), so a node gives up only on a task that no rollout judges. */
 const failsAfterMs = { usual: 900_000, writer: 4_500_000 };
 
@@ -60,16 +66,21 @@ export class PortAdviser {
     const isUpdate = task.cause !== 'drain' && model.task.revisionId !== task.revisionId;
     const mayFail = isUpdate && peer !== undefined && isWanted(peer) && model.open !== undefined;
     // The last old task may be the elected one, and only the record shows that the others did not listen.
-    const { servedPorts: served = {} } = service.rollouts?.at(-1) ?? {};
+    const { servedPorts: served = {}, kind } = service.rollouts?.at(-1) ?? {};
     const isElected = (port: number): boolean =>
       (served[port] ?? (port === query.exposedPort && served['exposed'])) === 'some';
     const entryPorts = [...new Set([...routed, ...published])].filter(
       (port) => !isUpdate || !isElected(port),
     );
+    // A rollback must arrive, also if one of the earlier routes never worked.
+    const greetings = greetingsOf(view, service, ({ port = query.exposedPort }) =>
+      mayFail && kind !== 'rollback' && entryPorts.includes(port) ? port : undefined,
+    );
     return {
       entryPorts,
       otherPorts: others,
       requiredPorts: entryPorts,
+      greetings,
       failsAfterMs: mayFail ? failsAfterMs[isWriter(view, task) ? 'writer' : 'usual'] : 0,
     };
   }

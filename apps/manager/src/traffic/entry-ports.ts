@@ -1,5 +1,5 @@
 /** The TCP ports on which clients reach a service's tasks: those that routes and published ports lead to. Pure. */
-import { isOwnRoute, targetFor, type Route, type Target } from '#libs/gateway';
+import { hostsOf, isOwnRoute, targetFor, type Route, type Target } from '#libs/gateway';
 import { chosenPortMin, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
 import { routesIn } from './gateway/cluster-routes.js';
 import { changedListenersOf, previousListenersOf } from './gateway/gateway-endpoints.js';
@@ -14,6 +14,25 @@ export function routedTargets(view: ClusterView, { id }: Readonly<Service>): Tar
     return status.target?.serviceId === id && status.state !== 'closed' && !isUnused ? status.target : [];
   });
   return [...new Set(targets)];
+}
+
+/** The questions for `NodeHealth.speaks`, one for each protocol and port of the routes that `portOf` gives a port. */
+export function greetingsOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  portOf: (target: Target) => number | undefined,
+): string[] {
+  const { routes = [] } = routesIn(view).get(service.id) ?? {};
+  const greetings = new Map<string, string>();
+  for (const target of routedTargets(view, service)) {
+    const { protocol, port } = target;
+    if (portOf(target) === undefined) continue;
+    const rules = routes.flatMap((route) => (route.target?.port === port ? route.rules : []));
+    const host = target.host ?? rules.flatMap(({ match }) => hostsOf(match))[0]?.replace('*', 'www');
+    const key = `${protocol}:${portOf(target)}`;
+    greetings.set(key, protocol === 'http' && host ? `${key}:${host}` : key);
+  }
+  return [...greetings.values()];
 }
 
 /** Traefik demands a port even for a router that only redirects, so people make one up. */

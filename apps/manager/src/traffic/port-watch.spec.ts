@@ -14,6 +14,7 @@ import { expect } from 'chai';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { awaitsPorts } from '../../../../libs/orchestrator/src/rollouts/status.js';
 import { World } from '../cluster/leader/testing/world.js';
+import { balanceItem } from '../cluster/sessions/assignment-items.js';
 import { PortAdviser } from './awaited-ports.js';
 import { routedTargets } from './entry-ports.js';
 import { gatewayEndpoints } from './gateway/gateway-endpoints.js';
@@ -55,7 +56,7 @@ class Cluster {
   tookS = 0;
   /** The seconds in which the autoscaler may not scale down for the sake of a closed port. */
   awakeS = 0;
-  /** The `PROTOCOL:PORT` that the gateways have connected to in the last release. */
+  /** The `PROTOCOL:PORT` that the gateways and published ports have connected to in the last release. */
   readonly routed = new Set<string>();
 
   constructor(options: Options) {
@@ -70,7 +71,7 @@ class Cluster {
       portsOf: async (task, greetings) => {
         if (this.tookS < this.#silentForS) throw new Error('the node is reconnecting');
         const tag = this.#tagOf(task);
-        const speaks = Object.fromEntries(greetings.map((greeting) => [greeting, tag === 'grpc']));
+        const speaks = this.#speaks(task, greetings);
         const isConnected = /^(lock|stuck)/.test(tag);
         return { listeners: this.#listeners(task), isConnected, ...(tag !== 'onoldnode' && { speaks }) };
       },
@@ -83,6 +84,11 @@ class Cluster {
 
   #tagOf({ revisionId }: Readonly<Task>): string {
     return this.#world.view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!.Image!.split(':')[1]!;
+  }
+
+  #speaks(task: Readonly<Task>, greetings: readonly string[]): Record<string, boolean> {
+    const own = this.#tagOf(task).startsWith('grpc') ? 'h2c' : 'http';
+    return Object.fromEntries(greetings.map((each) => [each.split(':', 2).join(':'), each.startsWith(own)]));
   }
 
   #alive(): Readonly<Task>[] {
@@ -139,7 +145,8 @@ class Cluster {
       }
       const { atMs, ports } = this.#started.get(task.id)!;
       const givesUp = ports.failsAfterMs === 0 && world.nowMs - atMs >= 120_000;
-      const runs = task.cause === 'create' || ports.entryPorts.length === 0 || this.#serves(task) || givesUp;
+      const isReady = this.#serves(task) && Object.values(this.#speaks(task, ports.greetings)).every(Boolean);
+      const runs = task.cause === 'create' || ports.entryPorts.length === 0 || isReady || givesUp;
       const message = runs ? 'started' : `${waitingForPorts} port 80`;
       if (message === task.status.message) continue;
       const status = { state: runs ? 'running' : 'starting', atMs: world.nowMs, message } as const;
@@ -172,7 +179,9 @@ class Cluster {
       UpdateConfig: { Order: order, Parallelism: parallelism, FailureAction: failureAction },
       EndpointSpec: {
         Ports: isPublished
-          ? [port, this.#options.alsoPublishes ?? []].flat().map((TargetPort) => ({ TargetPort }))
+          ? [port, this.#options.alsoPublishes ?? []]
+              .flat()
+              .map((TargetPort, at) => ({ TargetPort, PublishedPort: 8100 + at }))
           : [],
       },
       TaskTemplate: {
@@ -213,6 +222,8 @@ class Cluster {
 
   #noteRouting(): void {
     const { view } = this.#world;
+    for (const { TargetPort } of balanceItem(view, this.#world.service(web))?.endpoint.ports ?? [])
+      this.routed.add(`tcp:${TargetPort}`);
     for (const target of routedTargets(view, this.#world.service(web)))
       for (const endpoint of gatewayEndpoints(view, web)) {
         const { protocol, port } = targetFor(target, endpoint);
@@ -434,6 +445,36 @@ describe("the ports in a rollout's proof", () => {
     // The added replica is still being monitored.
     expect(await cluster.release('both', { port: 8080, replicas: 3, untilS: 4 })).to.equal('running');
     expect([...cluster.routed]).to.deep.equal(['http:80', 'http:8080']);
+  });
+
+  it('fail plain HTTP to a server that does not speak it', async () => {
+    expect(await new Cluster({}).release('grpc')).to.match(/^failed: .* does not speak http on port 80/);
+    const cluster = await running('grpc', { protocol: 'h2c' });
+    expect(await cluster.release('grpc', { protocol: undefined })).to.match(/^rolled-back: a wrong protocol/);
+    expect([...cluster.routed]).to.deep.equal(['h2c:80']);
+  });
+
+  for (const options of [{ order: 'start-first' }, { replicas: 2 }] as const)
+    it(`keep requests from new tasks in the wrong protocol, with ${JSON.stringify(options)}`, async () => {
+      const cluster = await running('good', options);
+      expect(await cluster.release('good2', { protocol: 'h2c' })).to.match(/^rolled-back: a wrong protocol/);
+      expect([cluster.downS, ...cluster.routed]).to.deep.equal([0, 'http:80']);
+      expect(await cluster.release('grpc', { protocol: 'h2c' })).to.equal('succeeded');
+    });
+
+  it('send no connection to the new target of a published port, until a task serves it', async () => {
+    const cluster = await running('both', { isPublished: true, order: 'start-first' });
+    expect(await cluster.release('both', { port: 81 })).to.match(/^rolled-back/);
+    expect([...cluster.routed]).to.deep.equal(['tcp:80']);
+    expect(await cluster.release('hung', { port: 81 })).to.match(/^rolled-back/);
+    expect([...cluster.routed]).to.deep.equal(['tcp:80']);
+    for (const [tag, port] of [
+      ['both', 8080],
+      ['good', 80],
+    ] as const) {
+      expect(await cluster.release(tag, { port })).to.equal('succeeded');
+      expect([...cluster.routed].at(-1)).to.equal(`tcp:${port}`);
+    }
   });
 
   it('fail an update that closes the published port, and its retry', async () => {

@@ -17,6 +17,7 @@ import {
 import type { Entrance, PortFinding } from '#libs/orchestrator';
 import {
   formerPortOf,
+  greetingsOf,
   movesOnlyPorts,
   portsLike,
   publishedTargetsOf,
@@ -104,9 +105,7 @@ export class PortWatch {
         const routed = targets.flatMap((target) => routedPortOf(view, target, task) ?? []);
         const port = portOf(task);
         if (port === undefined) return { is: 'portless', sinceMs: 0 };
-        const greetings = targets
-          .filter((target) => target.protocol !== 'http')
-          .map((target) => `${target.protocol}:${routedPortOf(view, target, task)}`);
+        const greetings = greetingsOf(view, service, (target) => routedPortOf(view, target, task));
         return this.#findingOf(service, watch, task, {
           port,
           protocol,
@@ -230,7 +229,7 @@ export class PortWatch {
 interface Ports {
   port: number;
   protocol?: string;
-  /** The `PROTOCOL:PORT` of the task's routes. Plain HTTP is left out, because only a request could test it. */
+  /** Those of all the task's routes. */
   greetings: readonly string[];
   /** A task that listens on one of these has not mistaken its port. */
   explained: readonly number[];
@@ -238,7 +237,7 @@ interface Ports {
 
 function findingIn(
   { answer, speaks, isConnected, sinceMs }: Look,
-  { port, protocol, greetings, explained }: Ports,
+  { port, protocol, explained }: Ports,
 ): PortFinding {
   if (answer === 'unanswered') return { is: answer, sinceMs };
   if (answer === 'hidden')
@@ -249,9 +248,10 @@ function findingIn(
     const is = local ? 'loopback' : others.length > 0 ? 'elsewhere' : 'silent';
     return { is, port, others, address: local?.address, isConnected, sinceMs };
   }
-  const greeting = `${protocol}:${port}`;
-  if (!greetings.includes(greeting) || speaks?.[greeting]) return { is: 'open', sinceMs };
-  if (speaks?.[greeting] === false) return { is: 'mismatch', port, others, protocol, sinceMs };
+  const isSpoken = speaks?.[`${protocol}:${port}`];
+  if (isSpoken === false) return { is: 'mismatch', port, others, protocol, sinceMs };
+  // A server of plain HTTP may ignore an odd request, so its silence is no reason for doubt.
+  if (isSpoken || protocol === undefined || protocol === 'http') return { is: 'open', sinceMs };
   const why = speaks ? 'it did not answer a test connection' : 'its node needs Enxame 0.9.0 to test that';
   return { is: 'assumed', doubt: `may not speak ${protocol} on port ${port}: ${why}`, sinceMs };
 }

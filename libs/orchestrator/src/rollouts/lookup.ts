@@ -13,7 +13,7 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
-import { amended, latestOf, recordsFeature, serviceOfRollout } from './record.js';
+import { holdsEarlierPorts, amended, latestOf, recordsFeature, serviceOfRollout } from './record.js';
 import { withRollouts } from './unrecorded.js';
 
 type Owner = Pick<ServiceSpec, 'Name' | 'Labels'>;
@@ -40,6 +40,11 @@ const archive = { ageMsMax: 7 * 24 * 3_600_000, rowsMax: 5_000 };
 
 export function latestRollout(view: ClusterView, service: Readonly<Service>): Readonly<Rollout> {
   return latestOf(withRollouts(view, service));
+}
+
+/** As `holdsEarlierPorts`, for a stored service. Beside a manager that keeps no records, its record may never end. */
+export function usesEarlierPorts(view: ClusterView, service: Readonly<Service>): boolean {
+  return holdsEarlierPorts(service) && latestRollout(view, service).state === 'running';
 }
 
 /** Returns all rollouts of the service that rollout `id` belongs to. The service may have been removed. */

@@ -38,7 +38,7 @@ export function closedReason(
       closed.limitMs === undefined
         ? '. Correct the port'
         : ` within ${formatDuration(closed.limitMs)}. If the program needs longer or waits for the old task to exit, give it a health check`,
-    mismatch: ". Correct the route's protocol",
+    mismatch: `. Correct the route's protocol${closed.protocol === 'http' ? ': https for TLS, h2c for gRPC' : ''}`,
   }[closed.is];
   const kind =
     closed.is === 'mismatch' ? 'wrong protocol' : `closed ${closed.isPublished ? 'published ' : ''}port`;

@@ -131,6 +131,8 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
         : [{ is: 'failed', action, failure: { reason } }];
     };
     if (finding.is === 'portless') return fail(portless);
+    if (finding.is === 'mismatch' && moment === 'during' && latestOf(board.service).kind === 'rollback')
+      return [];
     if (finding.is === 'unanswered') {
       if (moment === 'during') return [];
       if (!isPast(board, finding.sinceMs + unansweredMsMax)) return blocks;
@@ -143,7 +145,7 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
       return isSettled || isPast(board, openSinceMs + followMs) ? [] : blocks;
     }
     if (moment === 'end' && finding.is !== 'mismatch') announce(board, finding);
-    // A task that served before the change has finished starting, and its clients are being refused now.
+    // A task that served before the change has finished starting, so waiting longer would not help.
     const wasServing =
       hasServed(entrance) && keepsTasks(board.service) && task.rolloutId !== latestOf(board.service).id;
     const isDue = wasServing ? isPast(board, finding.sinceMs + noticeMs) : isOverdue(board, task, finding);

@@ -33,7 +33,7 @@ export function keepsTasks({ rollouts, previousRevisionId, revisionId }: Readonl
   return kind === 'check' && from?.number !== to?.number && previousRevisionId === revisionId;
 }
 
-/** True until such a change's ports are checked. Meanwhile the gateways keep to the ports of the previous spec. */
+/** True until such a change's ports are checked. Meanwhile clients are sent to the ports of the previous spec. */
 export function holdsEarlierPorts(service: Readonly<Service>): boolean {
   return keepsTasks(service) && latestOf(service).state === 'running' && !latestOf(service).arePortsChecked;
 }

@@ -353,6 +353,7 @@ export interface PortsAnswer {
   otherPorts: number[];
   requiredPorts: number[];
   failsAfterMs: number;
+  greetings: string[];
 }
 
 export interface ImageQuery {
@@ -3503,7 +3504,7 @@ export const PortsQuery: MessageFns<PortsQuery> = {
 };
 
 function createBasePortsAnswer(): PortsAnswer {
-  return { queryId: 0, entryPorts: [], otherPorts: [], requiredPorts: [], failsAfterMs: 0 };
+  return { queryId: 0, entryPorts: [], otherPorts: [], requiredPorts: [], failsAfterMs: 0, greetings: [] };
 }
 
 export const PortsAnswer: MessageFns<PortsAnswer> = {
@@ -3534,6 +3535,9 @@ export const PortsAnswer: MessageFns<PortsAnswer> = {
     }
     if (message.failsAfterMs !== 0) {
       writer.uint32(40).uint32(message.failsAfterMs);
+    }
+    for (const v of message.greetings) {
+      writer.uint32(50).string(v!);
     }
     return writer;
   },
@@ -3621,6 +3625,14 @@ export const PortsAnswer: MessageFns<PortsAnswer> = {
             message.failsAfterMs = reader.uint32();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.greetings.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3643,6 +3655,7 @@ export const PortsAnswer: MessageFns<PortsAnswer> = {
     message.otherPorts = object.otherPorts?.map((e) => e) || [];
     message.requiredPorts = object.requiredPorts?.map((e) => e) || [];
     message.failsAfterMs = object.failsAfterMs ?? 0;
+    message.greetings = object.greetings?.map((e) => e) || [];
     return message;
   },
 };

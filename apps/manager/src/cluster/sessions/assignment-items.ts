@@ -13,7 +13,6 @@ import {
   isWhollyEncrypted,
   memoized,
   settingsOf,
-  splitPorts,
   stackLabel,
   taskStateOrder,
   trafficEncryptionOf,
@@ -48,6 +47,7 @@ import { askedSubnets, subnetsOf } from '#libs/network';
 import { carriesAnonymousVolumes, guardedVolumesOf } from '#libs/orchestrator';
 import { hostnamesOf } from './hostnames.js';
 import { mustLeaveFirst } from './removal-gate.js';
+import { servedPorts } from './served-ports.js';
 
 export type ItemKey = `${AssignmentKind}:${string}`;
 
@@ -120,6 +120,7 @@ export function balanceItem(
   if (!service.endpoint) return undefined;
   const endpoints: EndpointItem[] = [];
   const tasks = view.tasksOfService(service.id);
+  const serving: Readonly<Task>[] = [];
   for (const task of tasks) {
     if (task.nodeId === undefined || task.networks.length === 0) continue;
     if (!isEndpoint(task, view.nodes.get(task.nodeId)) && !kept?.has(task.id)) continue;
@@ -127,6 +128,7 @@ export function balanceItem(
     const endpoint: EndpointItem = { taskId: id, nodeId, slot, hostnames: hostnamesOf(view, task), networks };
     if (task.revisionId === service.traffic?.revisionId) endpoint.isNew = true;
     endpoints.push(endpoint);
+    serving.push(task);
   }
   const { virtualIps, ports } = service.endpoint;
   const stack = service.spec.Labels?.[stackLabel];
@@ -146,7 +148,7 @@ export function balanceItem(
     id: service.id,
     name: service.spec.Name,
     ...(stack && { stack }),
-    ...splitPorts(service, service.endpoint),
+    ...servedPorts(view, service, service.endpoint, serving),
     aliases,
     endpoints,
     ...(inactive.length > 0 && { inactive }),

@@ -8,7 +8,7 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { holdsEarlierPorts, latestRollout, specOfRevision, TemplateComparison } from '#libs/orchestrator';
+import { specOfRevision, TemplateComparison, usesEarlierPorts } from '#libs/orchestrator';
 import { isUnconfined, mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
 import { readingOf } from './cluster-routes.js';
 
@@ -25,9 +25,7 @@ export function gatewayEndpoints(
   kept?: ReadonlySet<string>,
 ): GatewayEndpoint[] {
   const service = view.services.get(serviceId);
-  // Beside a manager that keeps no records, the stored one may never end.
-  const isHeld = service && holdsEarlierPorts(service) && latestRollout(view, service).state === 'running';
-  const held = isHeld ? previousListenersOf(view, service) : undefined;
+  const held = service && usesEarlierPorts(view, service) ? previousListenersOf(view, service) : undefined;
   const byRevision = new Map<RevisionId, GatewayEndpoint['listeners']>();
   return view.tasksOfService(serviceId).flatMap((task): GatewayEndpoint | [] => {
     const isKept = kept?.has(task.id) === true;
