@@ -1,3 +1,4 @@
+import { createRootCa } from '#libs/pki';
 import type { ContainerState } from '#libs/runtime';
 import { expect } from 'chai';
 import { once } from 'node:events';
@@ -7,8 +8,10 @@ import { createServer, type AddressInfo, type Server, type Socket } from 'node:n
 import { createServer as tlsServer } from 'node:tls';
 import { greet, speaks } from './protocol-greeting.js';
 
-/** Without a certificate, the server refuses the handshake, as one does that wants a name or a client's certificate. */
-const tls = (): Server => tlsServer();
+let identity: { key?: string; cert: string };
+const tls = (): Server => tlsServer(identity);
+/** Without a certificate, the server refuses the handshake, as one does that wants a name. */
+const choosyTls = (): Server => tlsServer();
 
 /** Refuses a TLS handshake with an alert, and passes other clients to `serve`. */
 const alsoTls = (serve: (socket: Socket, text: string) => void) => (): Server =>
@@ -29,6 +32,11 @@ async function listening(server: Server): Promise<number> {
 }
 
 describe('a greeting', () => {
+  before(async () => {
+    const { keyPem, certificatePem } = await createRootCa({ nowMs: Date.now() });
+    identity = { key: keyPem, cert: certificatePem };
+  });
+
   const hangsUp = (): Server => createServer((socket) => socket.destroy());
   const nginx = alsoTls(badRequest('The plain HTTP request was sent to HTTPS port'));
   const demandsHttps = (): Server =>
@@ -41,19 +49,23 @@ describe('a greeting', () => {
     ['h2c', () => h2cServer(), 'h2c', true],
     ['h2c', () => h2cServer(), 'https', false],
     ['TLS', tls, 'http', false],
+    ['TLS', tls, 'h2c', false],
     ['TLS', tls, 'https', true],
+    ['TLS with other clients', choosyTls, 'http', false],
+    ['TLS with other clients', choosyTls, 'https', false],
     ['TLS, and says so in HTTP/1.1', nginx, 'http', false],
     ['both TLS and HTTP/1.1', alsoTls(badRequest('No such method')), 'http', true],
     ['HTTP/1.1, and asks for HTTPS', demandsHttps, 'http', undefined],
     ['nothing', hangsUp, 'http', undefined],
-    ['nothing', hangsUp, 'h2c', undefined],
-    ['nothing', hangsUp, 'https', undefined],
+    ['nothing', hangsUp, 'h2c', false],
+    ['nothing', hangsUp, 'https', false],
   ];
+  const { signal } = new AbortController();
   for (const [name, create, protocol, expected] of cases)
     it(`in ${protocol} to a server that speaks ${name} gives ${expected}`, async () => {
       const server = create();
-      const to = { host: '127.0.0.1', port: await listening(server), signal: AbortSignal.timeout(60_000) };
-      const answer = await speaks(protocol, to);
+      const to = { host: '127.0.0.1', port: await listening(server), signal };
+      const answer = await speaks(protocol, { ...to, waitMs: 60_000 });
       server.close();
       expect(answer).to.equal(expected);
     });
@@ -61,10 +73,35 @@ describe('a greeting', () => {
   it('does not fail a server of both protocols that drops the requests it dislikes', async () => {
     const patience = new AbortController();
     const server = alsoTls((socket, text) => (text.endsWith('\r\n\r\n') ? socket.end() : patience.abort()))();
-    const to = { host: '127.0.0.1', port: await listening(server), signal: patience.signal };
+    const to = { host: '127.0.0.1', port: await listening(server), signal: patience.signal, waitMs: 60_000 };
     const answer = await speaks('http', to);
     server.close();
     expect(answer).to.equal(undefined);
+  });
+
+  it('takes silence for a refusal only if the server answers plain HTTP meanwhile', async () => {
+    let isBusy = true;
+    const server = createServer((socket) =>
+      socket
+        .on('error', () => undefined)
+        .on(
+          'data',
+          (text) => !isBusy && text.includes('OPTIONS') && socket.end('HTTP/1.1 404 Not Found\r\n\r\n'),
+        ),
+    );
+    const to = {
+      host: '127.0.0.1',
+      port: await listening(server),
+      signal: new AbortController().signal,
+      waitMs: 50,
+    };
+    expect(await speaks('https', to)).to.equal(undefined);
+    isBusy = false;
+    let answer: boolean | undefined;
+    // A loaded machine may miss the time limit.
+    while (answer === undefined) answer = await speaks('https', to);
+    server.close();
+    expect(answer).to.equal(false);
   });
 
   it("reaches a container once, with the route's host name", async () => {

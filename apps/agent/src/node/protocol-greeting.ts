@@ -2,18 +2,26 @@
 import type { ListeningPort } from '#libs/model';
 import type { ContainerState } from '#libs/runtime';
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 
 const greetingsMax = 16;
-/** Below the time that a manager waits for the answer. */
-const greetingWaitMs = 2_000;
+/** The total is below the time that a manager waits for the answer. */
+const waitMsMax = { connection: 1_000, total: 2_500 };
 const answerBytesMax = 2_048;
 
 /** The client's preface and an empty SETTINGS frame. The server's first frame must be SETTINGS too (RFC 9113, 3.4). */
 const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0';
 const settingsFrame = { typeAt: 3, type: '\x04' };
-/** OpenSSL's errors for an answer that is not TLS. A server that refuses the handshake gives others. */
-const notTls = /wrong version number|packet length too long/;
+/**
+ * Like the gateway, offers both versions of HTTP, names no server and verifies none. Accepts every version and cipher
+ * that the gateway might.
+ */
+const tlsOptions: ConnectionOptions = {
+  rejectUnauthorized: false,
+  ALPNProtocols: ['h2', 'http/1.1'],
+  minVersion: 'TLSv1',
+  ciphers: 'DEFAULT:@SECLEVEL=0',
+};
 /** How nginx, Apache, Go, Tomcat and Kestrel tell a client that their port is for another protocol. */
 const wrongPortPage = /^HTTP\/1\.. 400.*(HTTPS|TLS|SSL|HTTP\/2)/s;
 
@@ -49,8 +57,8 @@ export async function greet(
     if (listener === undefined || host === undefined) return;
     const key = `${protocol}:${port}`;
     const to = { host, port: listener.port, localAddress: mode === 'host' ? undefined : source };
-    const signal = AbortSignal.timeout(greetingWaitMs);
-    const answer = known.has(key) || (await speaks(protocol as Protocol, { ...to, signal }, site));
+    const limits = { waitMs: waitMsMax.connection, signal: AbortSignal.timeout(waitMsMax.total) };
+    const answer = known.has(key) || (await speaks(protocol as Protocol, { ...to, ...limits }, site));
     if (answer) known.add(key);
     if (answer !== undefined) answers[key] = answer;
   };
@@ -59,11 +67,27 @@ export async function greet(
 }
 
 type Protocol = 'http' | 'h2c' | 'https';
-type Address = TcpNetConnectOpts & { signal: AbortSignal };
+/** `waitMs` limits each connection, and `signal` all of them. */
+type Address = TcpNetConnectOpts & { waitMs: number; signal: AbortSignal };
 
-/** Undefined if the port's answers leave it open, or if the signal ends the wait for them. */
-export function speaks(protocol: Protocol, to: Address, site = 'localhost'): Promise<boolean | undefined> {
-  return protocol === 'http' ? speaksHttp(to, site) : protocol === 'h2c' ? speaksH2c(to) : speaksTls(to);
+/** Undefined if the port's answers leave it open. */
+export async function speaks(
+  protocol: Protocol,
+  to: Address,
+  site = 'localhost',
+): Promise<boolean | undefined> {
+  if (protocol === 'http') return speaksHttp(to, site);
+  // These greetings are the gateway's own, so a server that refuses one, or hangs up, does the same to the gateway.
+  const ask = async (): Promise<boolean | 'silent' | undefined> => {
+    const answer = await (protocol === 'h2c' ? greetH2c : greetTls)(to);
+    return answer === undefined || answer === 'silent' ? answer : answer === 'accepts';
+  };
+  const answer = await ask();
+  if (answer !== 'silent') return answer;
+  // The server may be busy, or be waiting for the end of a line of plain HTTP.
+  if (!(await speaksHttp(to, site))) return undefined;
+  const again = await ask();
+  return again === 'silent' ? false : again;
 }
 
 /** False only if the port refuses plain HTTP and is seen to speak something else. */
@@ -71,54 +95,60 @@ async function speaksHttp(to: Address, site: string): Promise<boolean | undefine
   const isDecided = (text: string): boolean =>
     wrongPortPage.test(text) || (text.length >= 'HTTP/1.1 400'.length && !/^HTTP\/1\.. 400/.test(text));
   const answer = await exchange(to, `${requestHead(site)}\r\n`, isDecided);
-  if (answer === undefined) return undefined;
-  if (answer.startsWith('HTTP/') && !wrongPortPage.test(answer)) return true;
+  if (typeof answer !== 'object') return undefined;
+  if (answer.text.startsWith('HTTP/') && !wrongPortPage.test(answer.text)) return true;
   // A server may drop the requests that it dislikes, but then it waits for the end of their head.
-  if (answer === '' && (await exchange(to, requestHead(site), isDecided)) !== '') return undefined;
-  return (await speaksTls(to)) || (await speaksH2c(to)) ? false : undefined;
+  if (answer.text === '' && typeof (await exchange(to, requestHead(site), isDecided)) !== 'object')
+    return undefined;
+  const tls = await greetTls(to);
+  return tls === 'accepts' || tls === 'alerts' || (await greetH2c(to)) === 'accepts' ? false : undefined;
 }
 
-async function speaksH2c(to: Address): Promise<boolean | undefined> {
+/** `alerts`: the server speaks TLS, but not with this client. */
+type Reaction = 'accepts' | 'alerts' | 'refuses' | 'silent' | undefined;
+
+async function greetH2c(to: Address): Promise<Reaction> {
   const { typeAt, type } = settingsFrame;
-  const seen = (await exchange(to, preface, ({ length }) => length > typeAt))?.[typeAt];
-  return seen === undefined ? undefined : seen === type;
+  const answer = await exchange(to, preface, ({ length }) => length > typeAt);
+  if (typeof answer !== 'object') return answer;
+  return answer.text[typeAt] === type ? 'accepts' : 'refuses';
 }
 
-function speaksTls(to: Address): Promise<boolean | undefined> {
-  return converse<boolean>(to, (socket, tell) => {
-    // No data is exchanged, so it does not matter who the server is.
-    connectTls({ socket, rejectUnauthorized: false }, () => tell(true))
-      .on('error', ({ message }: Error) =>
-        tell(notTls.test(message) ? false : message.includes('alert') ? true : undefined),
-      )
-      .on('close', () => tell(undefined));
+function greetTls(to: Address): Promise<Reaction> {
+  return converse<Reaction>(to, (socket, tell) => {
+    connectTls({ socket, ...tlsOptions }, () => tell('accepts'))
+      .on('error', ({ message }: Error) => tell(message.includes('alert') ? 'alerts' : 'refuses'))
+      .on('close', () => tell('refuses'));
   });
 }
 
 /** Returns what the server has sent when that `isEnough`, or when it closes the connection. */
-function exchange(to: Address, text: string, isEnough: (answer: string) => boolean) {
-  return converse<string>(to, (socket, tell) => {
-    let answer = '';
+function exchange(to: Address, greeting: string, isEnough: (answer: string) => boolean) {
+  return converse<{ text: string }>(to, (socket, tell) => {
+    let text = '';
     socket.on('data', (chunk: Buffer) => {
-      answer += chunk.toString('latin1');
-      if (answer.length >= answerBytesMax || isEnough(answer)) tell(answer.slice(0, answerBytesMax));
+      text = (text + chunk.toString('latin1')).slice(0, answerBytesMax);
+      if (text.length === answerBytesMax || isEnough(text)) tell({ text });
     });
-    socket.on('close', () => tell(answer));
-    socket.write(text, 'latin1');
+    socket.on('close', () => tell({ text }));
+    socket.write(greeting, 'latin1');
   });
 }
 
 /** Undefined if the connection cannot be opened, or if the signal comes first. */
 function converse<T>(
-  { signal, ...to }: Address,
-  talk: (socket: Socket, tell: (answer: T | undefined) => void) => void,
-): Promise<T | undefined> {
+  { signal, waitMs, ...to }: Address,
+  talk: (socket: Socket, tell: (answer: T) => void) => void,
+): Promise<T | 'silent' | undefined> {
   if (signal.aborted) return Promise.resolve(undefined);
   const socket = connect(to);
-  return new Promise<T | undefined>((resolve) => {
+  return new Promise<T | 'silent' | undefined>((resolve) => {
     const giveUp = (): void => resolve(undefined);
     signal.addEventListener('abort', giveUp);
     socket.on('error', () => undefined).on('close', giveUp);
-    socket.once('connect', () => talk(socket.off('close', giveUp), resolve));
+    socket.once('connect', () => {
+      setTimeout(resolve, waitMs, 'silent').unref();
+      talk(socket.off('close', giveUp), resolve);
+    });
   }).finally(() => socket.destroy());
 }

@@ -6,6 +6,11 @@ import type { ClosedPort, Entrance, PortFinding } from './entrance.js';
 export const portless =
   'a route without a port: the image does not expose exactly one. Set the label enxame.http.port';
 
+const protocolHints: Record<string, string> = {
+  http: ': https for TLS, h2c for gRPC',
+  https: ', or make the program accept TLS without a server name (SNI), which the gateway does not send',
+};
+
 const hostOf = ({ input }: ServiceBoard, { nodeId }: Readonly<Task>) =>
   input.view.nodes.get(nodeId ?? '')?.description.hostname;
 
@@ -38,7 +43,7 @@ export function closedReason(
       closed.limitMs === undefined
         ? '. Correct the port'
         : ` within ${formatDuration(closed.limitMs)}. If the program needs longer or waits for the old task to exit, give it a health check`,
-    mismatch: `. Correct the route's protocol${closed.protocol === 'http' ? ': https for TLS, h2c for gRPC' : ''}`,
+    mismatch: `. Correct the route's protocol${protocolHints[closed.protocol!] ?? ''}`,
   }[closed.is];
   const kind =
     closed.is === 'mismatch' ? 'wrong protocol' : `closed ${closed.isPublished ? 'published ' : ''}port`;
