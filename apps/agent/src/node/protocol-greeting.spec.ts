@@ -53,6 +53,7 @@ describe('a greeting', () => {
     ['TLS', tls, 'https', true],
     ['TLS with other clients', choosyTls, 'http', false],
     ['TLS with other clients', choosyTls, 'https', false],
+    ['TLS with known clients', () => tlsServer({ ...identity, requestCert: true }), 'https', false],
     ['TLS, and says so in HTTP/1.1', nginx, 'http', false],
     ['both TLS and HTTP/1.1', alsoTls(badRequest('No such method')), 'http', true],
     ['HTTP/1.1, and asks for HTTPS', demandsHttps, 'http', undefined],

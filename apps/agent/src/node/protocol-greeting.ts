@@ -116,9 +116,15 @@ async function greetH2c(to: Address): Promise<Reaction> {
 
 function greetTls(to: Address): Promise<Reaction> {
   return converse<Reaction>(to, (socket, tell) => {
-    connectTls({ socket, ...tlsOptions }, () => tell('accepts'))
-      .on('error', ({ message }: Error) => tell(message.includes('alert') ? 'alerts' : 'refuses'))
-      .on('close', () => tell('refuses'));
+    let reaction: Reaction = 'refuses';
+    const tls = connectTls({ socket, ...tlsOptions }, () => {
+      reaction = 'accepts';
+      // In TLS 1.3, a server that wants a client's certificate says so only now. Most others send a session ticket.
+      setTimeout(tell, tls.getProtocol() === 'TLSv1.3' ? to.waitMs / 5 : 0, reaction).unref();
+      tls.once('session', () => tell(reaction)).resume();
+    });
+    tls.on('error', ({ message }: Error) => tell(message.includes('alert') ? 'alerts' : reaction));
+    tls.on('close', () => tell(reaction));
   });
 }
 

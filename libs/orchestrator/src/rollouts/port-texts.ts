@@ -8,7 +8,7 @@ export const portless =
 
 const protocolHints: Record<string, string> = {
   http: ': https for TLS, h2c for gRPC',
-  https: ', or make the program accept TLS without a server name (SNI), which the gateway does not send',
+  https: ', or make the program accept TLS without a server name (SNI) or a client certificate',
 };
 
 const hostOf = ({ input }: ServiceBoard, { nodeId }: Readonly<Task>) =>
