@@ -3,6 +3,7 @@
  * has exited for good, or that a failed job has completed after all. The tasks also supply the progress text. Pure.
  */
 import {
+  formatDuration,
   isTerminal,
   isWanted,
   serviceLabels,
@@ -21,6 +22,7 @@ import {
   latestRollout,
   mayRunUnseen,
   nodesMeantFor,
+  rolloutRules,
   rolloutWaitOf,
   stableVersion,
   TemplateComparison,
@@ -148,11 +150,11 @@ function progressOf(view: ClusterView, service: Readonly<Service>, rollout: Roll
   if (blockage !== undefined) return { state: 'running', text: blockage, isBlocked: true };
   const { running, wanted, isComplete, text } = countOf(view, service);
   if (runsOnce(view, spec)) return { state: 'running', text: running > 0 ? 'running' : 'starting' };
-  const portWait = portWaitOf(view, service, rollout);
+  const wait = portWaitOf(view, service, rollout) || crashWaitOf(view, service);
   // An updated service's dependents wait until its rollout succeeds, because it may still be rolled back.
   if (rollout.kind === 'update' || (rollout.kind === 'retry' && stableVersion(view, service) !== undefined))
-    return { state: 'running', text: `updating: ${running}/${wanted} tasks${portWait}` };
-  return { state: isComplete && running > 0 ? 'ready' : 'running', text: text + portWait };
+    return { state: 'running', text: `updating: ${running}/${wanted} tasks${wait}` };
+  return { state: isComplete && running > 0 ? 'ready' : 'running', text: text + wait };
 }
 
 function countOf(view: ClusterView, service: Readonly<Service>) {
@@ -189,6 +191,18 @@ function portWaitOf(view: ClusterView, service: Readonly<Service>, rollout: Roll
   const messages = [...liveTasks(view, service).map(({ status }) => status.message), rollout.message];
   const wait = messages.find((message) => message?.startsWith(waitingForPorts));
   return wait === undefined ? '' : `, ${wait}`;
+}
+
+/** After crashes, the rollout asks a task's node for a longer uptime than the service's settings do. */
+function crashWaitOf(view: ClusterView, service: Readonly<Service>): string {
+  if (!hasCrashedSince(view, service, 0)) return '';
+  const { monitorMs, delayMs } = rolloutRules(service);
+  const awaited = liveTasks(view, service).flatMap(({ reportAfterMs = [], status }) =>
+    reportAfterMs.filter((ms) => ms > Math.max(monitorMs, delayMs, status.upMs ?? 0)),
+  );
+  if (awaited.length === 0) return '';
+  const seconds = Math.ceil(Math.max(...awaited) / 1_000);
+  return `, waiting until it has run for ${formatDuration(seconds * 1_000)}, because it has crashed repeatedly`;
 }
 
 function blockageOf(view: ClusterView, service: Readonly<Service>): string | undefined {
