@@ -68,7 +68,7 @@ import {
   findVolumeBackup,
   openTarget,
   planLines,
-  readState,
+  readChosenState,
   type TargetBackups,
 } from './target-backups.js';
 import { findSurvivingLosses, planDoubts } from './surviving-losses.js';
@@ -129,7 +129,7 @@ async function restoreCluster(address: string, options: RestoreFromOptions): Pro
       'a restore with other options has begun on this node. Repeat its command, or start over after: docker swarm leave --force',
     );
   const snapshot = begun?.snapshot ?? (await choose());
-  const backup = openBackup(await readState(source.repository, snapshot), address);
+  const backup = openBackup(await readChosenState(source, snapshot), address);
   console.log(
     `${begun ? 'Continuing to restore' : 'Restoring'} cluster ${snapshot.clusterId}, backed up ${ageOf(backup.head.atMs)}`,
   );

@@ -1,5 +1,12 @@
 /** Finds and reads a backup of the cluster at a target, without a cluster. */
-import { formatBytes, historyOf, type Cluster, type ClusterView, type VolumeBackup } from '#libs/model';
+import {
+  errorCodeOf,
+  formatBytes,
+  historyOf,
+  type Cluster,
+  type ClusterView,
+  type VolumeBackup,
+} from '#libs/model';
 import {
   areFailedDrillsOff,
   drillOfBackup,
@@ -191,7 +198,39 @@ export async function findVolumeBackup(
   };
 }
 
-export async function readState(repository: Repository, { id }: StateSnapshot): Promise<Buffer> {
+/** If the state is damaged, the error names the newest earlier one that can be read. Its cluster may be gone. */
+export async function readChosenState(
+  { repository, states }: Pick<TargetBackups, 'repository' | 'states'>,
+  chosen: StateSnapshot,
+): Promise<Buffer> {
+  const unlessDamaged = (state: StateSnapshot): Promise<Buffer | undefined> =>
+    readState(repository, state).catch((error: unknown) => {
+      if (errorCodeOf(error) !== 'data-damaged') throw error;
+      return undefined;
+    });
+  const bytes = await unlessDamaged(chosen);
+  if (bytes !== undefined) return bytes;
+  const problem = `stored data is missing or damaged in ${repository.location}: the state from ${ageOf(chosen.atMs)} cannot be read`;
+  const repair =
+    'If the cluster still runs, repair its backups there: enxame backup check --all; enxame backup now';
+  for (let damaged = chosen; ; ) {
+    // Choose the last moment before the damaged state, because `--at` also limits the volumes' backups.
+    const limitMs = damaged.atMs - 1;
+    const [earlier] = stateCandidates(states, { line: chosen.writer, limitMs });
+    if (earlier === undefined)
+      throw new UserError(
+        `${problem}, nor can any earlier one of its line. Volumes have their own backups, which a new cluster can restore after "enxame backup target set --key-file". ${repair}`,
+      );
+    if ((await unlessDamaged(earlier)) !== undefined)
+      throw new UserError(
+        `${problem}. The one from ${ageOf(earlier.atMs)} is whole. To use it, add: --line ${printable(chosen.writer)} --at ${new Date(limitMs).toISOString()}\n` +
+          `That also passes over later backups of volumes, which the summary names. ${repair}`,
+      );
+    damaged = earlier;
+  }
+}
+
+async function readState(repository: Repository, { id }: StateSnapshot): Promise<Buffer> {
   const chunks: Buffer[] = [];
   await repository
     .dump(

@@ -8,7 +8,7 @@ import { ageOf } from './backup-target.js';
 import { drillState } from './drill.js';
 import { planLoss } from './lost-machines.js';
 import { openBackup } from './restore.js';
-import { copyNotes, findVolumeBackup, readState, type TargetBackups } from './target-backups.js';
+import { copyNotes, findVolumeBackup, readChosenState, type TargetBackups } from './target-backups.js';
 
 export async function drillTarget(
   source: TargetBackups,
@@ -16,7 +16,7 @@ export async function drillTarget(
   limitMs?: number,
 ): Promise<void> {
   const { address } = source.target;
-  const bytes = await readState(source.repository, snapshot);
+  const bytes = await readChosenState(source, snapshot);
   const { title, contents } = await drillState(address, bytes);
   console.log([`The state can be restored: ${title}`, ...contents].join('\n'));
   const { state, cluster, head } = openBackup(bytes, address);
