@@ -4,6 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { memberDirectories, prepareParent } from './cgroup/cgroup-files.js';
 import { sharedCgroups } from './cgroup/cgroup-plan.js';
+import { joinGuardCgroup } from './cgroup/guard-cgroup.js';
 import { removeStrayCgroups } from './cgroup/stray-cgroups.js';
 import { renameContainer, updateContainer } from './container/changes.js';
 import { cgroupParentOf, countersOf, measure, takeSample } from './container/container-cgroup.js';
@@ -85,6 +86,7 @@ class ShimRuntime implements ContainerRuntime {
       containers: () => [...this.#containers.values()],
       cgroupOf: (config) =>
         memberDirectories(this.#startedNode().cgroups, cgroupParentOf(this.#world(), config), config.id)[0]!,
+      separate: (pid) => joinGuardCgroup(this.#startedNode().cgroups, options.cgroupParent, pid),
       log: (error, what) => this.#log(error, what),
     });
     this.#plugins = options.plugins ?? new NodePlugins();

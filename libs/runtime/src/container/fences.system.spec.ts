@@ -90,6 +90,14 @@ describe("a volume's deadline", function () {
     expect(written()).to.equal(0);
   });
 
+  it("has its guards outside the daemon's cgroup, which systemd can freeze as a whole", async () => {
+    endIn(600_000);
+    const [guard] = guardsOf(await fixture.start(writer()));
+    const freezerOf = (pid: string): string | undefined =>
+      (/:freezer:(.*)/.exec(read(`${pid}/cgroup`)) ?? /^0::(.*)/m.exec(read(`${pid}/cgroup`)))?.[1];
+    expect(freezerOf(guard!)).to.equal(`${fixture.cgroupParent}/guards`);
+  });
+
   it('outlives the agent, has one guard for each writer, and ends without a kill', async () => {
     endIn(600_000);
     const id = await fixture.start(writer());

@@ -15,6 +15,8 @@ interface FenceOptions {
   containers(): { config: ContainerConfig; isRunning: boolean; isLaunching: boolean }[];
   /** The cgroup that has all processes of the container. */
   cgroupOf(config: ContainerConfig): string;
+  /** Moves a guard out of the daemon's cgroup. */
+  separate(pid: number): Promise<void>;
   log(error: unknown, what: string): void;
 }
 
@@ -126,7 +128,7 @@ export class Fences implements VolumeFences {
 
   /** Starts a guard, which replaces any earlier one of the container. */
   #guard(config: ContainerConfig): Promise<void> {
-    const { launcherPath, cgroupOf } = this.#options;
+    const { launcherPath, cgroupOf, separate, log } = this.#options;
     const volumes = writtenVolumesOf(config);
     const number = Number(process.hrtime.bigint() / 1_000n);
     const numberFile = join(this.#folder, 'guards', config.id);
@@ -146,8 +148,11 @@ export class Fences implements VolumeFences {
       child.stdout
         .once('data', () => resolve())
         .once('close', () => reject(new Error('the guard has exited')));
-    }).then(() => {
+    }).then(async () => {
       child.stdout.destroy();
+      await separate(child.pid!).catch((error: unknown) =>
+        log(error, `cannot move the guard of container ${config.id} out of the daemon's cgroup`),
+      );
       this.#write(numberFile, number);
     });
     const guard = { volumes, ready };

@@ -6,6 +6,7 @@ import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,6 +14,7 @@ import { promisify } from 'node:util';
 import type { ContainerId, FaultDomains } from '#libs/model';
 import { cgroupDirectories } from '../cgroup/cgroup-plan.js';
 import { detectCgroups } from '../cgroup/detect.js';
+import { guardCgroupOf } from '../cgroup/guard-cgroup.js';
 import { createContainerRuntime } from '../container-runtime.js';
 import { errorCode } from '../files/errno.js';
 import { makeBusyboxRoot, repositoryRoot } from './fixture-parts.js';
@@ -220,8 +222,9 @@ export class RuntimeFixture {
     }).shutdown();
     await run('ip', ['netns', 'del', this.netns]);
     const layout = detectCgroups(await readFile('/proc/self/mountinfo', 'utf8'));
-    // The launcher may not have left these cgroups yet.
-    for (const folder of cgroupDirectories(layout, this.cgroupParent, ''))
+    const guards = [guardCgroupOf(layout, this.cgroupParent) ?? []].flat().filter(existsSync);
+    // The launcher and the guards may not have left these cgroups yet.
+    for (const folder of [...guards, ...cgroupDirectories(layout, this.cgroupParent, '')])
       await eventually(`${folder} to be empty`, () => rmdir(folder).then(() => true, isLeaving));
     await rm(this.folder, { recursive: true, force: true });
   }
