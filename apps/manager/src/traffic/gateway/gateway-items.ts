@@ -4,7 +4,7 @@
  */
 import { RouteTable, type EndpointsItem, type GatewayItem, type RoutesItem } from '#libs/gateway';
 import { settingsOf, type AppliedChange, type ClusterView, type ServiceId } from '#libs/model';
-import { heldServices, volumeLocks, volumeMoves } from '#libs/orchestrator';
+import { heldServices, promotions, volumeLocks, volumeMoves } from '#libs/orchestrator';
 import { mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
 import type { ItemKind } from '../../cluster/sessions/index.js';
 import { newRouteTable, readingOf, settle } from './cluster-routes.js';
@@ -14,6 +14,10 @@ import { gatewaySettings, settingsId, settingsTable, traefikTable } from './gate
 import { isBeingReplaced, oldTaskGraceMs } from './replacement.js';
 
 const servicesPerPart = 100;
+/** The tables that decide whether a waiting task will start soon. */
+const holdingTables: readonly string[] = [volumeLocks, volumeMoves, promotions, heldServices].map(
+  ({ name }) => name,
+);
 
 /**
  * The order of the returned kinds matters. The dispatcher calls each in turn, and the first one keeps the route table
@@ -127,8 +131,7 @@ export function gatewayItemKinds(): ItemKind[] {
         (isServing(before) || isServing(after) || unserved.has((after ?? before)!.serviceId))
       )
         ofService((after ?? before)!.serviceId);
-      if (name === volumeLocks.name || name === volumeMoves.name || name === heldServices.name)
-        unserved.forEach(ofService);
+      if (holdingTables.includes(name)) unserved.forEach(ofService);
       if (
         name === 'nodes' &&
         (mayBalanceTo(before) !== mayBalanceTo(after) || before?.status.address !== after?.status.address)

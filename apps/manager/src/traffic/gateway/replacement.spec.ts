@@ -1,5 +1,12 @@
 import type { Change, NodeId, Task, TaskState } from '#libs/model';
-import { volumeHomes, volumeLocks, volumeMoves, type VolumeMove } from '#libs/orchestrator';
+import {
+  promotions,
+  volumeHomes,
+  volumeLocks,
+  volumeMoves,
+  type Promotion,
+  type VolumeMove,
+} from '#libs/orchestrator';
 import { applyChanges, StoreState } from '#libs/store';
 import { expect } from 'chai';
 import { plainNode, plainTask, revision, web } from '../../cluster/sessions/testing/example-cluster.js';
@@ -52,13 +59,11 @@ const move = (state: VolumeMove['state']) =>
     copiedBytes: 0,
     totalBytes: 0,
   });
-const restore = volumeLocks.put({
-  id: 'data',
-  operation: 'restore',
-  holderId: 'h',
-  renewals: 0,
-  stopsTasksOn: [a.id],
-});
+const lock = (operation: 'restore' | 'promotion') =>
+  volumeLocks.put({ id: 'data', operation, holderId: 'h', renewals: 0, stopsTasksOn: [a.id] });
+const promotion = (cause: Promotion['cause'], state: Promotion['state'] = 'running') =>
+  promotions.put({ id: 'standby', volumes: ['data'], from: a, to: b, cause, state });
+const waiting = (): Change[] => [home(a), next('drain', 'pending'), old('shutdown')];
 
 describe('a service without endpoints', () => {
   const table: [what: string, isPlanned: boolean, ...history: Change[]][] = [
@@ -86,7 +91,22 @@ describe('a service without endpoints', () => {
       next('drain', 'pending'),
       old('shutdown'),
     ],
-    ['its volume is restored', false, home(a), restore, next('drain'), old('shutdown')],
+    ['its volume is restored', false, home(a), lock('restore'), next('drain'), old('shutdown')],
+    ['a user promotes its standby', true, promotion('request'), lock('promotion'), ...waiting()],
+    ['its standby takes over for a drain', true, promotion('drain'), lock('promotion'), ...waiting()],
+    ['it has stopped for a shutdown, and its standby catches up', true, promotion('drain'), ...waiting()],
+    ['its standby has failed to take over', false, promotion('drain', 'failed'), ...waiting()],
+    ['its standby waits for a restore', false, promotion('request'), lock('restore'), ...waiting()],
+    ['its standby has just taken over', true, promotion('request', 'done'), lock('promotion'), ...waiting()],
+    [
+      'its standby replaces a lost node',
+      false,
+      home(a),
+      promotion('failover'),
+      lock('promotion'),
+      next('drain', 'pending'),
+      old('running', 'lost'),
+    ],
     ['it was scaled to zero', false, old('running')],
     ['it is scaled up again', false, old('shutdown'), next('scale')],
     ['it is new', false, next('create')],

@@ -11,12 +11,20 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { holdOn, isHeldBy, lockHolding, moveHolding, volumeMoves } from '#libs/orchestrator';
+import {
+  dataMountsOf,
+  holdOn,
+  isHeldBy,
+  lockHolding,
+  moveHolding,
+  promotions,
+  volumeMoves,
+} from '#libs/orchestrator';
 import { mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
 
 /**
- * For a service without endpoints, returns true if its last task was stopped by an update or a move and the next task
- * can start.
+ * For a service without endpoints, returns true if its last task was stopped by an update, a move or a promotion,
+ * and the next task can start.
  */
 export function isBeingReplaced(view: ClusterView, serviceId: ServiceId): boolean {
   const tasks = view.tasksOfService(serviceId);
@@ -49,7 +57,9 @@ function isSuccessor(task: Readonly<Task>): boolean {
 
 function canStart(view: ClusterView, task: Readonly<Task>): boolean {
   // A task that is held for a restore or an import does not count, because those can take hours.
-  if ((lockHolding(view, task) ?? holdOn(view, task)) !== undefined) return false;
+  const lock = lockHolding(view, task);
+  if (holdOn(view, task) !== undefined || (lock && lock.operation !== 'promotion')) return false;
+  if (lock !== undefined || isHandedOver(view, task)) return true;
   const { state, error } = task.status;
   if (state !== 'pending') return task.nodeId === undefined || mayBalanceTo(view.nodes.get(task.nodeId));
   // An update stops a task before its successor has a node only if that makes room for the successor.
@@ -59,6 +69,16 @@ function canStart(view: ClusterView, task: Readonly<Task>): boolean {
     (move) =>
       move.version > task.version &&
       isHeldBy(view, task, { ...move, from: move.state === 'done' ? move.to : move.from }),
+  );
+}
+
+/** True while the task's volumes move to their standby without a loss: for a drain, a shutdown or a user's request. */
+function isHandedOver(view: ClusterView, task: Readonly<Task>): boolean {
+  return [...promotions.rows(view).all()].some(
+    ({ state, cause, volumes }) =>
+      state === 'running' &&
+      cause !== 'failover' &&
+      dataMountsOf(view, task).some(({ localVolume = '' }) => volumes.includes(localVolume)),
   );
 }
 
