@@ -458,7 +458,8 @@ export class TaskController {
         : volume && `killed, because the node could not renew its lease on volume ${volume}`);
     return this.#report('failed', 'started', {
       error: why ? `${code}: ${why}` : code,
-      failure: failureOfExit(exit),
+      // The program is not at fault, so a lease's end must not count as a crash or fail a rollout.
+      failure: volume && !exit?.oomKilled ? { kind: 'container-lost', exitCode: 137 } : failureOfExit(exit),
     });
   }
 
