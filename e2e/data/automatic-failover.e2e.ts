@@ -4,6 +4,7 @@ import { expect } from 'chai';
 import { HttpReceiver } from '../harness/alert-receivers.js';
 import { enxameMain, eventually, run } from '../harness/cluster.js';
 import { FailoverCluster, waitMs } from '../harness/failover-cluster.js';
+import { itForRelease } from '../harness/release-only.js';
 
 describe('a database with an automatic failover', function () {
   this.timeout(900_000);
@@ -53,6 +54,11 @@ describe('a database with an automatic failover', function () {
     expect(promoted()[0]!.message).to.contain(
       `by itself, because that node is down. At most ${reportedSeconds} seconds`,
     );
+    await eventually('the report of the kill', waitMs, async () =>
+      (await cluster.docker('service ps --no-trunc db'.split(' '))).includes('could not renew its lease'),
+    );
+    const { body } = await cluster.ask<{ restarts: unknown[] }>(1, 'GET', '/enxame/v1/status');
+    expect(body.restarts, 'crashes').to.deep.equal([]);
   });
 
   it("runs on through its agent's restart, which gets a longer lease", async () => {
@@ -63,6 +69,18 @@ describe('a database with an automatic failover', function () {
     await eventually('a new agent', waitMs, () => cluster.agentPid(database.home) !== agent);
     await cluster.allReachable([1, 2, 3], 3, waitMs);
     await database.nextRow();
+    expect((await database.database()).Pid).to.equal(pid);
+  });
+
+  itForRelease('runs on while all daemons restart, in the order of an upgrade', async () => {
+    await database.makeHomeLead();
+    const { Pid: pid } = await database.database();
+    for (const node of [1, 5 - database.home, database.home]) {
+      const agent = cluster.agentPid(node);
+      process.kill(agent, 'SIGTERM');
+      await eventually('a new agent', waitMs, () => cluster.agentPid(node) !== agent);
+      await database.untilProtected();
+    }
     expect((await database.database()).Pid).to.equal(pid);
   });
 

@@ -5,7 +5,7 @@ import { factsIn, type ClusterNode, type MachineFacts } from './machine-facts.js
 import { managerCountWarning, planDeadRemoval, planRemoval } from './removal-plan.js';
 import { planLines, type Step } from './step.js';
 import { nodesOf } from './testing/nodes-of.js';
-import { planUpgrade } from './upgrade-plan.js';
+import { autolockWarnings, planUpgrade } from './upgrade-plan.js';
 
 const fresh = (number: number, fields: Partial<MachineFacts> = {}): MachineFacts => ({
   host: `root@10.0.1.${10 + number}`,
@@ -325,6 +325,17 @@ describe('plans for machines', () => {
       else expect(plan.problem).to.contain(problem);
     });
   }
+
+  it('warns that a manager that stays locked after its upgrade loses its database to the standby', () => {
+    const members = nodesOf(3, 4).map((node) => ({ node, machine: 'unreachable' }));
+    const warnings = autolockWarnings(members, [
+      { volumes: ['on-manager'], home: 'm2', isAutomatic: true },
+      { volumes: ['on-worker'], home: 'm4', isAutomatic: true },
+      { volumes: ['manual'], home: 'm2' },
+    ]);
+    expect(warnings).to.have.length(2);
+    expect(warnings[1]).to.match(/^if m2 stays locked for a minute, the standby of on-manager takes over/);
+  });
 
   const upgrade = (
     nodes: ClusterNode[],

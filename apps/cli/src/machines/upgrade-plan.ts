@@ -84,6 +84,24 @@ export function hasTarget({ version, packageSum, architecture }: MachineFacts, t
   return version === target.build || (sum === undefined && releaseOf(version) === target.version);
 }
 
+/** A locked manager renews no leases and sends no changes to standbys, although its databases go on writing. */
+export function autolockWarnings(
+  members: readonly Member[],
+  standbys: readonly { volumes: string[]; home?: string; isAutomatic?: boolean }[],
+): string[] {
+  const atRisk = standbys.filter(
+    ({ home, isAutomatic }) =>
+      isAutomatic !== undefined && members.some(({ node }) => node.isManager && node.name === home),
+  );
+  return [
+    'autolock is on. Run "docker swarm unlock" on each manager as soon as it is upgraded.',
+    ...atRisk.map(
+      ({ volumes, home }) =>
+        `if ${home} stays locked for a minute, the standby of ${volumes.join(', ')} takes over, and the writes of that time are lost. To avoid that, first set the label enxame.failover=manual.`,
+    ),
+  ];
+}
+
 export function releaseOf(version: string | undefined): string | undefined {
   return version?.replace(/\+.*/, '');
 }

@@ -2,6 +2,7 @@
 import { aligned } from '../output.js';
 import { otherManagersOf } from '../endpoint/managers-of-context.js';
 import { UserError } from '../user-error.js';
+import type { Standby } from '../volumes/standbys.js';
 import { ClusterJudge } from './cluster-judge.js';
 import { isManager } from './growth-plan.js';
 import { sshUrlOf } from './docker-context.js';
@@ -20,6 +21,7 @@ import { reinstallOnlyManager } from './only-manager.js';
 import { targetOf } from './package-file.js';
 import { confirm, refusal, runStep } from './run-steps.js';
 import {
+  autolockWarnings,
   byName,
   downgradeProblems,
   planUpgrade,
@@ -56,9 +58,8 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   const wrong = await judge.begin();
   if (wrong.length > 0) console.log(`Existing problems, which the upgrade ignores\n${wrong.join('\n')}\n`);
   if (members.some(({ machine }) => typeof machine !== 'string' && machine.node?.hasAutolock))
-    console.error(
-      'Warning: autolock is on. Run "docker swarm unlock" on each manager as soon as it is upgraded.',
-    );
+    for (const warning of autolockWarnings(members, await standbysOf(managers)))
+      console.error(`Warning: ${warning}`);
   await confirm(steps, options);
   for (const step of steps) await upgradeNode(step, judge, rollbackHint(step, options));
   console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);
@@ -73,6 +74,16 @@ async function featuresOf(managers: readonly Machine[]): Promise<Features> {
     callNode(manager, 'GET', '/enxame/v1/features');
   const answers = await Promise.allSettled(managers.map(ask));
   return answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value.items : []));
+}
+
+/** Empty if no manager answers, or the cluster is too old for standbys. */
+function standbysOf(managers: readonly Machine[]): Promise<Standby[]> {
+  const ask = (manager: Machine): Promise<{ standbys: Standby[] }> =>
+    callNode(manager, 'GET', '/enxame/v1/volume-standbys');
+  return Promise.any(managers.map(ask)).then(
+    ({ standbys }) => standbys,
+    () => [],
+  );
 }
 
 /**

@@ -5,6 +5,7 @@ import { LeaseHolder, renewEveryMs, type LeaseTerms } from '#libs/leases';
 import type { Log } from '#libs/log';
 import { volumeCopies } from '#libs/model';
 import type { ContainerRuntime } from '#libs/runtime';
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import { connectToSource } from '../volumes/live-move-routes.js';
@@ -75,10 +76,24 @@ export class LeaseKeeper {
       );
   }
 
-  /** Asks for leases that last through a slow restart. Without a leader, the ordinary ones must do. */
+  /**
+   * Asks for leases that last through a slow restart. It tries again through an election, because the leader's daemon
+   * may be restarting too. If it throws, the ordinary leases must do.
+   */
   async beforeRestart(): Promise<void> {
     if (this.#holder.leases.length === 0) return;
-    await Promise.race([this.#askLeader(true), sleep(restartWaitMs, undefined, { ref: false })]);
+    const signal = AbortSignal.timeout(restartWaitMs);
+    const ask = async (): Promise<void> => {
+      for (;;) {
+        try {
+          return await this.#askLeader(true);
+        } catch {
+          await sleep(pollMs, undefined, { signal });
+        }
+      }
+    };
+    await Promise.race([ask(), once(signal, 'abort')]).catch(() => undefined);
+    if (signal.aborted) throw new Error('no leader has answered');
   }
 
   /** Keeps a machine that shuts down running until its standbys have the last changes, and have taken over. */
@@ -89,6 +104,8 @@ export class LeaseKeeper {
       await sleep(pollMs);
       leaderlessMs = this.#options.cluster.session?.connected ? 0 : leaderlessMs + pollMs;
     }
+    const volumes = this.#holder.leases.flatMap((lease) => lease.volumes);
+    this.#options.log('warn', 'shutting down before the standbys have taken over', { volumes });
   }
 
   /** For a node that has left its cluster and removed its tasks. */

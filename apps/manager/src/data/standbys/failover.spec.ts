@@ -223,14 +223,20 @@ describe('the automatic failover of a database on n1', () => {
   });
 
   it('is refused where it could never happen', () => {
-    const objections = (Labels: ServiceSpec['Labels']): string =>
+    const objections = (Labels: ServiceSpec['Labels'], state = view()): string =>
       Array.from(
-        failoverRule({ view: view(), spec: { Name: 'new', Labels, TaskTemplate: {} } } as never),
+        failoverRule({ view: state, spec: { Name: 'new', Labels, TaskTemplate: {} } } as never),
         String,
       ).join();
     expect(objections(labels)).to.equal('');
     expect(objections({ ...labels, 'enxame.standby': 'off' })).to.contain('it needs a standby');
     expect(objections({ ...labels, 'enxame.standby': '5m' })).to.contain('max-loss to at least 6m');
+    const locked = {
+      cluster: { unlockKey: 'SWMKEY-1-key' },
+      nodes: view().nodes,
+      managers: () => view().managers(),
+    } as never;
+    expect(objections(labels, locked)).to.match(/^autolock is on/);
     makeOld('n2');
     expect(objections(labels)).to.match(/^service new cannot fail over .* n2 needs Enxame 0.8.0/);
     cluster.setManagers(['n1']);

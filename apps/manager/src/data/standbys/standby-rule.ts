@@ -69,6 +69,8 @@ export function* failoverRule({ view, spec }: RuleInput): Objections {
       spec,
       `the copy could be too old by the time of a failover. Set ${limit.name} to at least ${formatDuration(intervalMs + failoverMs)}, or shorten the standby's interval`,
     );
+  if (view.cluster?.unlockKey)
+    yield `autolock is on. If service ${spec.Name} runs on a manager that stays locked for a minute after a restart or an upgrade, the standby takes over, and the writes of that time are lost`;
   const [old] = [...view.nodes.all()]
     .filter((node) => satisfiesConstraints(node, spec.TaskTemplate.Placement?.Constraints))
     .flatMap((node) => whyNoLeases(node) ?? []);
